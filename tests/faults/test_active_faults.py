@@ -2,13 +2,13 @@
 
 import pytest
 
-from coreto.faults.active import BY_CODE, FaultsInForce, RoleState, fault_of, tell
+from coreto.faults.active import BY_CODE, FaultsInForce, RoleState, describe_active_faults, fault_of
 from coreto.faults.links import LINK_FAULTS, Delay, Drop, Duplicate, LinkFault, Partition, Reorder
 from coreto.faults.roles import Drift, FillDisk, Kill, RoleFault, Skew, SlowDisk
 
 
 def told(*roles, links=()):
-    return tell(FaultsInForce(tuple(roles), tuple(links)))
+    return describe_active_faults(FaultsInForce(tuple(roles), tuple(links)))
 
 
 def test_healthy_cluster_has_no_active_faults():
@@ -83,5 +83,5 @@ def test_command_that_ends_one_link_fault_leaves_the_others_active(fault):
 
 @pytest.mark.parametrize("fault", [SlowDisk("s1", 0.5), Drift("s1", 300.0)])
 def test_command_suggested_for_the_fault_of_a_role_ends_that_fault(fault):
-    _name, role, words = fault.cure_of(fault.event()).split()
+    _name, role, words = fault.undo_command_for(fault.event()).split()
     assert type(fault).read(role, words).ends

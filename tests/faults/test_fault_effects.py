@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from coreto.faults.active import tell
+from coreto.faults.active import describe_active_faults
 from coreto.faults.links import AnyLinkFault, Delay, Drop, Duplicate, Heal, Inject, Partition, Reorder
 from coreto.journal.events import Received, Sent
 from tests.support.breaking import Broken, breaking
@@ -112,13 +112,13 @@ def test_each_fault_affects_one_kind_of_message_in_one_direction_until_it_is_hea
     for name, (read, is_so) in EFFECTS.items():
         way = Way(chatty)
         chatty.do(Inject(read(f"{way.source} -> {way.target}")))
-        ((where, what),) = tell(chatty.control.in_force())
+        ((where, what),) = describe_active_faults(chatty.control.in_force())
         assert where == f"{way.source} → {way.target}"
         assert KIND in what
         way.begin()
         wait_until(lambda: is_so(way), f"messages suffer from {name}", SECONDS)  # noqa: B023 -- used immediately
         wait_until(lambda: are_well(way, way.other), "the other follower hears all once", SECONDS)  # noqa: B023
         chatty.do(Heal())
-        assert tell(chatty.control.in_force()) == []
+        assert describe_active_faults(chatty.control.in_force()) == []
         way = Way(chatty)
         wait_until(lambda: are_well(way), f"messages arrive after {name}", SECONDS)  # noqa: B023 -- used immediately

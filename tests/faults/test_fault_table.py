@@ -5,7 +5,17 @@ import random
 import msgspec
 import pytest
 
-from coreto.faults.links import LOST, PASSES, AnyLinkFault, Delay, Drop, Duplicate, Fate, FaultTable, Partition
+from coreto.faults.links import (
+    DELIVERED_AT_ONCE,
+    LOST,
+    AnyLinkFault,
+    Delay,
+    Delivery,
+    Drop,
+    Duplicate,
+    FaultTable,
+    Partition,
+)
 
 MANY = 2000
 
@@ -25,24 +35,24 @@ def fate(faults, source="s1", target="s2", kind=never_asked, seed=1):
 
 
 def test_message_passes_if_no_fault_applies_to_it():
-    assert fate(table()) == PASSES
-    assert not table().strikes("s1", "s2")
+    assert fate(table()) == DELIVERED_AT_ONCE
+    assert not table().affects_link("s1", "s2")
 
 
 def test_cut_link_drops_messages_in_one_direction_only():
     faults = table(Partition("s1", "s2"))
     assert fate(faults) == LOST
-    assert fate(faults, "s2", "s1") == PASSES
-    assert fate(faults, "s1", "s3") == PASSES
+    assert fate(faults, "s2", "s1") == DELIVERED_AT_ONCE
+    assert fate(faults, "s1", "s3") == DELIVERED_AT_ONCE
 
 
 def test_new_faults_replace_the_old_ones():
     faults = table(Partition("s1", "s2"))
-    faults.put((Partition("s2", "s1"),))
-    assert fate(faults) == PASSES
+    faults.replace_all((Partition("s2", "s1"),))
+    assert fate(faults) == DELIVERED_AT_ONCE
     assert fate(faults, "s2", "s1") == LOST
-    faults.put(())
-    assert not faults.strikes("s2", "s1")
+    faults.replace_all(())
+    assert not faults.affects_link("s2", "s1")
 
 
 def test_delay_is_within_its_spread_and_never_negative():
@@ -65,7 +75,7 @@ def test_requested_percentage_of_messages_is_dropped(share):
 
 def test_both_copies_of_a_duplicated_message_are_delayed():
     faults = table(Duplicate("s1", "s2"), Delay("s1", "s2", seconds=1.0))
-    assert fate(faults) == Fate((1.0, 1.0))
+    assert fate(faults) == Delivery((1.0, 1.0))
 
 
 def test_dropped_message_is_not_duplicated():
@@ -77,7 +87,7 @@ def test_dropped_message_is_not_duplicated():
 def test_fault_for_one_kind_of_message_does_not_affect_other_kinds():
     faults = table(Partition("s1", "s2", kind="append"))
     assert fate(faults, kind=lambda: "append") == LOST
-    assert fate(faults, kind=lambda: "call") == PASSES
+    assert fate(faults, kind=lambda: "call") == DELIVERED_AT_ONCE
 
 
 def test_faults_with_the_same_seed_affect_the_same_messages():

@@ -3,11 +3,11 @@
 import pytest
 
 from coreto.client.errors import ClientError
-from coreto.faults.roles import Cut, FillDisk, Kill, Pause, Restart, Resume, SlowDisk
+from coreto.faults.roles import FillDisk, Kill, KillPoint, Pause, Restart, Resume, SlowDisk
 from tests.support.breaking import Broken, breaking
 from tests.support.waiting import wait_until
 
-CUTS: list[Cut] = ["before-persist", "after-persist", "mid-batch"]
+CUTS: list[KillPoint] = ["before-persist", "after-persist", "mid-batch"]
 BEHIND_THE_BROKER = ["reference", "proxy", "view-text", "s1", "s2", "s3"]
 
 

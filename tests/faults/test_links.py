@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.faults.links import Delay, Drop, Partition, Reorder, kinds
+from coreto.faults.links import Delay, Drop, Partition, Reorder, message_kinds
 from coreto.texts.quantities import UnreadableError
 
 
@@ -55,7 +55,7 @@ def test_fault_can_be_limited_to_one_kind_of_message(text):
 
 
 def test_fault_can_be_limited_to_a_kind_of_message_from_any_role():
-    assert {"append", "call", "ready", "work", "publish", "heartbeat"} <= kinds()
+    assert {"append", "call", "ready", "work", "publish", "heartbeat"} <= message_kinds()
 
 
 @pytest.mark.parametrize(

@@ -61,9 +61,9 @@ def received(link, count):
 
 
 def test_cut_link_drops_messages_until_it_is_healed(faults, link, far):
-    faults.put((Partition("s1", "s2"),))
+    faults.replace_all((Partition("s1", "s2"),))
     assert link.send(b"lost"), "a fault looks like a loss, not like a peer that is gone"
-    faults.put(())
+    faults.replace_all(())
     assert link.send(b"one", b"message")
     assert far.poll(ARRIVE_MS)
     assert far.recv_multipart() == [b"one", b"message"]
@@ -71,26 +71,26 @@ def test_cut_link_drops_messages_until_it_is_healed(faults, link, far):
 
 
 def test_one_end_of_a_link_applies_the_faults_in_both_directions(faults, link, far):
-    faults.put((Partition("s2", "s1"),))
+    faults.replace_all((Partition("s2", "s1"),))
     link.send(b"out")
     assert heard(far, 1) == [b"out"]
     far.send(b"lost")
     assert far.poll(QUIET_MS) == 0
     assert link.receive(10) == []
-    faults.put(())
+    faults.replace_all(())
     far.send(b"in")
     assert received(link, 1) == [b"in"]
 
 
 def test_no_message_passes_if_100_percent_are_dropped(faults, link, far):
-    faults.put((Drop("s1", "s2", share=1.0),))
+    faults.replace_all((Drop("s1", "s2", share=1.0),))
     for number in range(100):
         link.send(b"%d" % number)
     assert not far.poll(QUIET_MS)
 
 
 def test_duplicated_message_arrives_twice(faults, link, far):
-    faults.put((Duplicate("s1", "s2"), Duplicate("s2", "s1")))
+    faults.replace_all((Duplicate("s1", "s2"), Duplicate("s2", "s1")))
     link.send(b"x")
     assert heard(far, 2) == [b"x", b"x"]
     far.send(b"y")
@@ -98,14 +98,14 @@ def test_duplicated_message_arrives_twice(faults, link, far):
 
 
 def test_reordered_messages_arrive_in_swapped_order(faults, link, far):
-    faults.put((Reorder("s1", "s2"),))
+    faults.replace_all((Reorder("s1", "s2"),))
     for number in range(4):
         link.send(b"%d" % number)
     assert heard(far, 4) == [b"1", b"0", b"3", b"2"]
 
 
 def test_delayed_message_is_sent_when_it_is_due(faults, link, far):
-    faults.put((Delay("s1", "s2", seconds=30.0),))
+    faults.replace_all((Delay("s1", "s2", seconds=30.0),))
     link.send(b"late")
     now = time.monotonic()
     assert 20.0 < link.deadline() - now <= 30.0
@@ -117,7 +117,7 @@ def test_delayed_message_is_sent_when_it_is_due(faults, link, far):
 
 
 def test_a_delayed_message_is_received_when_it_is_due(faults, link, far):
-    faults.put((Delay("s2", "s1", seconds=0.05),))
+    faults.replace_all((Delay("s2", "s1", seconds=0.05),))
     far.send(b"late")
     assert received(link, 1) == [b"late"]
 

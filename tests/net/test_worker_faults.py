@@ -34,9 +34,9 @@ class Echo(Worker):
 
     def on_message(self, message):
         if message == b"late":
-            self.faults.put((Delay("echo", "asker", seconds=LATE_SECONDS),))
+            self.faults.replace_all((Delay("echo", "asker", seconds=LATE_SECONDS),))
         if message == b"healed":
-            self.faults.put(())
+            self.faults.replace_all(())
         if message == b"rest":
             self.pause()
         self.heard.put(message)

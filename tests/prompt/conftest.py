@@ -17,7 +17,7 @@ from coreto.client.membership import Members
 from coreto.client.name_codes import Codes
 from coreto.client.reference_list import ListedServer
 from coreto.faults.active import FaultsInForce, RoleState
-from coreto.faults.fault import Request
+from coreto.faults.fault import ControlRequest
 from coreto.journal.event import Event
 from coreto.launcher.admin.requests import Events, NetworkAccess
 from coreto.prompt.session import ChatSession
@@ -376,7 +376,7 @@ class FakeChat:
 class FakeControl:
     """Remembers what it is asked, and tells what it is given."""
 
-    asked: list[Request] = field(default_factory=list)
+    asked: list[ControlRequest] = field(default_factory=list)
     telling: FaultsInForce = field(
         default_factory=lambda: FaultsInForce(tuple(RoleState(name) for name in ("broker", "s1", "s2", "s3")), ())
     )

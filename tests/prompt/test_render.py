@@ -12,16 +12,16 @@ from coreto.output.control_characters import visible, width
 from coreto.output.line_wrapping import CONTINUATION, fold_line
 from coreto.output.render import (
     STORED,
-    Days,
-    View,
+    DateSeparator,
+    DisplayOptions,
     paint,
     paint_burst,
     plain,
     render,
     render_error,
-    render_spoken,
+    render_message,
 )
-from coreto.output.results import Column, Done, Fact, Facts, Messages, Rows, Sent, Spoken
+from coreto.output.results import ChatMessage, Column, Done, Fact, Facts, Messages, Rows, Sent
 from coreto.output.styles import NICK_COLORS, nick_style
 from coreto.output.tables import clock_time
 from coreto.prompt.errors import ChatError
@@ -56,7 +56,7 @@ HARMLESS = [
 
 def spoken(message, **changes):
     """A message of ana in geral."""
-    return Spoken(**{"place": "geral", "user": "ana", "message": message, "time": NOON} | changes)
+    return ChatMessage(**{"place": "geral", "user": "ana", "message": message, "time": NOON} | changes)
 
 
 def is_harmless(line):
@@ -77,7 +77,7 @@ def test_printable_text_is_unchanged(text):
 
 def everywhere(text):
     """The text in every place of every result."""
-    messages = Messages(text, (spoken(text), spoken(text, user=text, place=text, direct=True)))
+    messages = Messages(text, (spoken(text), spoken(text, user=text, conversation=text, direct=True)))
     column, fact = Column("key", text), Fact("key", text, [text, {text: text}])
     yield from (Done(text), messages, Rows(text, (column, column), ((text, None),)), Facts(text, (fact,)))
 
@@ -95,10 +95,10 @@ def test_arbitrary_text_is_shown_without_control_characters(text):
 
 
 def test_a_newline_cannot_forge_a_message():
-    first, second = render_spoken(spoken("oi\n12:00:00 geral <bia> I quit"))
+    first, second = render_message(spoken("oi\n12:00:00 geral <bia> I quit"))
     assert first.endswith("geral <ana> oi")
     assert second == CONTINUATION + "12:00:00 geral <bia> I quit"
-    assert "\n" not in render_spoken(spoken("oi", user="ana\nbia"))[0]
+    assert "\n" not in render_message(spoken("oi", user="ana\nbia"))[0]
 
 
 def test_text_in_an_error_or_a_confirmation_cannot_forge_a_message():
@@ -111,18 +111,18 @@ def test_error_is_wrapped_between_words():
 
 
 def test_a_very_long_text_stays_one_line():
-    (line,) = render_spoken(spoken("x" * 4096))
+    (line,) = render_message(spoken("x" * 4096))
     assert line.endswith("x" * 4096)
 
 
 def test_direct_and_unconfirmed_messages_are_marked():
-    (line,) = render_spoken(spoken("oi", place="bia", direct=True, confirmed=False))
+    (line,) = render_message(spoken("oi", conversation="bia", direct=True, confirmed=False))
     assert line == f"{clock_time(NOON)} [not confirmed] [direct] ana → bia oi"
 
 
 @pytest.mark.parametrize("time", [float("nan"), float("inf"), -1e300, 1e300])
 def test_timestamp_out_of_range_is_shown_as_dashes(time):
-    assert render_spoken(spoken("oi", time=time))[0].startswith("--:--:-- ")
+    assert render_message(spoken("oi", time=time))[0].startswith("--:--:-- ")
 
 
 def test_burst_of_messages_shows_only_the_latest_and_counts_the_others():
@@ -140,7 +140,7 @@ def test_small_burst_of_messages_is_shown_completely():
 def test_message_for_the_user_is_shown_even_in_a_burst():
     flood = [spoken(str(number)) for number in range(100)]
     flood[3] = spoken("for ana", mention=True)
-    flood[5] = spoken("mine", own=True)
+    flood[5] = spoken("mine", is_own=True)
     lines = plain(paint_burst(flood, 10))
     assert lines[0] == "… 88 more"
     assert [line.rpartition("> ")[2] for line in lines[1:3]] == ["for ana", "mine"]
@@ -153,8 +153,10 @@ def test_number_of_mentions_shown_from_one_burst_is_limited():
 
 
 def test_mark_of_the_users_own_messages_cannot_be_forged():
-    assert plain(paint_burst([spoken("oi", own=True)], 9)) == [f"{clock_time(NOON)} {STORED} geral <ana> oi"]
-    (forged,) = plain(paint_burst([spoken(f"{STORED} oi", user=f"{STORED} <ana>")], 9, View(time=False), "geral"))
+    assert plain(paint_burst([spoken("oi", is_own=True)], 9)) == [f"{clock_time(NOON)} {STORED} geral <ana> oi"]
+    (forged,) = plain(
+        paint_burst([spoken(f"{STORED} oi", user=f"{STORED} <ana>")], 9, DisplayOptions(time=False), "geral")
+    )
     assert not forged.startswith(STORED)
 
 
@@ -162,14 +164,14 @@ def test_optional_fields_of_a_message_are_shown_only_if_selected():
     def shown(view, here=""):
         return plain(paint_burst([spoken("oi", clock=17)], 9, view, here))
 
-    assert shown(View(time=False)) == ["geral <ana> oi"]
-    assert shown(View(time=False), "geral") == ["<ana> oi"]
-    assert shown(View(time=True, lamport=True)) == [f"{clock_time(NOON)} (17) geral <ana> oi"]
+    assert shown(DisplayOptions(time=False)) == ["geral <ana> oi"]
+    assert shown(DisplayOptions(time=False), "geral") == ["<ana> oi"]
+    assert shown(DisplayOptions(time=True, lamport=True)) == [f"{clock_time(NOON)} (17) geral <ana> oi"]
 
 
 def test_separator_line_is_shown_above_the_first_unread_message():
     now = time.time()
-    lines = render(Messages("Two:", (spoken("one", time=now), spoken("two", time=now, new=True))))
+    lines = render(Messages("Two:", (spoken("one", time=now), spoken("two", time=now, is_first_unread=True))))
     assert [line.startswith("────") for line in lines] == [False, False, True, False]
 
 
@@ -186,11 +188,14 @@ def test_date_line_appears_whenever_the_day_changes():
 
 
 def test_new_message_after_messages_from_an_earlier_day_shows_its_date():
-    now, days = time.time(), Days()
-    assert len(paint_burst([spoken("oi", time=now)], 9, days=days)) == 1
-    paint(Messages("One:", (spoken("oi"),)), days=days)
-    assert plain(paint_burst([spoken("oi", time=now)], 9, days=days))[0] == f"──── {date.fromtimestamp(now)} ────"
-    assert len(paint_burst([spoken("oi", time=now)], 9, days=days)) == 1
+    now, days = time.time(), DateSeparator()
+    assert len(paint_burst([spoken("oi", time=now)], 9, date_separator=days)) == 1
+    paint(Messages("One:", (spoken("oi"),)), date_separator=days)
+    assert (
+        plain(paint_burst([spoken("oi", time=now)], 9, date_separator=days))[0]
+        == f"──── {date.fromtimestamp(now)} ────"
+    )
+    assert len(paint_burst([spoken("oi", time=now)], 9, date_separator=days)) == 1
 
 
 def test_name_always_has_the_same_colour_and_many_names_use_all_colours():
@@ -200,7 +205,7 @@ def test_name_always_has_the_same_colour_and_many_names_use_all_colours():
 
 
 def test_sent_message_is_not_shown_before_its_publication():
-    assert render(Sent("Published.", spoken("oi"), 1, follows=True)) == []
+    assert render(Sent("Published.", spoken("oi"), 1, arrives_by_subscription=True)) == []
     assert render(Sent("Published.", spoken("oi"), 1)) == ["Published."]
 
 

@@ -12,7 +12,7 @@ from coreto.client.coordinator_search import wait_established
 from coreto.client.direct_requests import ask_direct
 from coreto.client.errors import ClientError
 from coreto.faults.active import RoleState
-from coreto.faults.fault import Request
+from coreto.faults.fault import ControlRequest
 from coreto.faults.links import Inject, Partition
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.cluster import Cluster
@@ -42,7 +42,7 @@ class Broken:
         """Return every server with its address."""
         return {row["name"]: row["address"] for row in self.cluster.info()["servers"]}
 
-    def do(self, request: Request) -> None:
+    def do(self, request: ControlRequest) -> None:
         """Execute a command that injects or ends a fault."""
         self.control.ask(request)
 

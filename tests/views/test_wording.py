@@ -5,7 +5,7 @@ from typing import get_args
 import pytest
 
 from coreto.faults.active import BY_CODE
-from coreto.faults.roles import CUTS
+from coreto.faults.roles import KILL_POINTS
 from coreto.journal.event_sentences import LEFT_OUT_REASONS
 from coreto.journal.events import (
     AnyEvent,
@@ -23,8 +23,8 @@ from coreto.views.event_descriptions import describe_event, label_of
 from coreto.views.monitor import SENTENCES, describe_violation
 from tests.journal.examples import EXAMPLES
 
-BEGUN = [code for code, fault in BY_CODE.items() if fault.begun]
-ENDED = [code for code, fault in BY_CODE.items() if fault.ended]
+BEGUN = [code for code, fault in BY_CODE.items() if fault.start_sentence]
+ENDED = [code for code, fault in BY_CODE.items() if fault.end_sentence]
 KINDS = {type(event): event for event in EXAMPLES}
 
 
@@ -66,7 +66,7 @@ def test_description_of_a_fault_for_one_kind_of_message_names_that_kind():
     )
 
 
-@pytest.mark.parametrize(("fault", "kind"), [*(("kill", cut) for cut in CUTS), ("restart", "blank_disk")])
+@pytest.mark.parametrize(("fault", "kind"), [*(("kill", cut) for cut in KILL_POINTS), ("restart", "blank_disk")])
 def test_kill_points_and_blank_disks_are_described_in_words(fault, kind):
     words = describe_event(FaultChanged(role="cluster", fault=fault, target="s2", kind=kind))
     assert "s2" in words

@@ -13,7 +13,7 @@ from coreto.faults.roles import ROLE_FAULTS, AnyRoleFault, Kill, Pause, RoleFaul
 from coreto.journal.events import AddressChanged, DiskRoom, FaultChanged, StreamTrouble
 from coreto.texts import _
 
-State = Literal["running", "paused", "killed", "down"]
+RunState = Literal["running", "paused", "killed", "down"]
 """`down`: the role stopped by itself and was not restarted."""
 
 
@@ -21,7 +21,7 @@ class RoleState(msgspec.Struct, frozen=True):
     """The state of one role, and its active faults."""
 
     name: str
-    state: State = "running"
+    state: RunState = "running"
     faults: tuple[AnyRoleFault, ...] = ()
 
 
@@ -42,18 +42,18 @@ def fault_of(event: FaultChanged) -> type[Fault]:
     return BY_CODE.get(event.fault, Fault)
 
 
-def tell(faults: FaultsInForce) -> list[tuple[str, str]]:
+def describe_active_faults(faults: FaultsInForce) -> list[tuple[str, str]]:
     """Return (affected role or link, description) for each active fault."""
-    told = [(role.name, words) for role in faults.roles for words in _role_words(role)]
-    for place, fault in enumerate(faults.links):
-        back = msgspec.structs.replace(fault, source=fault.target, target=fault.source)
-        if back not in faults.links[:place]:
-            arrow = "↔" if back in faults.links else "→"
-            told.append((f"{fault.source} {arrow} {fault.target}", _describe(fault)))
-    return told
+    descriptions = [(role.name, description) for role in faults.roles for description in _role_descriptions(role)]
+    for index, fault in enumerate(faults.links):
+        reverse_fault = msgspec.structs.replace(fault, source=fault.target, target=fault.source)
+        if reverse_fault not in faults.links[:index]:
+            arrow = "↔" if reverse_fault in faults.links else "→"
+            descriptions.append((f"{fault.source} {arrow} {fault.target}", _describe(fault)))
+    return descriptions
 
 
-def _role_words(role: RoleState) -> Iterator[str]:
+def _role_descriptions(role: RoleState) -> Iterator[str]:
     match role.state:
         case "paused":
             yield _describe(Pause(role.name))
@@ -65,4 +65,4 @@ def _role_words(role: RoleState) -> Iterator[str]:
 
 
 def _describe(fault: RoleFault | LinkFault) -> str:
-    return fault.fill(fault.in_force, fault.event())
+    return fault.format_sentence(fault.active_description, fault.event())

@@ -15,7 +15,7 @@ from coreto.texts import _
 from coreto.texts.quantities import write_duration, write_share, write_shift
 
 
-class Request(msgspec.Struct, frozen=True, tag_field="command"):
+class ControlRequest(msgspec.Struct, frozen=True, tag_field="command"):
     """Base class of all requests to a running cluster or to one of its roles."""
 
 
@@ -25,30 +25,30 @@ class Fault(msgspec.Struct, frozen=True):
     help: ClassVar[str]
     example: ClassVar[str]
     """An example for the prompt; its first word is the command."""
-    also: ClassVar[str] = ""
+    aliases: ClassVar[str] = ""
     """Other names of the command, from other programs and in Portuguese, separated by spaces."""
-    label: ClassVar[str] = ""
+    argument_label: ClassVar[str] = ""
     """The label of the argument after the command or after the role."""
     choices: ClassVar[tuple[str, ...]] = ()
     """The allowed values of the argument. If there are none, any value is allowed."""
-    another: ClassVar[str] = ""
+    second_example: ClassVar[str] = ""
     """A second example."""
-    done: ClassVar[str] = ""
+    injected_reply: ClassVar[str] = ""
     """The text that the prompt shows after the fault is injected. If it is empty, the prompt shows the active
     faults."""
-    begun: ClassVar[str] = ""
+    start_sentence: ClassVar[str] = ""
     """The sentence that describes the start of the fault."""
-    ended: ClassVar[str] = ""
+    end_sentence: ClassVar[str] = ""
     """The sentence that describes the end of the fault, or an empty string if the fault ends by itself."""
-    in_force: ClassVar[str] = ""
+    active_description: ClassVar[str] = ""
     """The description of the effect while the fault is active."""
     variants: ClassVar[dict[str, str]] = {}
     """Maps a sentence to the one that replaces it if the event has a `kind`."""
-    moments: ClassVar[dict[str, str]] = {}
+    moment_phrases: ClassVar[dict[str, str]] = {}
     """Maps each `kind` to the words for the placeholder {when}."""
-    cure: ClassVar[str] = ""
+    undo_command: ClassVar[str] = ""
     """The command that ends the fault, or an empty string if the fault ends by itself."""
-    harms: ClassVar[Literal["life", "disk", "clock", "messages"]] = "life"
+    affects: ClassVar[Literal["life", "disk", "clock", "messages"]] = "life"
 
     @classmethod
     def command(cls) -> str:
@@ -61,7 +61,7 @@ class Fault(msgspec.Struct, frozen=True):
         return str(cls.__struct_config__.tag)
 
     @classmethod
-    def fill(cls, template: str, event: FaultChanged) -> str:
+    def format_sentence(cls, template: str, event: FaultChanged) -> str:
         """Translate `template`, and replace its placeholders with the values in a journal event."""
         return _(
             cls.variants.get(template, template) if event.kind else template,
@@ -73,17 +73,17 @@ class Fault(msgspec.Struct, frozen=True):
             share=write_share(event.amount),
             drift=f"{event.amount:+g}",
             spread=f" ± {write_duration(event.spread)}" if event.spread else "",
-            when=_(cls.moments[event.kind]) if event.kind in cls.moments else "",
+            when=_(cls.moment_phrases[event.kind]) if event.kind in cls.moment_phrases else "",
         )
 
     @classmethod
-    def say(cls, event: FaultChanged) -> str:
+    def describe(cls, event: FaultChanged) -> str:
         """Describe the start or end of a fault in one sentence. For an unknown fault, return its code."""
-        template = cls.ended if cls.ended and not event.on else cls.begun
-        return cls.fill(template, event) if template else event.fault
+        template = cls.end_sentence if cls.end_sentence and not event.on else cls.start_sentence
+        return cls.format_sentence(template, event) if template else event.fault
 
     @classmethod
-    def cure_of(cls, event: FaultChanged) -> str:
+    def undo_command_for(cls, event: FaultChanged) -> str:
         """Return the command that ends the fault in `event`, or an empty string if there is nothing to end."""
         kind = f" --kind {event.kind}" if event.kind else ""
-        return cls.cure.format(source=event.source, target=event.target, kind=kind) if event.on else ""
+        return cls.undo_command.format(source=event.source, target=event.target, kind=kind) if event.on else ""

@@ -17,7 +17,7 @@ from typing import ClassVar, Self
 
 import msgspec
 
-from coreto.faults.fault import Fault, Request
+from coreto.faults.fault import ControlRequest, Fault
 from coreto.journal.events import FaultChanged
 from coreto.texts import N_, _
 from coreto.texts.quantities import UnreadableError, read_delay, read_share
@@ -27,10 +27,10 @@ from coreto.wire.services import Request as ServiceRequest
 
 KIND_FLAG = "--kind"
 ARROW = "->"
-Ways = list[tuple[str, str]]
+Links = list[tuple[str, str]]
 
 
-class Fate(msgspec.Struct, frozen=True):
+class Delivery(msgspec.Struct, frozen=True):
     """What happens to a message."""
 
     delays: tuple[float, ...] = (0.0,)
@@ -39,8 +39,8 @@ class Fate(msgspec.Struct, frozen=True):
     """Whether the message waits until the next one has been sent."""
 
 
-PASSES = Fate()
-LOST = Fate(())
+DELIVERED_AT_ONCE = Delivery()
+LOST = Delivery(())
 
 
 class LinkFault(Fault, frozen=True, tag_field="effect"):
@@ -53,24 +53,24 @@ class LinkFault(Fault, frozen=True, tag_field="effect"):
     kind: str = ""
     """The kind of the affected messages (for example `append`), or an empty string for all kinds."""
 
-    label = N_("A B PERCENT [--kind KIND]")
-    harms = "messages"
-    default: ClassVar[str] = ""
+    argument_label = N_("A B PERCENT [--kind KIND]")
+    affects = "messages"
+    default_share: ClassVar[str] = ""
     """The share of the messages if the user gives none."""
 
     @classmethod
-    def read(cls, words: str) -> tuple[Self, ...]:
+    def read(cls, arguments: str) -> tuple[Self, ...]:
         """Parse the user's input, and return one fault for each direction. Raise `UnreadableError` if the input is not
         valid."""
-        ways, amount, kind = _ways_and_amount(words, cls.default)
-        return tuple(cls(source, target, read_share(amount), kind) for source, target in ways)
+        links, amount, kind = _parse_links_and_amount(arguments, cls.default_share)
+        return tuple(cls(source, target, read_share(amount), kind) for source, target in links)
 
     @property
-    def ends(self) -> bool:
+    def is_undo(self) -> bool:
         """Whether this request ends an active fault: true if the share of messages is 0."""
         return not self.share
 
-    def strike(self, _fate: Fate, _chance: random.Random) -> Fate:
+    def apply_to(self, _delivery: Delivery, _rng: random.Random) -> Delivery:
         """Apply the fault to a message, and return the message's new fate."""
         return LOST
 
@@ -82,10 +82,10 @@ class LinkFault(Fault, frozen=True, tag_field="effect"):
         )  # fmt: skip
 
     @classmethod
-    def fill(cls, template: str, event: FaultChanged) -> str:
+    def format_sentence(cls, template: str, event: FaultChanged) -> str:
         """Fill in `template`. If the fault affects only one kind of message, add the name of that kind."""
-        words = super().fill(template, event)
-        return _("{words} (only {kind} messages)", words=words, kind=event.kind) if event.kind else words
+        sentence = super().format_sentence(template, event)
+        return _("{words} (only {kind} messages)", words=sentence, kind=event.kind) if event.kind else sentence
 
 
 class Partition(LinkFault, frozen=True, tag="cut"):
@@ -93,19 +93,19 @@ class Partition(LinkFault, frozen=True, tag="cut"):
 
     help = N_("cut the network between groups")
     example = "/partition s1 | s2,s3"
-    another = "/partition s1 -> s2"
-    also = "split particionar separar"
-    label = N_("A | B,C [--kind KIND]")
-    begun = N_("messages from {source} to {target} no longer get through")
-    ended = N_("messages from {source} to {target} get through again")
-    in_force = N_("no messages get through")
-    cure = "/heal {source} {target}"
+    second_example = "/partition s1 -> s2"
+    aliases = "split particionar separar"
+    argument_label = N_("A | B,C [--kind KIND]")
+    start_sentence = N_("messages from {source} to {target} no longer get through")
+    end_sentence = N_("messages from {source} to {target} get through again")
+    active_description = N_("no messages get through")
+    undo_command = "/heal {source} {target}"
 
     @classmethod
-    def read(cls, words: str) -> tuple[Self, ...]:
+    def read(cls, arguments: str) -> tuple[Self, ...]:
         """Parse groups such as `s1 | s2,s3`, or one direction such as `s1 -> s2`."""
-        rest, kind = _kind(words)
-        return tuple(cls(source, target, kind=kind) for source, target in _ways(rest))
+        rest, kind = _split_off_kind(arguments)
+        return tuple(cls(source, target, kind=kind) for source, target in _parse_links(rest))
 
 
 class Delay(LinkFault, frozen=True, tag="delay"):
@@ -117,29 +117,29 @@ class Delay(LinkFault, frozen=True, tag="delay"):
 
     help = N_("delay messages")
     example = "/delay s1 s2 200ms±50"
-    another = "/delay s1 -> s2 1s --kind append"
-    also = "atrasar"
-    label = N_("A B TIME [--kind KIND]")
-    begun = N_("messages from {source} to {target} now take {time} longer")
-    ended = N_("messages from {source} to {target} are back to normal speed")
-    in_force = N_("every message takes {time}{spread} longer")
-    cure = "/delay {source} {target} 0{kind}"
+    second_example = "/delay s1 -> s2 1s --kind append"
+    aliases = "atrasar"
+    argument_label = N_("A B TIME [--kind KIND]")
+    start_sentence = N_("messages from {source} to {target} now take {time} longer")
+    end_sentence = N_("messages from {source} to {target} are back to normal speed")
+    active_description = N_("every message takes {time}{spread} longer")
+    undo_command = "/delay {source} {target} 0{kind}"
 
     @classmethod
-    def read(cls, words: str) -> tuple[Self, ...]:
+    def read(cls, arguments: str) -> tuple[Self, ...]:
         """Parse two roles and a delay, such as `s1 s2 200ms±50`."""
-        ways, amount, kind = _ways_and_amount(words)
+        links, amount, kind = _parse_links_and_amount(arguments)
         seconds, spread = read_delay(amount)
-        return tuple(cls(source, target, kind=kind, seconds=seconds, spread=spread) for source, target in ways)
+        return tuple(cls(source, target, kind=kind, seconds=seconds, spread=spread) for source, target in links)
 
     @property
-    def ends(self) -> bool:
+    def is_undo(self) -> bool:
         """Whether this request ends an active fault: true if the delay is 0."""
         return not self.share or not (self.seconds or self.spread)
 
-    def strike(self, fate: Fate, chance: random.Random) -> Fate:
-        longer = max(0.0, self.seconds + chance.uniform(-self.spread, self.spread))
-        return Fate(tuple(delay + longer for delay in fate.delays), fate.overtaken)
+    def apply_to(self, delivery: Delivery, rng: random.Random) -> Delivery:
+        extra_delay = max(0.0, self.seconds + rng.uniform(-self.spread, self.spread))
+        return Delivery(tuple(delay + extra_delay for delay in delivery.delays), delivery.overtaken)
 
     def event(self, *, on: bool = True) -> FaultChanged:
         """Return the journal event, with the delay in seconds as `amount`."""
@@ -151,12 +151,12 @@ class Drop(LinkFault, frozen=True, tag="drop"):
 
     help = N_("drop some of the messages")
     example = "/drop s1 s2 30% --kind append"
-    another = "/drop s1 -> broker 100%"
-    also = "lose perder"
-    begun = N_("{share} of the messages from {source} to {target} are being lost")
-    ended = N_("messages from {source} to {target} are no longer dropped")
-    in_force = N_("{share} of the messages are lost")
-    cure = "/drop {source} {target} 0%{kind}"
+    second_example = "/drop s1 -> broker 100%"
+    aliases = "lose perder"
+    start_sentence = N_("{share} of the messages from {source} to {target} are being lost")
+    end_sentence = N_("messages from {source} to {target} are no longer dropped")
+    active_description = N_("{share} of the messages are lost")
+    undo_command = "/drop {source} {target} 0%{kind}"
 
 
 class Duplicate(LinkFault, frozen=True, tag="duplicate"):
@@ -164,15 +164,15 @@ class Duplicate(LinkFault, frozen=True, tag="duplicate"):
 
     help = N_("duplicate messages")
     example = "/duplicate s1 s2 10%"
-    another = "/duplicate s1 -> s2 100% --kind ack"
-    also = "duplicar"
-    begun = N_("{share} of the messages from {source} to {target} now arrive twice")
-    ended = N_("messages from {source} to {target} are no longer duplicated")
-    in_force = N_("{share} of the messages arrive twice")
-    cure = "/duplicate {source} {target} 0%{kind}"
+    second_example = "/duplicate s1 -> s2 100% --kind ack"
+    aliases = "duplicar"
+    start_sentence = N_("{share} of the messages from {source} to {target} now arrive twice")
+    end_sentence = N_("messages from {source} to {target} are no longer duplicated")
+    active_description = N_("{share} of the messages arrive twice")
+    undo_command = "/duplicate {source} {target} 0%{kind}"
 
-    def strike(self, fate: Fate, _chance: random.Random) -> Fate:
-        return Fate(fate.delays * 2, fate.overtaken)
+    def apply_to(self, delivery: Delivery, _rng: random.Random) -> Delivery:
+        return Delivery(delivery.delays * 2, delivery.overtaken)
 
 
 class Reorder(LinkFault, frozen=True, tag="reorder"):
@@ -180,17 +180,17 @@ class Reorder(LinkFault, frozen=True, tag="reorder"):
 
     help = N_("deliver messages out of order")
     example = "/reorder s1 -> s2"
-    another = "/reorder s1 s2 30%"
-    also = "reordenar"
-    label = N_("A B [PERCENT] [--kind KIND]")
-    default = "100%"
-    begun = N_("{share} of the messages from {source} to {target} now arrive out of order")
-    ended = N_("messages from {source} to {target} arrive in order again")
-    in_force = N_("{share} of the messages arrive out of order")
-    cure = "/reorder {source} {target} 0%{kind}"
+    second_example = "/reorder s1 s2 30%"
+    aliases = "reordenar"
+    argument_label = N_("A B [PERCENT] [--kind KIND]")
+    default_share = "100%"
+    start_sentence = N_("{share} of the messages from {source} to {target} now arrive out of order")
+    end_sentence = N_("messages from {source} to {target} arrive in order again")
+    active_description = N_("{share} of the messages arrive out of order")
+    undo_command = "/reorder {source} {target} 0%{kind}"
 
-    def strike(self, fate: Fate, _chance: random.Random) -> Fate:
-        return Fate(fate.delays, overtaken=True)
+    def apply_to(self, delivery: Delivery, _rng: random.Random) -> Delivery:
+        return Delivery(delivery.delays, overtaken=True)
 
 
 AnyLinkFault = Partition | Delay | Drop | Duplicate | Reorder
@@ -198,113 +198,113 @@ AnyLinkFault = Partition | Delay | Drop | Duplicate | Reorder
 LINK_FAULTS: tuple[type[AnyLinkFault], ...] = typing.get_args(AnyLinkFault)
 
 
-class Inject(Request, frozen=True, tag="inject"):
+class Inject(ControlRequest, frozen=True, tag="inject"):
     """Activate faults between roles. Each fault replaces the active one of the same class on its link."""
 
     faults: tuple[AnyLinkFault, ...]
 
 
-class Heal(Fault, Request, frozen=True, tag="heal"):
+class Heal(Fault, ControlRequest, frozen=True, tag="heal"):
     """End every fault between roles, or only those on the given ways."""
 
     ways: tuple[tuple[str, str], ...] = ()
 
     help = N_("end all network faults, or those between two roles")
     example = "/heal"
-    another = "/heal s1 s2"
-    label = N_("A B")
-    also = "repair curar reparar"
-    done = N_("All programs can reach each other again: no network fault is active any more.")
+    second_example = "/heal s1 s2"
+    argument_label = N_("A B")
+    aliases = "repair curar reparar"
+    injected_reply = N_("All programs can reach each other again: no network fault is active any more.")
 
     @classmethod
-    def read(cls, words: str) -> Self:
+    def read(cls, arguments: str) -> Self:
         """Parse two roles such as `s1 s2`, or an empty string for all network faults."""
-        if not words:
+        if not arguments:
             return cls()
-        names = words.split()
+        names = arguments.split()
         if len(names) != 2:
             raise UnreadableError(_("Give two names, such as s1 s2, or none to end all network faults."))
-        return cls(tuple(_ways("|".join(names))))
+        return cls(tuple(_parse_links("|".join(names))))
 
 
 class FaultTable:
     """The active faults on the links of one role."""
 
     def __init__(self) -> None:
-        self._by_way: dict[tuple[str, str], tuple[LinkFault, ...]] = {}
+        self._by_link: dict[tuple[str, str], tuple[LinkFault, ...]] = {}
         self.was_used = False
         """Whether there was ever a fault."""
 
-    def put(self, faults: tuple[LinkFault, ...]) -> None:
+    def replace_all(self, faults: tuple[LinkFault, ...]) -> None:
         """Replace all active faults with the given ones."""
-        by_way: dict[tuple[str, str], tuple[LinkFault, ...]] = {}
+        by_link: dict[tuple[str, str], tuple[LinkFault, ...]] = {}
         for fault in faults:
-            way = fault.source, fault.target
-            by_way[way] = (*by_way.get(way, ()), fault)
-        self._by_way = by_way
+            link = fault.source, fault.target
+            by_link[link] = (*by_link.get(link, ()), fault)
+        self._by_link = by_link
         self.was_used |= bool(faults)
 
     @property
     def is_empty(self) -> bool:
         """Whether no fault is active; may be read in any thread."""
-        return not self._by_way
+        return not self._by_link
 
-    def strikes(self, source: str, target: str) -> bool:
+    def affects_link(self, source: str, target: str) -> bool:
         """Whether a fault affects the messages from `source` to `target`."""
-        return (source, target) in self._by_way
+        return (source, target) in self._by_link
 
-    def decide(self, source: str, target: str, kind: Callable[[], str], chance: random.Random) -> Fate:
+    def decide(self, source: str, target: str, kind: Callable[[], str], rng: random.Random) -> Delivery:
         """Decide what happens to one message. `kind` is called only if a fault is limited to one kind of message."""
-        fate = PASSES
-        for fault in self._by_way.get((source, target), ()):
-            if (fault.kind and fault.kind != kind()) or chance.random() >= fault.share:
+        delivery = DELIVERED_AT_ONCE
+        for fault in self._by_link.get((source, target), ()):
+            if (fault.kind and fault.kind != kind()) or rng.random() >= fault.share:
                 continue
-            fate = fault.strike(fate, chance)
-        return fate
+            delivery = fault.apply_to(delivery, rng)
+        return delivery
 
 
-def kinds() -> frozenset[str]:
+def message_kinds() -> frozenset[str]:
     """Return the names of all kinds of messages between roles."""
     messages = *typing.get_args(AnyPeerMessage), *typing.get_args(AnyBackendMessage), *ServiceRequest.__subclasses__()
     return frozenset(str(message.__struct_config__.tag) for message in messages)
 
 
-def _ways_and_amount(text: str, default: str = "") -> tuple[Ways, str, str]:
-    rest, kind = _kind(text)
-    words = rest.replace(ARROW, f" {ARROW} ").split()
-    between = ARROW if ARROW in words else "|"
-    names, amount = [word for word in words[:3] if word != ARROW][:2], words[3:] if ARROW in words else words[2:]
-    if len(names) < 2 or len(amount) > 1 or ARROW in words[::2] or not (amount or default):
+def _parse_links_and_amount(text: str, default: str = "") -> tuple[Links, str, str]:
+    rest, kind = _split_off_kind(text)
+    tokens = rest.replace(ARROW, f" {ARROW} ").split()
+    separator = ARROW if ARROW in tokens else "|"
+    names, amount = [word for word in tokens[:3] if word != ARROW][:2], tokens[3:] if ARROW in tokens else tokens[2:]
+    if len(names) < 2 or len(amount) > 1 or ARROW in tokens[::2] or not (amount or default):
         raise UnreadableError(_("Give two names and a value: s1 s2 for both directions, or s1 -> s2 for one."))
-    return _ways(between.join(names)), (amount or [default])[0], kind
+    return _parse_links(separator.join(names)), (amount or [default])[0], kind
 
 
-def _ways(text: str) -> Ways:
+def _parse_links(text: str) -> Links:
     """Return pairs (source, target) for groups such as `s1 | s2,s3`, or for one direction such as `s1 -> s2`."""
-    one_way = ARROW in text
-    groups = [group.replace(",", " ").split() for group in text.split(ARROW if one_way else "|")]
-    if one_way and (len(groups) != 2 or "|" in text or not all(groups)):
+    is_one_direction = ARROW in text
+    groups = [group.replace(",", " ").split() for group in text.split(ARROW if is_one_direction else "|")]
+    if is_one_direction and (len(groups) != 2 or "|" in text or not all(groups)):
         raise UnreadableError(_("For one direction only, use a single arrow, without |: s1 -> s2."))
     if len(groups) < 2 or not all(groups):
         raise UnreadableError(_("Put | between groups, and commas between names: s1 | s2,s3."))
     names = list(itertools.chain(*groups))
-    if twice := [name for name in names if names.count(name) > 1]:
-        raise UnreadableError(_("{name} is in both groups: put it in only one.", name=twice[0]))
-    pairs = [groups] if one_way else itertools.permutations(groups, 2)
-    return [way for one, other in pairs for way in itertools.product(one, other)]
+    if repeated_names := [name for name in names if names.count(name) > 1]:
+        raise UnreadableError(_("{name} is in both groups: put it in only one.", name=repeated_names[0]))
+    pairs = [groups] if is_one_direction else itertools.permutations(groups, 2)
+    return [link for senders, receivers in pairs for link in itertools.product(senders, receivers)]
 
 
-def _kind(text: str) -> tuple[str, str]:
+def _split_off_kind(text: str) -> tuple[str, str]:
     """Split the user's input into the part before `--kind` and the kind of message after it."""
     rest, flag, tail = text.partition(KIND_FLAG)
     if not flag:
         return text, ""
-    words = tail.replace("=", " ").split()
-    if len(words) != 1 or words[0] not in kinds():
+    tokens = tail.replace("=", " ").split()
+    if len(tokens) != 1 or tokens[0] not in message_kinds():
         raise UnreadableError(
             _(
                 "After {flag}, give a message type (for example: append, ack or publish). Press Tab to list them all.",
                 flag=KIND_FLAG,
             )
         )
-    return rest, words[0]
+    return rest, tokens[0]

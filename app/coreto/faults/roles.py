@@ -7,23 +7,23 @@ from typing import ClassVar, Literal, Protocol, Self
 
 import msgspec
 
-from coreto.faults.fault import Fault, Request
+from coreto.faults.fault import ControlRequest, Fault
 from coreto.journal.events import FaultChanged
 from coreto.texts import N_, _
 from coreto.texts.quantities import UnreadableError, read_duration, read_jump, read_ppm
 
-Cut = Literal["before-persist", "after-persist", "mid-batch"]
-"""The point in the next write at which a server is killed (see `CUTS`)."""
-CUTS: dict[str, str] = {
+KillPoint = Literal["before-persist", "after-persist", "mid-batch"]
+"""The point in the next write at which a server is killed (see `KILL_POINTS`)."""
+KILL_POINTS: dict[str, str] = {
     "before-persist": N_("before its next write is stored"),
     "after-persist": N_("when its next write is stored, before it sends any message about it"),
     "mid-batch": N_("when its next write is stored and the first message about it is on its way"),
 }
-CUT_FLAG = "--at"
+KILL_POINT_FLAG = "--at"
 BLANK_FLAG = "--blank-disk"
 
 
-class Lives(Protocol):
+class RoleControl(Protocol):
     """The actions that faults can request from the cluster."""
 
     def send_fault(self, fault: RoleFault) -> None:
@@ -39,19 +39,19 @@ class Lives(Protocol):
     def resume(self, name: str) -> None: ...
 
 
-class Disk(Protocol):
+class FaultyDisk(Protocol):
     """The settings of a server's disk that faults can change."""
 
-    cut: Cut | None
+    cut: KillPoint | None
     slow_seconds: float
     is_full: bool
 
 
-class Server(Protocol):
+class FaultyServer(Protocol):
     """The parts of a server that faults can change."""
 
     @property
-    def disk(self) -> Disk: ...
+    def disk(self) -> FaultyDisk: ...
 
     def skew(self, seconds: float) -> None:
         """Make the application clock jump."""
@@ -60,31 +60,31 @@ class Server(Protocol):
         """From now on, make the application clock gain `ppm` microseconds a second."""
 
 
-class Reader(Protocol):
+class ArgumentParser(Protocol):
     """Parses the argument that follows a role's name in a command; raises `UnreadableError` if the argument is not
     valid."""
 
-    def __call__(self, words: str, /) -> object: ...
+    def __call__(self, argument: str, /) -> object: ...
 
 
-class RoleFault(Fault, Request, frozen=True):
+class RoleFault(Fault, ControlRequest, frozen=True):
     """A fault that affects the role `name`."""
 
     name: str
 
-    reader: ClassVar[Reader]
+    parse_argument: ClassVar[ArgumentParser]
     amount = 0.0
     """Seconds or parts per million."""
-    undone: ClassVar[str] = ""
+    ended_reply: ClassVar[str] = ""
     """The text that the prompt shows after an amount of 0 has ended the fault."""
     needs_running: ClassVar[bool] = True
     ends_with_comparison: ClassVar[bool] = False
     """Whether the fault ends when the coordinator has compared the server's clock with the others."""
 
     @classmethod
-    def read(cls, name: str, words: str) -> Self:
+    def read(cls, name: str, argument: str) -> Self:
         """Parse the user's input; raise `UnreadableError` if it is not valid."""
-        return cls(name, *([cls.reader(words)] if cls.label else []))
+        return cls(name, *([cls.parse_argument(argument)] if cls.argument_label else []))
 
     @property
     def kind(self) -> str:
@@ -92,78 +92,81 @@ class RoleFault(Fault, Request, frozen=True):
         return ""
 
     @property
-    def ends(self) -> bool:
+    def is_undo(self) -> bool:
         """Whether this request ends an active fault."""
-        return bool(self.undone) and not self.amount
+        return bool(self.ended_reply) and not self.amount
 
     @property
     def needs_server(self) -> bool:
         """Whether this fault can only be injected into servers."""
-        return self.harms != "life" or bool(self.kind)
+        return self.affects != "life" or bool(self.kind)
 
     def parts(self) -> list[RoleFault]:
         """Return one fault for each role that this request names."""
         names = [name for name in dict.fromkeys(self.name.split(",")) if name] or [self.name]
         return [msgspec.structs.replace(self, name=name) for name in names]
 
-    def do(self, lives: Lives) -> None:
+    def inject(self, roles: RoleControl) -> None:
         """Inject the fault."""
-        lives.send_fault(self)
+        roles.send_fault(self)
 
-    def strike(self, server: Server) -> None:
+    def apply_to(self, server: FaultyServer) -> None:
         """Apply the fault to the server; called in the server's thread."""
 
-    def added_to(self, _former: Self) -> Self:
+    def added_to(self, _active_fault: Self) -> Self:
         """Return this fault combined with an active one of the same class."""
         return self
 
     def event(self) -> FaultChanged:
-        code, on = self.code(), not self.ends
+        code, on = self.code(), not self.is_undo
         return FaultChanged(role="cluster", fault=code, target=self.name, on=on, amount=self.amount, kind=self.kind)
 
     def reply(self) -> str:
         """Return the text that the prompt shows after the fault is injected or ended."""
-        return " ".join(part.fill(part.undone if part.ends else part.done, part.event()) for part in self.parts())
+        return " ".join(
+            part.format_sentence(part.ended_reply if part.is_undo else part.injected_reply, part.event())
+            for part in self.parts()
+        )
 
 
-def _read_cut(words: str) -> str | None:
-    flag, _equals, cut = words.replace("=", " ", 1).partition(" ")
-    if words and (flag != CUT_FLAG or cut.strip() not in CUTS):
+def _read_kill_point(argument: str) -> str | None:
+    flag, _equals, cut = argument.replace("=", " ", 1).partition(" ")
+    if argument and (flag != KILL_POINT_FLAG or cut.strip() not in KILL_POINTS):
         raise UnreadableError(
             _(
                 "Use {flag} to choose when the server is killed. Possible values: {cuts}.",
-                flag=CUT_FLAG,
-                cuts=", ".join(CUTS),
+                flag=KILL_POINT_FLAG,
+                cuts=", ".join(KILL_POINTS),
             )
         )
     return cut.strip() or None
 
 
-def _read_blank(words: str) -> bool:
-    if words not in ("", BLANK_FLAG):
-        raise UnreadableError(_("'{word}' is not an option here: use {flag}.", word=words, flag=BLANK_FLAG))
-    return bool(words)
+def _read_blank(argument: str) -> bool:
+    if argument not in ("", BLANK_FLAG):
+        raise UnreadableError(_("'{word}' is not an option here: use {flag}.", word=argument, flag=BLANK_FLAG))
+    return bool(argument)
 
 
 class Kill(RoleFault, frozen=True, tag="kill"):
     """Kill a role immediately, or a server during its next write."""
 
-    cut: Cut | None = None
+    cut: KillPoint | None = None
     help = N_("kill a program now, or at its next write")
     example = "/kill s3 --at after-persist"
-    also = "matar"
-    label = N_("--at POINT")
-    choices = tuple(f"{CUT_FLAG} {cut}" for cut in CUTS)
-    reader = staticmethod(_read_cut)
-    done = N_("{name} was killed: type /restart {name} to start it again.")
-    begun = N_("somebody kills {target}")
-    in_force = N_("was killed; type /restart to start it again")
+    aliases = "matar"
+    argument_label = N_("--at POINT")
+    choices = tuple(f"{KILL_POINT_FLAG} {cut}" for cut in KILL_POINTS)
+    parse_argument = staticmethod(_read_kill_point)
+    injected_reply = N_("{name} was killed: type /restart {name} to start it again.")
+    start_sentence = N_("somebody kills {target}")
+    active_description = N_("was killed; type /restart to start it again")
     variants: ClassVar[dict[str, str]] = {
-        done: N_("{name} will be killed {when}."),
-        begun: N_("injected fault: {target} will be killed {when}"),
-        in_force: N_("will be killed {when}"),
+        injected_reply: N_("{name} will be killed {when}."),
+        start_sentence: N_("injected fault: {target} will be killed {when}"),
+        active_description: N_("will be killed {when}"),
     }
-    moments = CUTS
+    moment_phrases = KILL_POINTS
 
     @property
     def kind(self) -> str:
@@ -171,10 +174,10 @@ class Kill(RoleFault, frozen=True, tag="kill"):
         immediately."""
         return self.cut or ""
 
-    def do(self, lives: Lives) -> None:
-        lives.send_fault(self) if self.cut else lives.kill(self.name)
+    def inject(self, roles: RoleControl) -> None:
+        roles.send_fault(self) if self.cut else roles.kill(self.name)
 
-    def strike(self, server: Server) -> None:
+    def apply_to(self, server: FaultyServer) -> None:
         server.disk.cut = self.cut
 
 
@@ -185,19 +188,19 @@ class Restart(RoleFault, frozen=True, tag="restart"):
     blank_disk: bool = False
     help = N_("restart a program, or start a server with a blank disk")
     example = "/restart s3"
-    another = "/restart s3 --blank-disk"
-    also = "start reiniciar"
-    label = N_("--blank-disk")
+    second_example = "/restart s3 --blank-disk"
+    aliases = "start reiniciar"
+    argument_label = N_("--blank-disk")
     choices = (BLANK_FLAG,)
-    reader = staticmethod(_read_blank)
-    done = N_("{name} is running again.")
-    begun = N_("somebody restarts {target}")
+    parse_argument = staticmethod(_read_blank)
+    injected_reply = N_("{name} is running again.")
+    start_sentence = N_("somebody restarts {target}")
     variants: ClassVar[dict[str, str]] = {
-        done: N_(
+        injected_reply: N_(
             "{name} is running again with a blank disk: it is a new replica, which copies the log and replaces "
             "the old one."
         ),
-        begun: N_("somebody restarts {target} on a blank disk"),
+        start_sentence: N_("somebody restarts {target} on a blank disk"),
     }
     needs_running = False
 
@@ -206,8 +209,8 @@ class Restart(RoleFault, frozen=True, tag="restart"):
         """`blank_disk` if the server starts without its data, otherwise an empty string."""
         return "blank_disk" if self.blank_disk else ""
 
-    def do(self, lives: Lives) -> None:
-        lives.restart(self.name, blank_disk=self.blank_disk)
+    def inject(self, roles: RoleControl) -> None:
+        roles.restart(self.name, blank_disk=self.blank_disk)
 
 
 class Pause(RoleFault, frozen=True, tag="pause"):
@@ -215,16 +218,16 @@ class Pause(RoleFault, frozen=True, tag="pause"):
 
     help = N_("pause a program")
     example = "/pause s2"
-    another = "/pause broker"
-    also = "pausar"
-    done = N_("{name} is paused: type /resume {name} to continue.")
-    begun = N_("somebody pauses {target}")
-    ended = N_("{target} resumes")
-    in_force = N_("is paused; type /resume to continue")
-    cure = "/resume {target}"
+    second_example = "/pause broker"
+    aliases = "pausar"
+    injected_reply = N_("{name} is paused: type /resume {name} to continue.")
+    start_sentence = N_("somebody pauses {target}")
+    end_sentence = N_("{target} resumes")
+    active_description = N_("is paused; type /resume to continue")
+    undo_command = "/resume {target}"
 
-    def do(self, lives: Lives) -> None:
-        lives.pause(self.name)
+    def inject(self, roles: RoleControl) -> None:
+        roles.pause(self.name)
 
 
 class Resume(RoleFault, frozen=True, tag="resume"):
@@ -232,16 +235,16 @@ class Resume(RoleFault, frozen=True, tag="resume"):
 
     help = N_("resume a paused program")
     example = "/resume s2"
-    another = "/resume broker"
-    also = "continue continuar retomar"
-    done = N_("{name} has resumed.")
+    second_example = "/resume broker"
+    aliases = "continue continuar retomar"
+    injected_reply = N_("{name} has resumed.")
 
     def event(self) -> FaultChanged:
         """Return the journal event for the end of the pause."""
         return msgspec.structs.replace(Pause(self.name).event(), on=False)
 
-    def do(self, lives: Lives) -> None:
-        lives.resume(self.name)
+    def inject(self, roles: RoleControl) -> None:
+        roles.resume(self.name)
 
 
 class Skew(RoleFault, frozen=True, tag="skew"):
@@ -250,22 +253,22 @@ class Skew(RoleFault, frozen=True, tag="skew"):
     amount: float = msgspec.field(name="seconds")
     help = N_("make the clock of a server jump")
     example = "/skew s1 +5s"
-    another = "/skew s1,s2 -1min"
-    also = "adiantar"
-    label = N_("DURATION")
-    reader = staticmethod(read_jump)
-    done = undone = N_("The clock of {name} jumped by {shift}.")
-    begun = N_("somebody makes the clock of {target} jump by {shift}")
-    in_force = N_("its clock jumped by {shift}; the coordinator corrects it at the next comparison")
-    harms = "clock"
+    second_example = "/skew s1,s2 -1min"
+    aliases = "adiantar"
+    argument_label = N_("DURATION")
+    parse_argument = staticmethod(read_jump)
+    injected_reply = ended_reply = N_("The clock of {name} jumped by {shift}.")
+    start_sentence = N_("somebody makes the clock of {target} jump by {shift}")
+    active_description = N_("its clock jumped by {shift}; the coordinator corrects it at the next comparison")
+    affects = "clock"
     ends_with_comparison = True
 
-    def strike(self, server: Server) -> None:
+    def apply_to(self, server: FaultyServer) -> None:
         server.skew(self.amount)
 
-    def added_to(self, former: Self) -> Self:
+    def added_to(self, active_fault: Self) -> Self:
         """Return a fault whose jump is the sum of this fault's jump and the active fault's jump."""
-        return msgspec.structs.replace(self, amount=former.amount + self.amount)
+        return msgspec.structs.replace(self, amount=active_fault.amount + self.amount)
 
 
 class Drift(RoleFault, frozen=True, tag="drift"):
@@ -274,19 +277,19 @@ class Drift(RoleFault, frozen=True, tag="drift"):
     amount: float = msgspec.field(name="ppm")
     help = N_("make a server's clock run fast or slow")
     example = "/drift s1 +300ppm"
-    another = "/drift s1 0ppm"
-    also = "deriva"
-    label = N_("PPM")
-    reader = staticmethod(read_ppm)
-    done = N_("The clock of {name} gains {drift} microseconds per second.")
-    undone = N_("The clock of {name} no longer drifts.")
-    begun = N_("the clock of {target} now gains {drift} microseconds per second")
-    ended = N_("the clock of {target} no longer drifts")
-    in_force = N_("its clock gains {drift} microseconds per second")
-    cure = "/drift {target} 0ppm"
-    harms = "clock"
+    second_example = "/drift s1 0ppm"
+    aliases = "deriva"
+    argument_label = N_("PPM")
+    parse_argument = staticmethod(read_ppm)
+    injected_reply = N_("The clock of {name} gains {drift} microseconds per second.")
+    ended_reply = N_("The clock of {name} no longer drifts.")
+    start_sentence = N_("the clock of {target} now gains {drift} microseconds per second")
+    end_sentence = N_("the clock of {target} no longer drifts")
+    active_description = N_("its clock gains {drift} microseconds per second")
+    undo_command = "/drift {target} 0ppm"
+    affects = "clock"
 
-    def strike(self, server: Server) -> None:
+    def apply_to(self, server: FaultyServer) -> None:
         server.drift(self.amount)
 
 
@@ -296,19 +299,19 @@ class SlowDisk(RoleFault, frozen=True, tag="slow_disk"):
     amount: float = msgspec.field(name="seconds")
     help = N_("slow down the disk of a server")
     example = "/slow-disk s1 50ms"
-    another = "/slow-disk s1 0"
-    also = "disco-lento"
-    label = N_("DURATION")
-    reader = staticmethod(read_duration)
-    done = N_("Every write to the disk of {name} takes {time} longer.")
-    undone = N_("The disk of {name} is back to normal speed.")
-    begun = N_("every write to the disk of {target} now takes {time} longer")
-    ended = N_("the disk of {target} is back to normal speed")
-    in_force = N_("every write to its disk takes {time} longer")
-    cure = "/slow-disk {target} 0"
-    harms = "disk"
+    second_example = "/slow-disk s1 0"
+    aliases = "disco-lento"
+    argument_label = N_("DURATION")
+    parse_argument = staticmethod(read_duration)
+    injected_reply = N_("Every write to the disk of {name} takes {time} longer.")
+    ended_reply = N_("The disk of {name} is back to normal speed.")
+    start_sentence = N_("every write to the disk of {target} now takes {time} longer")
+    end_sentence = N_("the disk of {target} is back to normal speed")
+    active_description = N_("every write to its disk takes {time} longer")
+    undo_command = "/slow-disk {target} 0"
+    affects = "disk"
 
-    def strike(self, server: Server) -> None:
+    def apply_to(self, server: FaultyServer) -> None:
         server.disk.slow_seconds = self.amount
 
 
@@ -317,14 +320,14 @@ class FillDisk(RoleFault, frozen=True, tag="fill_disk"):
 
     help = N_("fill the disk of a server")
     example = "/fill-disk s1"
-    another = "/fill-disk s2"
-    also = "encher-disco"
-    done = N_("The next write to the disk of {name} will fail, as if the disk were full.")
-    begun = N_("injected fault: the disk of {target} is full")
-    in_force = N_("its next write will fail, as if the disk were full")
-    harms = "disk"
+    second_example = "/fill-disk s2"
+    aliases = "encher-disco"
+    injected_reply = N_("The next write to the disk of {name} will fail, as if the disk were full.")
+    start_sentence = N_("injected fault: the disk of {target} is full")
+    active_description = N_("its next write will fail, as if the disk were full")
+    affects = "disk"
 
-    def strike(self, server: Server) -> None:
+    def apply_to(self, server: FaultyServer) -> None:
         server.disk.is_full = True
 
 

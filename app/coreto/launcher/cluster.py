@@ -17,7 +17,7 @@ from typing import Any, NamedTuple, Protocol
 import msgspec
 from msgspec.structs import replace
 
-from coreto.faults.fault import Request
+from coreto.faults.fault import ControlRequest
 from coreto.faults.roles import Restart
 from coreto.journal.file import fan_out
 from coreto.journal.sink import Ring, Sink, nowhere
@@ -323,13 +323,13 @@ class Cluster:
             self._supervisor.injector.handle(request)
         return {"done": True}
 
-    def _handle_request(self, request: Request) -> dict[str, Any]:
+    def _handle_request(self, request: ControlRequest) -> dict[str, Any]:
         try:
             return self._dispatch(request)
         finally:
             self._supervisor.publish()  # before the reply, after which its receiver may ask another thread
 
-    def _dispatch(self, request: Request) -> dict[str, Any]:
+    def _dispatch(self, request: ControlRequest) -> dict[str, Any]:
         match request:
             case Info():
                 return self.info()

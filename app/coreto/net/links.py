@@ -14,7 +14,7 @@ from collections.abc import Callable
 
 import zmq
 
-from coreto.faults.links import Fate, FaultTable
+from coreto.faults.links import Delivery, FaultTable
 from coreto.net.own_address import with_host
 from coreto.net.sockets import QUEUE_MESSAGES, Frames, Socket, receive_all, send
 from coreto.wire.message_head import service_of
@@ -133,12 +133,14 @@ class Lane:
         self._target = target
         self._random = random.Random(f"{SEED} {source} {target}")
         self._delayed: deque[tuple[float, Frames]] = deque()
-        self._reordered: tuple[float, Fate, Frames] | None = None
+        self._reordered: tuple[float, Delivery, Frames] | None = None
 
     @property
     def is_clear(self) -> bool:
         """Whether a new message would be delivered immediately."""
-        return not self._delayed and self._reordered is None and not self._faults.strikes(self._source, self._target)
+        return (
+            not self._delayed and self._reordered is None and not self._faults.affects_link(self._source, self._target)
+        )
 
     def add(self, frames: Frames, now: float) -> None:
         """Add a message; its last frame is the body."""
@@ -171,7 +173,7 @@ class Lane:
             self._reordered = None
             self._delay(decision, frames, now)
 
-    def _delay(self, decision: Fate, frames: Frames, now: float) -> None:
+    def _delay(self, decision: Delivery, frames: Frames, now: float) -> None:
         for delay in decision.delays:
             self._delayed.append((now + delay, frames))
 

@@ -20,11 +20,11 @@ SUBSTITUTES = {"✓": "+", "…": "...", "│": "|", "→": "->", "·": "-", "�
 """Replacements for our own signs, if the encoding of a stream lacks them."""
 
 TAB = "    "
-_UNSEEN_CATEGORIES = frozenset({"Cc", "Cf", "Cn", "Co", "Cs", "Zl", "Zp"})
-_UNSEEN = frozenset("\u034f\u115f\u1160\u17b4\u17b5\u180b\u180c\u180d\u2800\u3164\uffa0")
+_INVISIBLE_CATEGORIES = frozenset({"Cc", "Cf", "Cn", "Co", "Cs", "Zl", "Zp"})
+_INVISIBLE_CHARACTERS = frozenset("\u034f\u115f\u1160\u17b4\u17b5\u180b\u180c\u180d\u2800\u3164\uffa0")
 """Invisible characters that Unicode calls letters or marks."""
 
-_PICTURES = 0x2400
+_CONTROL_PICTURES = 0x2400
 """The Unicode symbols for the C0 control characters begin here: ESC becomes ␛."""
 
 _ESCAPE = re.compile(r"\x1b(?:\[[0-9;?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[@-Z\\-_])|[\x00\x07\x08]|\r(?=\n)")
@@ -36,9 +36,9 @@ _EMOJI_MODIFIERS = frozenset("\ufe0f\U0001f3fb\U0001f3fc\U0001f3fd\U0001f3fe\U00
 
 def visible(text: str) -> str:
     """Return one line of text with control and invisible characters replaced by visible symbols."""
-    if text.isprintable() and (text.isascii() or _UNSEEN.isdisjoint(text)):
+    if text.isprintable() and (text.isascii() or _INVISIBLE_CHARACTERS.isdisjoint(text)):
         return text
-    return "".join(_sign(text, place) for place in range(len(text)))
+    return "".join(_visible_character(text, index) for index in range(len(text)))
 
 
 def visible_lines(text: str) -> list[str]:
@@ -69,40 +69,40 @@ def write_lines(stream: TextIO, lines: Iterable[str], *, before: str = "", after
     Characters that the stream cannot encode are escaped. On a terminal, control characters in the lines are replaced by
     symbols.
     """
-    harmless = map(visible, lines) if stream.isatty() else lines
-    shown = "".join(f"{before}{line}{after}\n" for line in harmless)
+    safe_lines = map(visible, lines) if stream.isatty() else lines
+    text = "".join(f"{before}{line}{after}\n" for line in safe_lines)
     encoding = stream.encoding or "utf-8"
     try:
-        shown.encode(encoding)
+        text.encode(encoding)
     except UnicodeEncodeError:
         for sign, substitute in SUBSTITUTES.items():
-            shown = shown.replace(sign, substitute)
-        shown = shown.encode(encoding, "backslashreplace").decode(encoding)
-    stream.write(shown)
+            text = text.replace(sign, substitute)
+        text = text.encode(encoding, "backslashreplace").decode(encoding)
+    stream.write(text)
     stream.flush()
 
 
-def _sign(text: str, place: int) -> str:
-    character = text[place]
+def _visible_character(text: str, index: int) -> str:
+    character = text[index]
     code = ord(character)
     if character == "\t":
         return TAB
     if code < 0x20:
-        return chr(_PICTURES + code)
+        return chr(_CONTROL_PICTURES + code)
     if code == 0x7F:
         return "␡"
-    if character == _JOINER and _joins_emoji(text, place):
+    if character == _JOINER and _joins_emoji(text, index):
         return character
-    if character in _UNSEEN or unicodedata.category(character) in _UNSEEN_CATEGORIES:
+    if character in _INVISIBLE_CHARACTERS or unicodedata.category(character) in _INVISIBLE_CATEGORIES:
         return _escape(code)
     return character
 
 
-def _joins_emoji(text: str, place: int) -> bool:
-    """Whether the zero-width joiner at `place` joins two emoji into one."""
-    if not 0 < place < len(text) - 1:
+def _joins_emoji(text: str, index: int) -> bool:
+    """Whether the zero-width joiner at `index` joins two emoji into one."""
+    if not 0 < index < len(text) - 1:
         return False
-    before, after = text[place - 1], text[place + 1]
+    before, after = text[index - 1], text[index + 1]
     return (before in _EMOJI_MODIFIERS or unicodedata.category(before) == "So") and (
         unicodedata.category(after) == "So"
     )

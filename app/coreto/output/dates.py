@@ -23,9 +23,9 @@ class MomentError(ValueError):
 def read_moment(text: str) -> float:
     """Convert a time to Unix seconds. The time may be written as Unix seconds, as an ISO date and time, as a time today
     (HH:MM or HH:MM:SS), or as `now`."""
-    value = datetime.now().timestamp() if text == "now" else _float(text)
+    value = datetime.now().timestamp() if text == "now" else _read_number(text)
     if value is None:
-        value = _calendar(text)
+        value = _read_iso_time(text)
     if value is None or not 0 <= value <= TIME_MAX:
         raise MomentError(_("I can't read '{text}' as a time: try 12:00:00, 2025-03-01T12:00:00 or `now`", text=text))
     return value
@@ -66,7 +66,7 @@ def time_of_day(value: object) -> str:
         return "-"
 
 
-def _float(text: str) -> float | None:
+def _read_number(text: str) -> float | None:
     try:
         value = float(text)
     except ValueError:
@@ -74,11 +74,11 @@ def _float(text: str) -> float | None:
     return value if math.isfinite(value) else None
 
 
-def _calendar(text: str) -> float | None:
+def _read_iso_time(text: str) -> float | None:
     today = f"{date.today().isoformat()}T{text}"
-    for written in (text, today):
+    for iso_text in (text, today):
         try:
-            return datetime.fromisoformat(written).timestamp()
+            return datetime.fromisoformat(iso_text).timestamp()
         except (ValueError, OverflowError, OSError):
             continue
     return None

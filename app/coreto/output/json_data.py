@@ -19,7 +19,7 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from coreto.output.results import Done, Drawing, Facts, Leave, Messages, Result, Rows, Sent, Spoken
+from coreto.output.results import ChatMessage, Done, Drawing, Facts, Leave, Messages, Result, Rows, Sent
 from coreto.texts import ExplainedError
 
 
@@ -30,7 +30,10 @@ def data_of(result: Result) -> dict[str, Any]:
         case Rows():
             keys = [column.key for column in result.columns]
             rows = [dict(zip(keys, row, strict=True)) for row in result.rows]
-            return {"title": result.title, "rows": rows, **({"facts": result.facts} if result.facts else {})}
+            data: dict[str, Any] = {"title": result.title, "rows": rows}
+            if result.facts:
+                data["facts"] = result.facts
+            return data
         case Facts():
             return {"title": result.title, "facts": {fact.key: fact.value for fact in result.facts}}
         case Drawing():
@@ -42,7 +45,7 @@ def data_of(result: Result) -> dict[str, Any]:
             messages = [message_data(item) for item in result.messages]
             return {"title": result.title, "messages": messages, **_greeting(result)}
         case Sent():
-            return {"done": result.text, "message": {**message_data(result.spoken), "seq": result.seq}}
+            return {"done": result.text, "message": {**message_data(result.message), "seq": result.seq}}
         case Leave():
             return {"leave": True}
 
@@ -51,16 +54,29 @@ def _greeting(result: Done | Messages) -> dict[str, str]:
     return {"greeting": result.greeting} if result.greeting else {}
 
 
-def message_data(spoken: Spoken) -> dict[str, Any]:
-    keys = ("place", "user", "message", "time", "direct", "confirmed", "clock")
-    marks = {mark: True for mark in ("by_teacher", "private") if getattr(spoken, mark)}
-    return {key: getattr(spoken, key) for key in keys} | marks
+def message_data(message: ChatMessage) -> dict[str, Any]:
+    data: dict[str, Any] = {
+        "place": message.conversation,
+        "user": message.user,
+        "message": message.message,
+        "time": message.time,
+        "direct": message.direct,
+        "confirmed": message.confirmed,
+        "clock": message.clock,
+    }
+    if message.by_teacher:
+        data["by_teacher"] = True
+    if message.private:
+        data["private"] = True
+    return data
 
 
 def error_data(error: Exception, status: int) -> dict[str, Any]:
     """Return an error and its exit status as data."""
-    code = error.code if isinstance(error, ExplainedError) else ""
-    return {"error": str(error), "status": status, **({"code": code} if code else {})}
+    data: dict[str, Any] = {"error": str(error), "status": status}
+    if isinstance(error, ExplainedError) and error.code:
+        data["code"] = error.code
+    return data
 
 
 def as_json(data: dict[str, Any]) -> str:

@@ -23,31 +23,31 @@ COLUMNS_MIN = 20
 _COMMAND = re.compile(r"((?<!\S)`[^`]+`\S* ?)")
 
 
-def fold_line(line: Line, columns: int, sign: str = CONTINUATION) -> list[Line]:
-    """Wrap a line at `columns`; 0 means no limit. Continuation lines begin with `sign`."""
+def fold_line(line: Line, columns: int, prefix: str = CONTINUATION) -> list[Line]:
+    """Wrap a line at `columns`; 0 means no limit. Continuation lines begin with `prefix`."""
     if columns < COLUMNS_MIN or sum(width(text) for _style, text in line) <= columns:
         return [line]
     lines: list[Line] = [[]]
-    taken = 0
-    for style, piece in _pieces(line, columns - width(sign), keeps_commands=sign == INDENT):
-        if taken and taken + width(piece.rstrip()) > columns:
-            lines.append([("note" if sign.strip() else "", sign)])
-            taken = width(sign)
+    used_columns = 0
+    for style, piece in _pieces(line, columns - width(prefix), keeps_commands=prefix == INDENT):
+        if used_columns and used_columns + width(piece.rstrip()) > columns:
+            lines.append([("note" if prefix.strip() else "", prefix)])
+            used_columns = width(prefix)
         lines[-1].append((style, piece))
-        taken += width(piece)
+        used_columns += width(piece)
     return lines
 
 
-def _pieces(line: Line, most: int, *, keeps_commands: bool) -> Iterator[Fragment]:
+def _pieces(line: Line, max_columns: int, *, keeps_commands: bool) -> Iterator[Fragment]:
     """With `keeps_commands`, a command in backticks counts as one word if it fits into a line."""
     for style, text in line:
         for span in _COMMAND.split(text) if keeps_commands else [text]:
-            is_whole = keeps_commands and _COMMAND.fullmatch(span) and width(span) <= most
-            for word in [span] if is_whole else _words(span):
-                yield from ((style, part) for part in _cut(word, most))
+            is_whole = keeps_commands and _COMMAND.fullmatch(span) and width(span) <= max_columns
+            for word in [span] if is_whole else _split_after_spaces(span):
+                yield from ((style, part) for part in _split_long_word(word, max_columns))
 
 
-def _words(text: str) -> Iterator[str]:
+def _split_after_spaces(text: str) -> Iterator[str]:
     start = 0
     while start < len(text):
         space = text.find(" ", start)
@@ -56,13 +56,13 @@ def _words(text: str) -> Iterator[str]:
         start = end
 
 
-def _cut(word: str, most: int) -> Iterator[str]:
-    part, taken = "", 0
+def _split_long_word(word: str, max_columns: int) -> Iterator[str]:
+    part, used_columns = "", 0
     for character in word:
-        wide = width(character)
-        if part and taken + wide > most and wide:
+        character_width = width(character)
+        if part and used_columns + character_width > max_columns and character_width:
             yield part
-            part, taken = "", 0
+            part, used_columns = "", 0
         part += character
-        taken += wide
+        used_columns += character_width
     yield part

@@ -8,7 +8,7 @@ from itertools import count
 
 from coreto.output.control_characters import visible, width
 from coreto.output.results import Column, Rows
-from coreto.output.tables import folded, table_lines
+from coreto.output.tables import table_lines, wrap_text
 from coreto.texts import _
 
 COLUMNS_MAX = 88
@@ -26,7 +26,7 @@ _BLOCK = re.compile(
 """The parts of Markdown that our pages use."""
 _PICTURE = re.compile(r"!\[([^]]*)\]\([^)]*\)")
 _LINK = re.compile(r"\[([^]]+)\]\([^)]*\)")
-_STRESS = re.compile(r"(`[^`]*`)|\*")
+_EMPHASIS = re.compile(r"(`[^`]*`)|\*")
 """Asterisks, but not those in a command."""
 _LINKS = re.compile(r"^(?:\[[^]]+\]\([^)]*\)(?: · )?)+\n\n", re.MULTILINE)
 """A paragraph that contains only links."""
@@ -34,17 +34,17 @@ _TAGS = re.compile(r"<summary>(.*)</summary>|</?details>|\A<!--.*-->\n")
 _CELL = re.compile(r"(?<!\\)\|")
 
 
-def readable(text: str, room: int) -> Iterator[str]:
-    """Yield a page of Markdown as lines of at most `room` columns; only code may be wider."""
+def markdown_lines(text: str, max_columns: int) -> Iterator[str]:
+    """Yield a page of Markdown as lines of at most `max_columns` columns; only code may be wider."""
     numbers = count(1)
-    before = ""
+    previous_kind = ""
     text = _TAGS.sub(lambda tag: f"## {tag[1]}" if tag[1] else "", _LINKS.sub("", text))
     for block in _BLOCK.finditer(text):
         kind = str(block.lastgroup)
-        if before and (kind, before) != ("item", "item"):
+        if previous_kind and (kind, previous_kind) != ("item", "item"):
             yield ""
             numbers = count(1)
-        before = kind
+        previous_kind = kind
         content = block[kind].rstrip()
         match kind:
             case "typed":
@@ -52,48 +52,48 @@ def readable(text: str, room: int) -> Iterator[str]:
             case "indented":
                 yield from content.split("\n")
             case "table":
-                yield from _table(content, room)
+                yield from _table(content, max_columns)
             case "heading":
                 yield from underlined(_plain(content))
             case "item":
-                yield from _item(block["mark"], next(numbers), content, room)
+                yield from _item(block["mark"], next(numbers), content, max_columns)
             case _:
-                yield from hanging("", _plain(content), room)
+                yield from hanging_indent("", _plain(content), max_columns)
 
 
-def _item(mark: str, number: int, content: str, room: int) -> Iterator[str]:
+def _item(mark: str, number: int, content: str, max_columns: int) -> Iterator[str]:
     """Yield the lines of a list item. If the item is a question in bold, its answer begins on a new line."""
     if mark == "- ":
-        yield from hanging(mark, _plain(content), room)
+        yield from hanging_indent(mark, _plain(content), max_columns)
         return
     question, _mark, answer = content.partition("** ") if content.startswith("**") else (content, "", "")
-    yield from hanging(f"{number}. ", _plain(question), room)
-    yield from hanging("   ", _plain(answer), room) if answer else ()
+    yield from hanging_indent(f"{number}. ", _plain(question), max_columns)
+    yield from hanging_indent("   ", _plain(answer), max_columns) if answer else ()
 
 
 def _plain(text: str) -> str:
     text = _PICTURE.sub(lambda picture: _("(picture: {title})", title=picture[1]), text)
-    return visible(" ".join(_STRESS.sub(lambda found: found[1] or "", _LINK.sub(r"\1", text)).split()))
+    return visible(" ".join(_EMPHASIS.sub(lambda match: match[1] or "", _LINK.sub(r"\1", text)).split()))
 
 
-def _table(text: str, room: int) -> Iterator[str]:
+def _table(text: str, max_columns: int) -> Iterator[str]:
     """Yield the lines of a table. If it is too wide, it becomes a list."""
     heading, _line, *rows = [
         [_plain(cell).replace("\\|", "|") for cell in _CELL.split(line.strip()[1:-1])] for line in text.split("\n")
     ]
     lines = table_lines(Rows("", tuple(Column(name, name) for name in heading), tuple(map(tuple, rows))), columns=0)
-    if max(map(width, lines)) <= room:
+    if max(map(width, lines)) <= max_columns:
         yield from lines
         return
     for first, *others in rows:
-        yield from hanging("- ", first, room)
+        yield from hanging_indent("- ", first, max_columns)
         for label, cell in zip(heading[1:], others, strict=True):
-            yield from hanging("    ", f"{label}: {cell}" if label else cell, room) if cell else ()
+            yield from hanging_indent("    ", f"{label}: {cell}" if label else cell, max_columns) if cell else ()
 
 
-def hanging(mark: str, text: str, room: int) -> Iterator[str]:
+def hanging_indent(mark: str, text: str, max_columns: int) -> Iterator[str]:
     """Wrap a paragraph, with a mark in front of its first line. The other lines are indented to match."""
-    for line in folded(text, room - len(mark)):
+    for line in wrap_text(text, max_columns - len(mark)):
         yield mark + line
         mark = " " * len(mark)
 

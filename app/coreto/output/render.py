@@ -13,7 +13,7 @@ import msgspec
 from coreto.output.control_characters import visible, visible_lines
 from coreto.output.dates import day_of
 from coreto.output.line_wrapping import CONTINUATION, INDENT, Line, fold_line
-from coreto.output.results import Done, Drawing, Facts, Leave, Messages, Result, Rows, Sent, Spoken
+from coreto.output.results import ChatMessage, Done, Drawing, Facts, Leave, Messages, Result, Rows, Sent
 from coreto.output.styles import nick_style
 from coreto.output.tables import clock_time, drawing_lines, fact_lines, table_lines
 from coreto.texts import _
@@ -22,7 +22,7 @@ STORED = "✓"
 """The mark before the user's own messages that a majority has stored."""
 
 
-class View(msgspec.Struct, frozen=True):
+class DisplayOptions(msgspec.Struct, frozen=True):
     """Which details of received messages are shown, and whether direct messages and mentions ring the bell."""
 
     time: bool = True
@@ -32,23 +32,23 @@ class View(msgspec.Struct, frozen=True):
     bell: bool = False
 
 
-EVERYTHING = View(all=True)
+EVERYTHING = DisplayOptions(all=True)
 
 
-class Days:
+class DateSeparator:
     """The day of the last message shown. When the day changes, a line with the date is added."""
 
     def __init__(self) -> None:
-        self._last = day_of(time.time())
+        self._last_day = day_of(time.time())
 
     def begin(self) -> None:
         """Set the day to today, so that today's messages get no date line."""
-        self._last = day_of(time.time())
+        self._last_day = day_of(time.time())
 
-    def lines(self, spoken: Spoken, view: View) -> list[Line]:
+    def lines(self, message: ChatMessage, options: DisplayOptions) -> list[Line]:
         """Return a line with the date if times are shown and the previous message is from another day."""
-        before, self._last = self._last, day_of(spoken.time)
-        return [[("note", f"──── {self._last} ────")]] if view.time and self._last != before else []
+        before, self._last_day = self._last_day, day_of(message.time)
+        return [[("note", f"──── {self._last_day} ────")]] if options.time and self._last_day != before else []
 
 
 def plain(lines: Iterable[Line]) -> list[str]:
@@ -62,18 +62,22 @@ def render(result: Result, columns: int = 0) -> list[str]:
 
 
 def paint(
-    result: Result, view: View = EVERYTHING, here: str = "", columns: int = 0, days: Days | None = None
+    result: Result,
+    options: DisplayOptions = EVERYTHING,
+    open_conversation: str = "",
+    columns: int = 0,
+    date_separator: DateSeparator | None = None,
 ) -> list[Line]:
     """Return the lines that show a result, at most `columns` wide; 0 means no limit.
 
-    `view`: which details of a message are shown. `here`: the open conversation, whose name is omitted. `days`: the day
+    `options`: which details of a message are shown. `open_conversation`: the open conversation, whose name is omitted. `date_separator`: the day
     of the last message shown.
     """
     match result:
         case Done():
             return _block("", f"{result.greeting} {result.text}".strip(), columns)
         case Sent():
-            return [] if result.follows else _block("", result.text, columns)
+            return [] if result.arrives_by_subscription else _block("", result.text, columns)
         case Rows():
             lines = [("", line) for line in table_lines(result, columns)]
             footer = _block("note", result.footer, columns) if result.footer else []
@@ -86,40 +90,42 @@ def paint(
             below = [part for line in result.footer for part in _block("note", line, columns)]
             return [*_block("title", result.title, columns), *([line] for line in lines), *below]
         case Messages():
-            days = days or Days()
-            days.begin()
-            shown = _painted(result.messages, view, here, columns, days)
-            return [*_block("title", f"{result.greeting} {result.title}".strip(), columns), *shown]
+            date_separator = date_separator or DateSeparator()
+            date_separator.begin()
+            message_lines = _paint_messages(result.messages, options, open_conversation, columns, date_separator)
+            return [*_block("title", f"{result.greeting} {result.title}".strip(), columns), *message_lines]
         case Leave():
             return _block("", result.text, columns) if result.text else []
 
 
-def render_spoken(spoken: Spoken) -> list[str]:
-    """Like `paint_spoken`, but without colours."""
-    return plain(paint_spoken(spoken))
+def render_message(message: ChatMessage) -> list[str]:
+    """Like `paint_message`, but without colours."""
+    return plain(paint_message(message))
 
 
-def paint_spoken(spoken: Spoken, view: View = EVERYTHING, here: str = "", columns: int = 0) -> list[Line]:
+def paint_message(
+    message: ChatMessage, options: DisplayOptions = EVERYTHING, open_conversation: str = "", columns: int = 0
+) -> list[Line]:
     """Return the lines that show a message."""
-    first, *others = visible_lines(spoken.message.rstrip("\n"))  # some clients send the end of the typed line too
-    style = "mention" if spoken.mention else ""
-    action = first.removeprefix(f"* {visible(spoken.user)} ")
-    speaker = _speaker(spoken, here)
-    if action != first and not spoken.direct:  # sent with /me
-        first, speaker = action, [speaker[0], (nick_style(spoken.user), f"* {visible(spoken.user)} ")]
-    head: Line = [*_stamps(spoken, view), *_marks(spoken), *speaker, (style, first)]
-    unread: list[Line] = [[("marker", _("──── unread messages ────"))]] if spoken.new else []
+    first, *others = visible_lines(message.message.rstrip("\n"))  # some clients send the end of the typed line too
+    style = "mention" if message.mention else ""
+    action = first.removeprefix(f"* {visible(message.user)} ")
+    speaker = _speaker(message, open_conversation)
+    if action != first and not message.direct:  # sent with /me
+        first, speaker = action, [speaker[0], (nick_style(message.user), f"* {visible(message.user)} ")]
+    head: Line = [*_stamps(message, options), *_marks(message), *speaker, (style, first)]
+    unread: list[Line] = [[("marker", _("──── unread messages ────"))]] if message.is_first_unread else []
     lines = [head, *([("note", CONTINUATION), (style, line)] for line in others)]
     return [*unread, *(part for line in lines for part in fold_line(line, columns))]
 
 
 def paint_burst(
-    messages: list[Spoken],
+    messages: list[ChatMessage],
     limit: int,
-    view: View = EVERYTHING,
-    here: str = "",
+    options: DisplayOptions = EVERYTHING,
+    open_conversation: str = "",
     columns: int = 0,
-    days: Days | None = None,
+    date_separator: DateSeparator | None = None,
 ) -> list[Line]:
     """Return the lines for messages that arrived together.
 
@@ -128,17 +134,28 @@ def paint_burst(
     """
     hidden = len(messages) - limit
     if hidden <= 0:
-        return _painted(messages, view, here, columns, days)
-    personal = [spoken for spoken in messages[:hidden] if spoken.own or spoken.direct or spoken.mention][-limit:]
-    more: Line = [("note", _("… {count} more", count=hidden - len(personal)))]
-    return [more, *_painted([*personal, *messages[hidden:]], view, here, columns, days)]
+        return _paint_messages(messages, options, open_conversation, columns, date_separator)
+    personal = [message for message in messages[:hidden] if message.is_own or message.direct or message.mention][
+        -limit:
+    ]
+    omitted_line: Line = [("note", _("… {count} more", count=hidden - len(personal)))]
+    return [
+        omitted_line,
+        *_paint_messages([*personal, *messages[hidden:]], options, open_conversation, columns, date_separator),
+    ]
 
 
-def _painted(messages: Iterable[Spoken], view: View, here: str, columns: int, days: Days | None) -> list[Line]:
+def _paint_messages(
+    messages: Iterable[ChatMessage],
+    options: DisplayOptions,
+    open_conversation: str,
+    columns: int,
+    date_separator: DateSeparator | None,
+) -> list[Line]:
     lines: list[Line] = []
-    for spoken in messages:
-        lines += days.lines(spoken, view) if days else []
-        lines += paint_spoken(spoken, view, here, columns)
+    for message in messages:
+        lines += date_separator.lines(message, options) if date_separator else []
+        lines += paint_message(message, options, open_conversation, columns)
     return lines
 
 
@@ -157,31 +174,31 @@ def render_error(error: Exception, columns: int = 0) -> list[str]:
     return plain(paint_error(error, columns))
 
 
-def _stamps(spoken: Spoken, view: View) -> Line:
-    stamps = [clock_time(spoken.time)] if view.time else []
-    if view.lamport:
-        stamps.append(f"({spoken.clock or '-'})")
+def _stamps(message: ChatMessage, options: DisplayOptions) -> Line:
+    stamps = [clock_time(message.time)] if options.time else []
+    if options.lamport:
+        stamps.append(f"({message.clock or '-'})")
     return [("time", f"{' '.join(stamps)} ")] if stamps else []
 
 
-def _marks(spoken: Spoken) -> Line:
+def _marks(message: ChatMessage) -> Line:
     marks = [
         # It is first, and has a space in it: so neither a user's name nor a channel's can stand in its place.
-        ("teacher", _("[the teacher]") if spoken.by_teacher else ""),
-        ("stored", STORED if spoken.own else ""),
-        ("warning", "" if spoken.confirmed else _("[not confirmed]")),
-        ("personal", _("[private]") if spoken.private else _("[direct]") if spoken.direct else ""),
-        ("personal", _("[for you]") if spoken.mention else ""),
+        ("teacher", _("[the teacher]") if message.by_teacher else ""),
+        ("stored", STORED if message.is_own else ""),
+        ("warning", "" if message.confirmed else _("[not confirmed]")),
+        ("personal", _("[private]") if message.private else _("[direct]") if message.direct else ""),
+        ("personal", _("[for you]") if message.mention else ""),
     ]
     return [(style, f"{mark} ") for style, mark in marks if mark]
 
 
-def _speaker(spoken: Spoken, here: str) -> Line:
-    who = visible(spoken.user)
-    if spoken.direct:
-        return [(nick_style(spoken.user), who), ("note", f" → {visible(spoken.place)} ")]
-    place = "" if spoken.place == here else f"{visible(spoken.place)} "
-    return [("place", place), ("note", "<"), (nick_style(spoken.user), who), ("note", "> ")]
+def _speaker(message: ChatMessage, open_conversation: str) -> Line:
+    author = visible(message.user)
+    if message.direct:
+        return [(nick_style(message.user), author), ("note", f" → {visible(message.conversation)} ")]
+    conversation = "" if message.conversation == open_conversation else f"{visible(message.conversation)} "
+    return [("place", conversation), ("note", "<"), (nick_style(message.user), author), ("note", "> ")]
 
 
 def _block(style: str, sentence: str, columns: int) -> list[Line]:

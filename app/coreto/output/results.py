@@ -22,7 +22,7 @@ class Column(msgspec.Struct, frozen=True):
 
     key: str
     label: str
-    moment: bool = False
+    is_time: bool = False
     """Whether its values are Unix seconds."""
     is_shown: bool = True
     """False for a column that only programs get."""
@@ -38,11 +38,11 @@ class Rows(msgspec.Struct, frozen=True):
     facts: dict[str, object] = {}
     """Named values that only programs get."""
 
-    def shown(self) -> Rows:
+    def without_hidden_columns(self) -> Rows:
         """Return the table without the columns that only programs get."""
-        places = [place for place, column in enumerate(self.columns) if column.is_shown]
-        rows = tuple(tuple(row[place] for place in places) for row in self.rows)
-        return Rows(self.title, tuple(self.columns[place] for place in places), rows, self.footer)
+        indexes = [index for index, column in enumerate(self.columns) if column.is_shown]
+        rows = tuple(tuple(row[index] for index in indexes) for row in self.rows)
+        return Rows(self.title, tuple(self.columns[index] for index in indexes), rows, self.footer)
 
 
 class Fact(msgspec.Struct, frozen=True):
@@ -62,10 +62,10 @@ class Facts(msgspec.Struct, frozen=True):
     facts: tuple[Fact, ...]
 
 
-class Spoken(msgspec.Struct, frozen=True):
+class ChatMessage(msgspec.Struct, frozen=True):
     """A chat message, as it is shown at the prompt."""
 
-    place: str
+    conversation: str
     """The channel, or for a direct message the recipient."""
     user: str
     message: str
@@ -74,11 +74,11 @@ class Spoken(msgspec.Struct, frozen=True):
     confirmed: bool = True
     clock: int = 0
     """Lamport value, or 0 if unknown."""
-    own: bool = False
+    is_own: bool = False
     """Whether the user sent the message at this prompt, and a majority has stored it."""
     mention: bool = False
     """Whether the message names the user."""
-    new: bool = False
+    is_first_unread: bool = False
     """Whether this is the first unread message."""
     index: int = 0
     """The index of the message in the servers' log, or 0 if unknown."""
@@ -98,7 +98,7 @@ class Messages(msgspec.Struct, frozen=True):
     """Messages to show, the oldest first."""
 
     title: str
-    messages: tuple[Spoken, ...]
+    messages: tuple[ChatMessage, ...]
     greeting: str = ""
 
 
@@ -106,11 +106,11 @@ class Sent(msgspec.Struct, frozen=True):
     """The user's own message, now stored by a majority of the servers."""
 
     text: str
-    spoken: Spoken
+    message: ChatMessage
     seq: int | None
     """The number of the message in its channel, or among all direct messages to the recipient. None if the server sent
     no number."""
-    follows: bool = False
+    arrives_by_subscription: bool = False
     """Whether the message also arrives through the subscription."""
 
 

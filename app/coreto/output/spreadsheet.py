@@ -22,8 +22,8 @@ def table_csv(rows: Iterable[Sequence[str | float | None]], *, excel: bool = Fal
 
     def cell(value: str | float | None) -> str:
         if isinstance(value, str):
-            shown = printable(value, len(value))
-            return f"'{shown}" if _FORMULA.match(shown) else shown
+            printable_text = printable(value, len(value))
+            return f"'{printable_text}" if _FORMULA.match(printable_text) else printable_text
         return "" if value is None else f"{value:.10g}".replace(".", "," if excel else ".")
 
     text = io.StringIO()

@@ -20,29 +20,29 @@ WORDS_MIN = 3
 
 def table_lines(table: Rows, columns: int) -> list[str]:
     """Return the heading and the rows, aligned. `columns`: the available width, or 0 for no limit."""
-    table = table.shown()
+    table = table.without_hidden_columns()
     heading = [visible(column.label) for column in table.columns]
     cells = [[cell(value, column) for value, column in zip(row, table.columns, strict=True)] for row in table.rows]
     if not cells:
         return []
-    widths = [max(width(row[place]) for row in [heading, *cells]) for place in range(len(heading))]
-    shown = cells if len(heading) == 1 else [heading, *cells]
-    before_last = sum(widths[:-1]) + len(GAP) * len(widths)
-    room = columns - before_last if columns else 0
-    if not columns or widths[-1] <= room:
-        return [padded(row, widths) for row in shown]
-    if room >= COLUMNS_MIN:
-        return [line for row in shown for line in _folded(row, widths, room)]
+    widths = [max(width(row[index]) for row in [heading, *cells]) for index in range(len(heading))]
+    rows = cells if len(heading) == 1 else [heading, *cells]
+    width_before_last = sum(widths[:-1]) + len(GAP) * len(widths)
+    max_columns = columns - width_before_last if columns else 0
+    if not columns or widths[-1] <= max_columns:
+        return [padded(row, widths) for row in rows]
+    if max_columns >= COLUMNS_MIN:
+        return [line for row in rows for line in _row_with_wrapped_last_cell(row, widths, max_columns)]
     if len(heading) == 2:
-        return [line for row in shown for line in _stacked(row, columns)]
+        return [line for row in rows for line in _stacked(row, columns)]
     return [line for row in cells for line in _row_as_text(row, heading, columns)]
 
 
-def spoken_lines(result: Rows | Facts | Drawing) -> list[str]:
+def screen_reader_lines(result: Rows | Facts | Drawing) -> list[str]:
     """Return a table, named values or a diagram as sentences, for a screen reader."""
     match result:
         case Rows():
-            result = result.shown()
+            result = result.without_hidden_columns()
             heading = [visible(column.label) for column in result.columns]
             cells = [
                 [cell(value, column) for value, column in zip(row, result.columns, strict=True)] for row in result.rows
@@ -50,21 +50,21 @@ def spoken_lines(result: Rows | Facts | Drawing) -> list[str]:
             lines = [_sentence(row, heading) for row in cells]
             return [visible(result.title), *lines, *([visible(result.footer)] if result.footer else [])]
         case Facts():
-            return [visible(result.title), *map(_spoken_fact, result.facts)]
+            return [visible(result.title), *map(_fact_sentence, result.facts)]
         case Drawing():
-            words = [visible(line.description) for line in result.lines if line.description]
-            return [visible(result.title), *words, *map(visible, result.footer)]
+            descriptions = [visible(line.description) for line in result.lines if line.description]
+            return [visible(result.title), *descriptions, *map(visible, result.footer)]
 
 
-def _spoken_fact(fact: Fact) -> str:
+def _fact_sentence(fact: Fact) -> str:
     full_stop = "" if fact.is_copied else "."  # it would be copied as part of a code or an address
     return f"{visible(fact.label)}: {cell(fact.value)}{full_stop}"
 
 
 def _sentence(row: list[str], heading: list[str]) -> str:
     first, *values = row
-    said = [_labelled(label, value) for label, value in zip(heading[1:], values, strict=True) if value.strip(" -")]
-    return f"{first}: {', '.join(said)}." if said else first
+    phrases = [_labelled(label, value) for label, value in zip(heading[1:], values, strict=True) if value.strip(" -")]
+    return f"{first}: {', '.join(phrases)}." if phrases else first
 
 
 def _labelled(label: str, value: str) -> str:
@@ -78,14 +78,18 @@ def fact_lines(facts: Facts, columns: int) -> list[str]:
     """Return a line for each named value."""
     labels = [visible(fact.label) for fact in facts.facts]
     widest = max(map(width, labels), default=0)
-    room = columns - widest - 2 * len(GAP) if columns else 0
+    max_columns = columns - widest - 2 * len(GAP) if columns else 0
     pairs = [[label, cell(fact.value)] for label, fact in zip(labels, facts.facts, strict=True)]
-    if not columns or room < COLUMNS_MIN:
+    if not columns or max_columns < COLUMNS_MIN:
         return [padded(pair, [widest, 0]) for pair in pairs]
     return [
         line
         for pair, fact in zip(pairs, facts.facts, strict=True)
-        for line in ([padded(pair, [widest, 0])] if fact.is_copied else _folded(pair, [widest, 0], room))
+        for line in (
+            [padded(pair, [widest, 0])]
+            if fact.is_copied
+            else _row_with_wrapped_last_cell(pair, [widest, 0], max_columns)
+        )
     ]
 
 
@@ -93,22 +97,24 @@ def drawing_lines(drawing: Drawing, columns: int) -> list[str]:
     """Return a diagram as lines of text, with the descriptions to the right of the lanes."""
     lines: list[str] = []
     for line in drawing.lines:
-        lanes, words = visible(line.lanes), visible(line.description)
-        room = columns - width(lanes) - len(GAP)
-        first, *others = folded(words, room) if columns and room >= COLUMNS_MIN else [words]
+        lanes, description = visible(line.lanes), visible(line.description)
+        max_columns = columns - width(lanes) - len(GAP)
+        first, *others = (
+            wrap_text(description, max_columns) if columns and max_columns >= COLUMNS_MIN else [description]
+        )
         lines.append(f"{lanes}{GAP}{first}".rstrip())
         lines += [f"{visible(line.continuation)}{GAP}{other}".rstrip() for other in others]
     return lines
 
 
 def padded(row: list[str], widths: list[int]) -> str:
-    cells = (text + " " * (wide - width(text)) for text, wide in zip(row, widths, strict=True))
+    cells = (text + " " * (column_width - width(text)) for text, column_width in zip(row, widths, strict=True))
     return (GAP + GAP.join(cells)).rstrip()
 
 
 def cell(value: object, column: Column | None = None) -> str:
     """Return any value as one line of text without control characters."""
-    if column is not None and column.moment and isinstance(value, int | float):
+    if column is not None and column.is_time and isinstance(value, int | float):
         day = day_of(value)
         return clock_time(value) if day == day_of(time.time()) else f"{day} {clock_time(value)}"
     match value:
@@ -134,12 +140,12 @@ def clock_time(seconds: float, timespec: str = "seconds") -> str:
         return "--:--:--"
 
 
-def folded(text: str, room: int) -> Iterator[str]:
-    """Wrap a string at spaces into lines of at most `room` columns. A longer word gets a line of its own."""
+def wrap_text(text: str, max_columns: int) -> Iterator[str]:
+    """Wrap a string at spaces into lines of at most `max_columns` columns. A longer word gets a line of its own."""
     line = ""
     for word in text.split(" "):
         longer = f"{line} {word}" if line else word
-        if line and width(longer) > room:
+        if line and width(longer) > max_columns:
             yield line
             line = word
         else:
@@ -147,8 +153,8 @@ def folded(text: str, room: int) -> Iterator[str]:
     yield line
 
 
-def _folded(row: list[str], widths: list[int], room: int) -> Iterator[str]:
-    first, *others = folded(row[-1], room)
+def _row_with_wrapped_last_cell(row: list[str], widths: list[int], max_columns: int) -> Iterator[str]:
+    first, *others = wrap_text(row[-1], max_columns)
     yield padded([*row[:-1], first], [*widths[:-1], 0])
     for other in others:
         yield padded([*([""] * (len(row) - 1)), other], [*widths[:-1], 0])
@@ -157,17 +163,19 @@ def _folded(row: list[str], widths: list[int], room: int) -> Iterator[str]:
 def _stacked(row: list[str], columns: int) -> Iterator[str]:
     """Write two cells side by side; a first cell that takes more than two fifths of the width has lines of its own."""
     first, second = row
-    wide = columns * 2 // 5 if columns >= 3 * COLUMNS_MIN else 0
-    if width(first) > wide:
-        yield from (GAP + line for line in folded(first, columns - len(GAP)))
+    column_width = columns * 2 // 5 if columns >= 3 * COLUMNS_MIN else 0
+    if width(first) > column_width:
+        yield from (GAP + line for line in wrap_text(first, columns - len(GAP)))
         first = ""
     if first or second.strip():
-        yield from _folded([first, second], [wide, 0], columns - wide - 2 * len(GAP))
+        yield from _row_with_wrapped_last_cell(
+            [first, second], [column_width, 0], columns - column_width - 2 * len(GAP)
+        )
 
 
 def _row_as_text(row: list[str], heading: list[str], columns: int) -> Iterator[str]:
     first, *values = row
-    words = ", ".join(_labelled(label, value) for label, value in zip(heading[1:], values, strict=True))
-    lines = folded(f"{first}: {words}", columns - 2 * len(GAP))
+    phrases = ", ".join(_labelled(label, value) for label, value in zip(heading[1:], values, strict=True))
+    lines = wrap_text(f"{first}: {phrases}", columns - 2 * len(GAP))
     yield GAP + next(lines)
     yield from (GAP * 2 + line for line in lines)

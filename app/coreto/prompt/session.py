@@ -18,8 +18,8 @@ from coreto.client.errors import ClientError, GivenUpError, RefusedError
 from coreto.faults.active import FaultsInForce
 from coreto.launcher.admin.control_client import ControlClient, JournalClient, RemoteJournalClient
 from coreto.net.threads import ThreadGroup
-from coreto.output.render import View
-from coreto.output.results import Spoken
+from coreto.output.render import DisplayOptions
+from coreto.output.results import ChatMessage
 from coreto.prompt.chat.active_users import ActiveUsers
 from coreto.prompt.chat.incoming_messages import Arrivals
 from coreto.prompt.chat.own_messages import OwnMessages
@@ -67,7 +67,7 @@ class ChatSession:
         self.place = ""
         """The open conversation, to which text without a slash is sent: a channel, or a user with @ in front."""
         self.known = Known()
-        self.view = View(all=not interactive)
+        self.view = DisplayOptions(all=not interactive)
         self.cluster = ClusterView()
         self.on_progress: Callable[[str], None] = lambda _doing: None
         """Called with the progress of a long command."""
@@ -89,7 +89,7 @@ class ChatSession:
         """The state of the cluster at the last check."""
         self._doubted: set[str] = set()
         """The servers that were cut off at the check before the last one."""
-        self.last_sent: Spoken | None = None
+        self.last_sent: ChatMessage | None = None
         self.plain_file: Path | None = None
         """A file that exists if the prompt should always start in line mode."""
         self.is_host = False
@@ -105,7 +105,7 @@ class ChatSession:
         """The user whose login has failed because the cluster could not store it."""
         self.typed: deque[str] = deque()
         """Commands that the prompt executes for the user after the current one."""
-        self.seen: deque[Spoken] = deque(maxlen=SEEN_MAX)
+        self.seen: deque[ChatMessage] = deque(maxlen=SEEN_MAX)
         """The latest messages that were shown."""
         self.ignored: tuple[str, ...] = ()
         """Users whose messages are neither shown nor counted."""
@@ -393,7 +393,7 @@ class ChatSession:
 
     # Received messages.
 
-    def take_received(self, limit: int | None = None) -> list[Spoken]:
+    def take_received(self, limit: int | None = None) -> list[ChatMessage]:
         """Process up to `limit` received messages, and return those that should be shown now."""
         return [*self.arrivals.take(limit), *self.own.overdue()]
 

@@ -75,7 +75,7 @@ class Role(Worker):
     def on_message(self, message: bytes) -> None:
         match decode_command(message):
             case PutFaults(faults):
-                self.faults.put(faults)
+                self.faults.replace_all(faults)
             case RoleRestarted(name):
                 for link in self._links:
                     if link.peer == name:

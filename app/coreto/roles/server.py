@@ -171,7 +171,7 @@ class ServerRole(Role):
             case HoldClockRounds(seconds) if isinstance(self._phase, Serving):
                 self._phase.node.berkeley.pause_until(time.monotonic() + seconds)
             case RoleFault():
-                command.strike(self)
+                command.apply_to(self)
 
     def skew(self, seconds: float) -> None:
         self.clock.skew(seconds)

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import NoReturn
 
 from coreto.core.effects import Persist
-from coreto.faults.roles import Cut
+from coreto.faults.roles import KillPoint
 
 
 class StorageFaults:
@@ -21,7 +21,7 @@ class StorageFaults:
         self._killed = killed
         self._stopping = stopping
         self._abort = abort
-        self.cut: Cut | None = None
+        self.cut: KillPoint | None = None
         self._aborts_after_next_send = False
         self.slow_seconds = 0.0
         self.is_full = False
@@ -44,6 +44,6 @@ class StorageFaults:
         if self._aborts_after_next_send:
             self._abort()
 
-    def _abort_if_due(self, cut: Cut, persist: Persist) -> None:
+    def _abort_if_due(self, cut: KillPoint, persist: Persist) -> None:
         if self._killed.is_set() or (self.cut == cut and persist.log):
             self._abort()

@@ -220,7 +220,7 @@ def describe_event(event: Event) -> str:
     """Return the sentence for an event, without its lane and time."""
     match event:
         case ev.FaultChanged():
-            return fault_of(event).say(event)
+            return fault_of(event).describe(event)
         case ev.ClockRound():
             return _describe_clock_round(event)
         case ev.Explained(title=title, text=text):

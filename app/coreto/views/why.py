@@ -11,7 +11,7 @@ import math
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from coreto.faults.active import State, fault_of
+from coreto.faults.active import RunState, fault_of
 from coreto.journal import events as ev
 from coreto.journal.entry_lookup import entry_at, requests_answered
 from coreto.journal.event import Event
@@ -170,7 +170,7 @@ def why_clock(events: Sequence[Event]) -> tuple[str, Chain]:
     return _("What changed the clocks:"), chain
 
 
-def why_down(events: Sequence[Event], name: str, state: State) -> tuple[str, Chain]:
+def why_down(events: Sequence[Event], name: str, state: RunState) -> tuple[str, Chain]:
     """Return a sentence about the state of a role, and the latest events about the role."""
     chain = [event for event in without_past_faults(events, math.inf) if _happened_to(event, name)]
     if not chain:
@@ -190,7 +190,7 @@ def without_past_faults(events: Sequence[Event], until: float) -> list[Event]:
     open_faults: dict[tuple[str, ...], list[int]] = {}
     past_positions: set[int] = set()
     for position, event in enumerate(events):
-        if isinstance(event, ev.FaultChanged) and fault_of(event).harms != "life" and event.time <= until:
+        if isinstance(event, ev.FaultChanged) and fault_of(event).affects != "life" and event.time <= until:
             key = (event.fault, event.source, event.target, event.kind)
             if event.on:
                 open_faults.setdefault(key, []).append(position)
@@ -221,7 +221,7 @@ _ONE_COMMAND_SECONDS = 1.0
 """Faults that begin within this time count as one cause, like the cuts of one partition."""
 _CHAIN_EVENTS_MAX = 20
 """Maximum events in the story of one role."""
-_STATE_SENTENCES: dict[State, tuple[str, str]] = {
+_STATE_SENTENCES: dict[RunState, tuple[str, str]] = {
     "running": (N_("{who} is running"), N_("{who} is running. What happened to it before:")),
     "paused": (N_("{who} is paused"), N_("{who} is paused. What happened to it:")),
     "killed": (N_("{who} is down"), N_("{who} is down. What happened to it:")),
@@ -271,7 +271,7 @@ def _changes_clock(event: Event) -> bool:
         case ev.ClockJumped() | ev.ClockSet():
             return True
         case ev.FaultChanged():
-            return fault_of(event).harms == "clock"
+            return fault_of(event).affects == "clock"
         case ev.ClockCorrected(how=how):
             return how == "step"
         case _:
@@ -281,7 +281,7 @@ def _changes_clock(event: Event) -> bool:
 def _is_fault_of(event: Event, old_coordinator: str) -> bool:
     match event:
         case ev.FaultChanged(on=True, target=target, source=source):
-            return old_coordinator in (target, source) and fault_of(event).harms != "clock"
+            return old_coordinator in (target, source) and fault_of(event).affects != "clock"
         case ev.StreamTrouble(name=name, reason=reason):
             return name == old_coordinator and reason not in ("", "stream_incomplete")
         case _:
@@ -313,7 +313,7 @@ def _happened_to(event: Event, name: str) -> bool:
         case ev.Suspected(suspect=suspect):
             return suspect == name
         case ev.FaultChanged(target=target, source=source):
-            return name in (target, source) and fault_of(event).harms != "clock"
+            return name in (target, source) and fault_of(event).affects != "clock"
         case ev.DiskRoom(state=state):  # every role here uses this disk and this network
             return state != "fine"
         case ev.AddressChanged():

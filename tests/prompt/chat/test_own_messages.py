@@ -2,11 +2,11 @@
 
 import pytest
 
-from coreto.output.results import Spoken
+from coreto.output.results import ChatMessage
 from coreto.prompt.chat import own_messages as own
 from coreto.prompt.chat.own_messages import REMEMBERED_MAX, OwnMessages
 
-OI = Spoken("geral", "ana", "oi", 0.0, own=True)
+OI = ChatMessage("geral", "ana", "oi", 0.0, is_own=True)
 
 
 @pytest.fixture

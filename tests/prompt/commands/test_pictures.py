@@ -6,7 +6,7 @@ from coreto.journal.traffic_events import Applied, Traffic
 from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX, Events
 from coreto.output.json_data import data_of
 from coreto.output.render import render
-from coreto.output.results import Done, Drawing, Spoken
+from coreto.output.results import ChatMessage, Done, Drawing
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.execute import execute
 from tests.support.journals import real
@@ -30,7 +30,7 @@ def test_the_last_election_is_drawn_with_its_messages(session, killed):
 
 def test_path_of_the_last_message_is_drawn(session, killed):
     entry = next(event for event in killed.happened if isinstance(event, Applied)).first
-    session.last_sent = Spoken("geral", "ana", "oi", 0.0, index=entry)
+    session.last_sent = ChatMessage("geral", "ana", "oi", 0.0, index=entry)
     result = execute(session, "/diagram message")
     assert isinstance(result, Drawing)
     assert f"path of entry {entry}" in result.title

@@ -7,7 +7,7 @@ import pytest
 
 from coreto.client.errors import UnreachableError
 from coreto.output.results import Facts, Leave, Rows
-from coreto.output.tables import spoken_lines
+from coreto.output.tables import screen_reader_lines
 from coreto.prompt import GO_ON
 from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.run import run_prompt
@@ -29,7 +29,7 @@ def test_tables_are_written_as_sentences_for_screen_readers(session, line, said)
     session.refresh()
     result = execute(session, line)
     assert isinstance(result, Rows | Facts)
-    assert spoken_lines(result)[1] == said
+    assert screen_reader_lines(result)[1] == said
 
 
 @pytest.mark.parametrize(("answer", "is_plain"), [("y\n", True), ("sim\n", True), ("n\n", False), ("", False)])

@@ -11,7 +11,7 @@ from coreto.cli.printing import columns, fail, show, show_data
 from coreto.cli.statuses import DONE, FAILED, USAGE
 from coreto.output.control_characters import write_lines
 from coreto.output.json_data import data_of
-from coreto.output.markdown import COLUMNS_MAX, hanging, readable, underlined
+from coreto.output.markdown import COLUMNS_MAX, hanging_indent, markdown_lines, underlined
 from coreto.output.results import Column, Done, Rows
 from coreto.teaching.former_manual_paths import former_files
 from coreto.teaching.manual import Chapter, chapters, documents, named, questions, with_sources
@@ -46,7 +46,7 @@ def run_guide(options: argparse.Namespace) -> int:
         show_data({"name": chapter.name, "title": chapter.title, **asked})
         return DONE
     room = min(columns(sys.stdout) or COLUMNS_MAX, COLUMNS_MAX)
-    write_lines(sys.stdout, _sheet(chapter, text, room) if options.sheet else list(readable(text, room)))
+    write_lines(sys.stdout, _sheet(chapter, text, room) if options.sheet else list(markdown_lines(text, room)))
     return DONE
 
 
@@ -88,5 +88,5 @@ def _sheet(chapter: Chapter, text: str, room: int) -> list[str]:
     names = _("Names: {line}  Date: {short_line}", line="_" * (room // 2), short_line="_" * (room // 6))
     lines = [*underlined(chapter.title), "", names]
     for number, question in enumerate(questions(text), 1):
-        lines += ["", *hanging(f"{number}. ", question, room), *["", "   " + "_" * (room - 3)] * ANSWER_LINES]
+        lines += ["", *hanging_indent(f"{number}. ", question, room), *["", "   " + "_" * (room - 3)] * ANSWER_LINES]
     return lines

@@ -13,8 +13,8 @@ from coreto.client.direct_requests import publish_direct, subscribed_socket
 from coreto.launcher.config import addresses as ports
 from coreto.net.sockets import end_context, make_context
 from coreto.output.control_characters import visible, write_lines
-from coreto.output.render import render_spoken
-from coreto.output.results import Spoken
+from coreto.output.render import render_message
+from coreto.output.results import ChatMessage
 from coreto.output.tables import clock_time
 from coreto.texts import _
 from coreto.wire.codec import UndecodableError, decode
@@ -92,7 +92,9 @@ def _text(topic: str, frames: list[bytes]) -> list[str]:
         item = read_publication(frames[0], frames[-1])
     except UndecodableError:
         return [visible(b" ".join(frames).decode("utf-8", "replace"))]
-    return render_spoken(Spoken(topic, item.user, item.message, item.time, direct=item.direct, confirmed=item.seq > 0))
+    return render_message(
+        ChatMessage(topic, item.user, item.message, item.time, direct=item.direct, confirmed=item.seq > 0)
+    )
 
 
 def _announcement(item: Announcement) -> str:

@@ -19,7 +19,7 @@ from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE, CommandError
 from coreto.cli.viewing.journal_output import journal_to
 from coreto.client.chat import NetworkChat
 from coreto.client.errors import ClientError, RefusedError
-from coreto.faults.fault import Request
+from coreto.faults.fault import ControlRequest
 from coreto.faults.links import Inject
 from coreto.journal.events import Explained
 from coreto.journal.file import JournalError, read_journal
@@ -286,7 +286,7 @@ class PromptRunner:
             yield lambda line: _typed(session, line)
 
 
-def _roles_in(request: Request | None) -> set[str]:
+def _roles_in(request: ControlRequest | None) -> set[str]:
     if isinstance(request, Inject):
         return {end for fault in request.faults for end in (fault.source, fault.target)}
     name = getattr(request, "name", "")

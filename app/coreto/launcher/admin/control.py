@@ -1,6 +1,6 @@
 """The control endpoint of a running cluster, on loopback (architecture.md §5).
 
-A request is a MessagePack map: `{"token", "command", …}` with the fields of a `Request`. The reply to a refused request
+A request is a MessagePack map: `{"token", "command", …}` with the fields of a `ControlRequest`. The reply to a refused request
 is `{"error": code, "fields": {…}}`. The address and the token are in a file in the data folder. Requests without the
 token get no reply.
 """
@@ -22,7 +22,7 @@ from typing import Any
 import msgspec
 import zmq
 
-from coreto.faults.fault import Request
+from coreto.faults.fault import ControlRequest
 from coreto.launcher.admin.requests import AnyRequest, RequestRefusedError
 from coreto.net.crash_log import explain
 from coreto.net.request_frames import UnframedError, split
@@ -49,7 +49,7 @@ class ControlWorker(Worker):
         self,
         context: Context,
         control_file: Path,
-        handle_request: Callable[[Request], dict[str, Any]],
+        handle_request: Callable[[ControlRequest], dict[str, Any]],
         on_tick: Callable[[float], None] = lambda now: None,
         on_files_scarce: Callable[[], None] = lambda: None,
         notify: Callable[[str], None] = lambda message: None,

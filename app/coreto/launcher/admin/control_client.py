@@ -17,7 +17,7 @@ import zmq
 from coreto.client.directory import Directory
 from coreto.client.errors import ProtocolError, RefusedError, TimedOutError, UnreachableError
 from coreto.faults.active import FaultsInForce
-from coreto.faults.fault import Request
+from coreto.faults.fault import ControlRequest
 from coreto.faults.roles import Restart
 from coreto.journal.events import AnyEvent, Event
 from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX, Events, Info, InForce, NetworkAccess, OpenToNetwork
@@ -78,7 +78,7 @@ class JournalClient(ABC):
     """Reads the journal and the active faults of `coreto up`; every method may raise `ClientError`."""
 
     @abstractmethod
-    def _exchange(self, request: Request, wait_ms: int) -> dict[str, Any]: ...
+    def _exchange(self, request: ControlRequest, wait_ms: int) -> dict[str, Any]: ...
 
     def in_force(self) -> FaultsInForce:
         """Return the state of every role, and the active network faults."""
@@ -102,7 +102,7 @@ class JournalClient(ABC):
         events: list[Event] = msgspec.convert(raw_events, list[AnyEvent])
         return events
 
-    def ask(self, request: Request) -> dict[str, Any]:
+    def ask(self, request: ControlRequest) -> dict[str, Any]:
         """Send a request and return the reply; raise `RefusedError` with an explanation if it is refused."""
         reply = self._exchange(request, RESULT_TIMEOUT_MS)
         code = reply.get("error")
@@ -130,7 +130,7 @@ class RemoteJournalClient(JournalClient):
     def _address(self) -> str:
         return self._directory.address_of("journal", self._configured_address)
 
-    def _exchange(self, request: Request, wait_ms: int) -> dict[str, Any]:
+    def _exchange(self, request: ControlRequest, wait_ms: int) -> dict[str, Any]:
         host, _colon, port = self._address.removeprefix("tcp://").rpartition(":")
         try:
             socket.create_connection(
@@ -197,7 +197,7 @@ class ControlClient(JournalClient):
 
         return DataFolder(self._control_file.parent).is_in_use()
 
-    def _exchange(self, request: Request, wait_ms: int) -> dict[str, Any]:
+    def _exchange(self, request: ControlRequest, wait_ms: int) -> dict[str, Any]:
         address, token = self._read_address_and_token()
         try:
             return exchange(address, {"token": token}, request, wait_ms)
@@ -240,7 +240,7 @@ class ControlClient(JournalClient):
         )
 
 
-def exchange(address: str, credentials: dict[str, Any], request: Request, wait_ms: int) -> dict[str, Any]:
+def exchange(address: str, credentials: dict[str, Any], request: ControlRequest, wait_ms: int) -> dict[str, Any]:
     """Send a request to the control endpoint and return the reply.
 
     Raise `TimedOutError` if no reply arrives in time, `AddressError` for an invalid address, or `DecodeError` for a

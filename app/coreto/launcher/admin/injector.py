@@ -14,8 +14,8 @@ from typing import Any, Literal, Protocol, cast
 
 import msgspec
 
-from coreto.faults.active import FaultsInForce, RoleState, State
-from coreto.faults.fault import Request
+from coreto.faults.active import FaultsInForce, RoleState, RunState
+from coreto.faults.fault import ControlRequest
 from coreto.faults.links import AnyLinkFault, Heal, Inject
 from coreto.faults.roles import AnyRoleFault, RoleFault
 from coreto.journal.sink import Sink, nowhere
@@ -81,7 +81,7 @@ class FaultInjector:
         self._wipe = wipe
         self._on_stopped = on_stopped
         self._record_event = record_event
-        self._states: dict[str, State] = {}
+        self._states: dict[str, RunState] = {}
         self._role_faults: dict[str, dict[str, AnyRoleFault]] = {}
         """The active faults, by the name of the role and the code of the fault."""
         self._injected_at: dict[tuple[str, str], float] = {}
@@ -92,7 +92,7 @@ class FaultInjector:
         self._marks_changed = threading.Condition()
         self._link_faults: LinkFaultsByKey = {}
 
-    def handle(self, request: Request) -> dict[str, Any]:
+    def handle(self, request: ControlRequest) -> dict[str, Any]:
         """Carry out a request and return the reply; raise `RequestRefusedError` if that is impossible."""
         match request:
             case InForce():
@@ -155,7 +155,7 @@ class FaultInjector:
         """Return why a role stopped, and update its state. The reason `cut` means that an injected fault stopped the
         role."""
         former_state = self.state(name)
-        is_stopped_by_fault = any(fault.harms == "life" for fault in self._faults_of(name))
+        is_stopped_by_fault = any(fault.affects == "life" for fault in self._faults_of(name))
         self._set_state(name, "killed" if former_state == "killed" or is_stopped_by_fault else "down")
         if former_state == "killed":
             return "killed"
@@ -179,10 +179,10 @@ class FaultInjector:
             {key: fault for key, fault in self._link_faults.items() if name not in (fault.source, fault.target)}
         )
 
-    def _set_state(self, name: str, state: State) -> None:
+    def _set_state(self, name: str, state: RunState) -> None:
         """Record the state of a role that has stopped or restarted. Remove the faults that ended when it stopped."""
         self._states[name] = state
-        self._role_faults[name] = {fault.code(): fault for fault in self._faults_of(name) if fault.cure}
+        self._role_faults[name] = {fault.code(): fault for fault in self._faults_of(name) if fault.undo_command}
 
     # Called by faults.
 
@@ -192,7 +192,7 @@ class FaultInjector:
         code = fault.code()
         self._injected_at[fault.name, code] = time.monotonic()
         combined_fault = fault.added_to(faults[code]) if code in faults else fault
-        if combined_fault.ends:
+        if combined_fault.is_undo:
             faults.pop(code, None)
         else:
             faults[code] = cast(AnyRoleFault, combined_fault)
@@ -247,7 +247,7 @@ class FaultInjector:
             for fault in faults:
                 self._record_event(fault.event())  # first, because its effects may be reported before it returns
             for fault in faults:
-                fault.do(self)
+                fault.inject(self)
             self._wait_for_roles()
 
     @contextmanager
@@ -260,7 +260,7 @@ class FaultInjector:
         finally:
             self._send_to_servers(role_commands.HoldClockRounds(0.0))
 
-    def _send_to_servers(self, command: Request) -> None:
+    def _send_to_servers(self, command: ControlRequest) -> None:
         for name in self._server_names():
             if name in self._roles and self._roles[name].is_alive():
                 self._roles[name].send_command(role_commands.encode_command(command))
@@ -276,7 +276,7 @@ class FaultInjector:
 
     def _inject_link_faults(self, faults: tuple[AnyLinkFault, ...]) -> None:
         links = self._link_faults | {_key_of(fault): fault for fault in self._without_impossible_links(faults)}
-        links = {key: fault for key, fault in links.items() if not fault.ends}
+        links = {key: fault for key, fault in links.items() if not fault.is_undo}
         if len(links) > FAULTS_MAX:
             raise RequestRefusedError("faults_many", limit=FAULTS_MAX)
         self._set_link_faults(links)
@@ -340,7 +340,7 @@ class FaultInjector:
         roles = [RoleState(name, self.state(name), tuple(self._faults_of(name))) for name in self._roles]
         return FaultsInForce(tuple(roles), tuple(self._link_faults.values()))
 
-    def state(self, name: str) -> State:
+    def state(self, name: str) -> RunState:
         return self._states.get(name, "running")
 
     def _faults_of(self, name: str) -> list[AnyRoleFault]:

@@ -6,20 +6,20 @@ import math
 
 import msgspec
 
-from coreto.faults.fault import Request
+from coreto.faults.fault import ControlRequest
 from coreto.faults.links import Heal, Inject
 from coreto.faults.roles import AnyRoleFault
 
 
-class Info(Request, frozen=True, tag="info"):
+class Info(ControlRequest, frozen=True, tag="info"):
     """Return the addresses of this cluster."""
 
 
-class InForce(Request, frozen=True, tag="in_force"):
+class InForce(ControlRequest, frozen=True, tag="in_force"):
     """Return the state of each role, and the active faults."""
 
 
-class Events(Request, frozen=True, tag="events"):
+class Events(ControlRequest, frozen=True, tag="events"):
     """Return the latest events, oldest first."""
 
     count: int
@@ -33,7 +33,7 @@ class Events(Request, frozen=True, tag="events"):
     """Only events from `since` to `until`, inclusive, in Unix seconds."""
 
 
-class ShowPage(Request, frozen=True, tag="page"):
+class ShowPage(ControlRequest, frozen=True, tag="page"):
     """Open the page of the cluster in the browser or, if `share` is true, make it available to phones. Return the
     addresses of the page."""
 
@@ -42,7 +42,7 @@ class ShowPage(Request, frozen=True, tag="page"):
     """The lesson that the browser begins."""
 
 
-class OpenToNetwork(Request, frozen=True, tag="open"):
+class OpenToNetwork(ControlRequest, frozen=True, tag="open"):
     """Choose the address that invitations show, unless `host` is empty. With `terminals`, also let terminals and
     servers of other machines in, as `--listen 0.0.0.0` does. Return a `NetworkAccess`; the default request changes
     nothing."""

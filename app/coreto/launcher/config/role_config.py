@@ -12,7 +12,7 @@ import msgspec
 from msgspec.structs import replace
 
 from coreto.core.settings import DEFAULTS, Settings
-from coreto.faults.fault import Request
+from coreto.faults.fault import ControlRequest
 from coreto.net.own_address import host_of, with_host
 from coreto.net.role_commands import HostChanged, RecordMessages
 from coreto.net.security import ClusterKey, OwnerSecret
@@ -118,13 +118,13 @@ def command_of(config: RoleConfig) -> str:
     return str(config.__struct_config__.tag)
 
 
-def commands_between(old: RoleConfig, new: RoleConfig) -> list[Request] | None:
+def commands_between(old: RoleConfig, new: RoleConfig) -> list[ControlRequest] | None:
     """Return the commands that take a running role from one configuration to another, or None if it must be restarted.
 
     A role can begin to record messages, and a server that listens on every interface can advertise another one. No
     socket can change its address or its key.
     """
-    commands: list[Request] = []
+    commands: list[ControlRequest] = []
     if new.detailed and not old.detailed:
         commands.append(RecordMessages())
         old = replace(old, detailed=True)

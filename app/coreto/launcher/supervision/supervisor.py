@@ -22,7 +22,7 @@ from typing import Any, NamedTuple, cast
 from msgspec.structs import replace
 
 from coreto.faults.active import FaultsInForce
-from coreto.faults.fault import Request
+from coreto.faults.fault import ControlRequest
 from coreto.journal.events import ClockRound, Event, RoleEnded, RoleStarted
 from coreto.journal.heartbeat_window import WATCH_SECONDS, HeartbeatWindow
 from coreto.launcher.admin.injector import FaultInjector
@@ -326,7 +326,7 @@ class Supervisor:
         self._events.troubles.forget(name)
         self._send_to_others(name, RoleStopped(name))
 
-    def _send_to_others(self, name: str, command: Request) -> None:
+    def _send_to_others(self, name: str, command: ControlRequest) -> None:
         for other_name, role in self.runner.roles.items():
             if other_name != name:
                 role.send_command(encode_command(command))

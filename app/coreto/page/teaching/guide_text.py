@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from coreto.output.markdown import COLUMNS_MAX, readable
+from coreto.output.markdown import COLUMNS_MAX, markdown_lines
 from coreto.teaching.manual import chapters, documents, named
 from coreto.texts import speaking
 
@@ -23,4 +23,4 @@ def text(name: str, lang: str) -> str:
     if chapter is None:
         return ""
     with speaking(lang):
-        return "\n".join([*readable(pages[chapter.path].decode(), COLUMNS_MAX), ""])
+        return "\n".join([*markdown_lines(pages[chapter.path].decode(), COLUMNS_MAX), ""])

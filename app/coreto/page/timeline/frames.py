@@ -290,7 +290,7 @@ def tell(event: Event) -> Told:
         for language in LANGUAGES:
             with speaking(language):
                 words[language] = describe_event(event)
-        cure = fault_of(event).cure_of(event) if isinstance(event, ev.FaultChanged) else ""
+        cure = fault_of(event).undo_command_for(event) if isinstance(event, ev.FaultChanged) else ""
         if isinstance(event, ev.Found):
             fields |= about_finding(event)
     except Exception:  # of any kind: a journal may come from another program, and the page must go on

@@ -19,7 +19,7 @@ from coreto.client.errors import ClientError
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.output.json_data import data_of, error_data, message_data
 from coreto.output.results import Drawing, Facts, Rows
-from coreto.output.tables import spoken_lines
+from coreto.output.tables import screen_reader_lines
 from coreto.page.chat.commands import table_of
 from coreto.page.web.access_keys import Right, allows
 from coreto.prompt.errors import FAILURES
@@ -109,7 +109,7 @@ class TabPrompts:
                 result = execute(session, line)
                 answer = {**data_of(result), "user": session.user, "place": session.place}
                 if isinstance(result, Rows | Facts | Drawing):
-                    answer |= {"sentences": spoken_lines(result), "table": table_of(result)}
+                    answer |= {"sentences": screen_reader_lines(result), "table": table_of(result)}
                 return answer | ({"confirm": session.question} if session.question else {})
             except PlaceError as error:
                 return error_data(error, REFUSED)

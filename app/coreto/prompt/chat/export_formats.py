@@ -11,7 +11,7 @@ from typing import NamedTuple
 from coreto.output.control_characters import visible, visible_lines
 from coreto.output.dates import with_zone
 from coreto.output.json_data import message_data
-from coreto.output.results import Spoken
+from coreto.output.results import ChatMessage
 from coreto.output.spreadsheet import table_csv
 from coreto.texts.html_page import html_start
 
@@ -25,7 +25,7 @@ p { overflow-wrap: anywhere; white-space: pre-wrap }
 class ExportForm(NamedTuple):
     """Writes a file in parts, so that only one page of messages is in memory."""
 
-    page: Callable[[Iterable[Spoken]], str]
+    page: Callable[[Iterable[ChatMessage]], str]
     begin: Callable[[str], str] = lambda _place: ""
 
 
@@ -41,15 +41,15 @@ def form_of(path: Path) -> ExportForm:
             return ExportForm(_lines(_as_text))
 
 
-def _lines(write: Callable[[Spoken], str]) -> Callable[[Iterable[Spoken]], str]:
+def _lines(write: Callable[[ChatMessage], str]) -> Callable[[Iterable[ChatMessage]], str]:
     return lambda messages: "".join(f"{write(spoken)}\n" for spoken in messages)
 
 
-def _as_json(spoken: Spoken) -> str:
+def _as_json(spoken: ChatMessage) -> str:
     return json.dumps(message_data(spoken), ensure_ascii=not spoken.message.isprintable())
 
 
-def _as_text(spoken: Spoken) -> str:
+def _as_text(spoken: ChatMessage) -> str:
     return f"{with_zone(spoken.time)} {visible(spoken.user)}: {visible(spoken.message)}"
 
 
@@ -57,10 +57,10 @@ def _html_heading(place: str) -> str:
     return html_start(visible(place), _STYLE) + f"<h1>{html.escape(visible(place))}</h1>\n"
 
 
-def _as_html(spoken: Spoken) -> str:
+def _as_html(spoken: ChatMessage) -> str:
     user, text = html.escape(visible(spoken.user)), html.escape("\n".join(visible_lines(spoken.message)))
     return f"<p><time>{with_zone(spoken.time)}</time> <b>{user}</b>\n{text}</p>"
 
 
-def _as_csv(messages: Iterable[Spoken]) -> str:
-    return table_csv((with_zone(each.time), each.place, each.user, visible(each.message)) for each in messages)
+def _as_csv(messages: Iterable[ChatMessage]) -> str:
+    return table_csv((with_zone(each.time), each.conversation, each.user, visible(each.message)) for each in messages)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from coreto.output.results import Spoken
+from coreto.output.results import ChatMessage
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interfaces import HistoryRow
 from coreto.prompt.session import ChatSession
@@ -12,7 +12,7 @@ from coreto.texts import _
 from coreto.wire.limits import HISTORY_ROWS_MAX
 
 
-def as_spoken(session: ChatSession, place: str, rows: Sequence[HistoryRow]) -> tuple[Spoken, ...]:
+def as_spoken(session: ChatSession, place: str, rows: Sequence[HistoryRow]) -> tuple[ChatMessage, ...]:
     """Convert stored messages for display."""
     return tuple(_spoken(session.user, place, row) for row in rows)
 
@@ -43,7 +43,7 @@ def _position(session: ChatSession, place: str, row: HistoryRow) -> int | None:
     return row.index if place.startswith("@") and place[1:] != session.user else row.seq
 
 
-def _spoken(user: str, place: str, row: HistoryRow) -> Spoken:
+def _spoken(user: str, place: str, row: HistoryRow) -> ChatMessage:
     if not place.startswith("@"):
         return spoken_of(row, place, direct=False)
     peer = place[1:]
@@ -51,8 +51,8 @@ def _spoken(user: str, place: str, row: HistoryRow) -> Spoken:
     return spoken_of(row, receiver, direct=True)
 
 
-def spoken_of(row: HistoryRow, place: str, *, direct: bool) -> Spoken:
-    return Spoken(
+def spoken_of(row: HistoryRow, place: str, *, direct: bool) -> ChatMessage:
+    return ChatMessage(
         place,
         row.user,
         row.message,

@@ -10,8 +10,8 @@ from typing import Any, Protocol
 import msgspec
 
 from coreto.client.inbox import ChannelChange
-from coreto.output.render import View
-from coreto.output.results import Spoken
+from coreto.output.render import DisplayOptions
+from coreto.output.results import ChatMessage
 from coreto.prompt.chat.active_users import ActiveUsers
 from coreto.prompt.chat.own_messages import OwnMessages
 from coreto.prompt.chat.read_position_sync import Sharing
@@ -29,15 +29,15 @@ class Receiver(Protocol):
     user: str
     place: str
     known: Known
-    view: View
+    view: DisplayOptions
     ignored: tuple[str, ...]
     places: Places
     sharing: Sharing
     people: ActiveUsers
     notices: Notices
     own: OwnMessages
-    seen: deque[Spoken]
-    last_sent: Spoken | None
+    seen: deque[ChatMessage]
+    last_sent: ChatMessage | None
 
     def follows(self, topic: str, *, direct: bool) -> bool: ...
 
@@ -58,7 +58,7 @@ class Arrivals:
         self._held: deque[Received | ChannelChange] = deque()
         self._backlog: deque[Received | ChannelChange] = deque()
         """What has arrived, and has not been processed yet."""
-        self._to_show: list[Spoken] = []
+        self._to_show: list[ChatMessage] = []
         self._seen: dict[str, int] = {}
         """The log index of the latest shown message of each conversation."""
         self._seqs: dict[str, int] = {}
@@ -73,7 +73,7 @@ class Arrivals:
         """Forget all positions, because another cluster has other ones."""
         self._seen, self._seqs = {}, {}
 
-    def take(self, limit: int | None = None) -> list[Spoken]:
+    def take(self, limit: int | None = None) -> list[ChatMessage]:
         """Process up to `limit` received messages, and return those that should be shown now."""
         with self._receiving:
             self._backlog.extend(self._session.chat.arrivals())
@@ -162,7 +162,7 @@ class Arrivals:
         )
         self._session.forget(channel)
 
-    def _arrive(self, message: Received) -> Spoken | None:
+    def _arrive(self, message: Received) -> ChatMessage | None:
         """Convert a received message for display, and update the number of unread messages. Return None if the message
         should not be shown now."""
         place = f"@{message.user}" if message.direct else message.topic
@@ -211,8 +211,8 @@ def topic_sentence(channel: str, topic: str, author: str) -> str:
     return _("The topic of {channel} is: {topic}", channel=channel, topic=topic)
 
 
-def _spoken(message: Received, **marks: Any) -> Spoken:  # noqa: ANN401 -- the marks of a message
-    return Spoken(
+def _spoken(message: Received, **marks: Any) -> ChatMessage:  # noqa: ANN401 -- the marks of a message
+    return ChatMessage(
         message.topic,
         message.user,
         message.message,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from coreto.client.errors import RefusedError
-from coreto.output.results import Done, Messages, Spoken
+from coreto.output.results import ChatMessage, Done, Messages
 from coreto.prompt.chat.history import as_spoken
 from coreto.prompt.interpreter.name_suggestions import nearest
 from coreto.prompt.names.protection import privacy_of
@@ -72,9 +72,9 @@ def _require_known(session: ChatSession, user: str) -> None:
         )
 
 
-def _marked(messages: tuple[Spoken, ...], new: list[bool]) -> tuple[Spoken, ...]:
+def _marked(messages: tuple[ChatMessage, ...], new: list[bool]) -> tuple[ChatMessage, ...]:
     if True not in new:
         return messages
     first = new.index(True)
-    marked = msgspec.structs.replace(messages[first], new=True)
+    marked = msgspec.structs.replace(messages[first], is_first_unread=True)
     return (*messages[:first], marked, *messages[first + 1 :])

@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from coreto.output.results import Spoken
+from coreto.output.results import ChatMessage
 
 PATIENCE_SECONDS = 1.0
 """Maximum wait for a stored message to arrive through the subscription."""
@@ -24,7 +24,7 @@ Number = tuple[str, int]
 
 
 class _Awaited(msgspec.Struct):
-    spoken: Spoken
+    spoken: ChatMessage
     due: float
 
 
@@ -45,7 +45,7 @@ class OwnMessages:
         with self._lock:
             self._sending, self._early = (topic, text), None
 
-    def end(self, topic: str, seq: int | None, spoken: Spoken, *, follows: bool) -> None:
+    def end(self, topic: str, seq: int | None, spoken: ChatMessage, *, follows: bool) -> None:
         """Record that the servers have stored the message.
 
         `follows`: whether the message will be shown later, when it arrives through the subscription.
@@ -81,7 +81,7 @@ class OwnMessages:
                 return True
             return self._doubtful.pop((topic, text), False) is None
 
-    def overdue(self) -> list[Spoken]:
+    def overdue(self) -> list[ChatMessage]:
         """Return the messages that did not arrive in time."""
         now = time.monotonic()
         with self._lock:

@@ -14,7 +14,7 @@ import msgspec
 from coreto.client.cluster_state import ClusterStatus
 from coreto.client.reference_list import read_list
 from coreto.client.refusals import conflict_of
-from coreto.faults.active import FaultsInForce, State
+from coreto.faults.active import FaultsInForce, RunState
 from coreto.journal.events import Event, StreamTrouble
 from coreto.launcher.monitoring.notices import notice
 from coreto.net.security import is_open
@@ -43,7 +43,7 @@ PARTS = {
 ABSENT = N_("down, or cannot reach the reference")
 """The state of a member that is not in the reference's list."""
 
-_OF_ROLE: dict[State, Standing] = {"running": "alive", "paused": "paused", "killed": "killed", "down": "down"}
+_OF_ROLE: dict[RunState, Standing] = {"running": "alive", "paused": "paused", "killed": "killed", "down": "down"}
 _RUNS = ("alive", "cut_off")
 
 
@@ -156,7 +156,7 @@ def cut_off_in(look: ClusterStatus) -> set[str]:
 
 
 def _standings(
-    names: tuple[str, ...], listed: Collection[str] | None, cut_off: Collection[str], states: Mapping[str, State]
+    names: tuple[str, ...], listed: Collection[str] | None, cut_off: Collection[str], states: Mapping[str, RunState]
 ) -> dict[str, Standing] | None:
     """Return the state of each voter, or None if not all states are known.
 
@@ -181,7 +181,7 @@ def _voter_names(value: object) -> tuple[str, ...]:
     return tuple(dict.fromkeys(map(str, value))) if isinstance(value, list | tuple) else ()
 
 
-def _trouble(look: ClusterStatus, view: ClusterView, states: Mapping[str, State], *, certain: bool) -> str:
+def _trouble(look: ClusterStatus, view: ClusterView, states: Mapping[str, RunState], *, certain: bool) -> str:
     """`certain`: whether the supervisor reported which roles are running. If not, we rely on the reference's list,
     which is incomplete just after the reference has started."""
     total = len(_voter_names(look.status.get("voters")))

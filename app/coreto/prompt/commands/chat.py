@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from coreto.client.errors import ClientError
-from coreto.output.results import Column, Done, Messages, Rows, Sent, Spoken
+from coreto.output.results import ChatMessage, Column, Done, Messages, Rows, Sent
 from coreto.prompt.chat.after_login import resume_conversations
 from coreto.prompt.chat.history import as_spoken, page, spoken_of
 from coreto.prompt.chat.open_conversation import join
@@ -146,7 +146,7 @@ def _publish(session: ChatSession, channel: str, text: str) -> Sent:
 def _message(session: ChatSession, user: str, text: str) -> Sent:
     session.require_user()
     sent = _send(session, user, text, lambda: send_with_warning(session, user, text), direct=True)
-    if not sent.spoken.private and session.place != f"@{user}" and (privacy := privacy_of(session, user)):
+    if not sent.message.private and session.place != f"@{user}" and (privacy := privacy_of(session, user)):
         session.notices.add(privacy)
     session.places.read(f"@{user}")
     session.remember(users=[user])
@@ -177,14 +177,14 @@ def _send(
         raise
     seq = reply.get("seq") if isinstance(reply.get("seq"), int) else None
     clock, index = (value if isinstance(value, int) else 0 for value in (reply.get("clock"), reply.get("index")))
-    spoken = Spoken(
+    spoken = ChatMessage(
         topic,
         session.user,
         text,
         time.time(),
         direct,
         clock=clock,
-        own=True,
+        is_own=True,
         index=index,
         by_teacher=reply.get("by_teacher") is True,
         private=reply.get("private") is True,

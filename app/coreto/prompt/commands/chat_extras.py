@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from coreto.client.errors import RefusedError
-from coreto.output.results import Done, Messages, Sent, Spoken
+from coreto.output.results import ChatMessage, Done, Messages, Sent
 from coreto.prompt.chat.export_formats import form_of
 from coreto.prompt.chat.history import all_pages, as_spoken
 from coreto.prompt.chat.incoming_messages import topic_sentence
@@ -67,8 +67,13 @@ def _topic(session: ChatSession, text: str = "") -> Done | Sent:
     action = " ".join(["*", user, _("changed the topic to: {topic}", topic=text)])
     if _has_older_forms(session):
         session.chat.publish(user, channel, action)
-    spoken = Spoken(channel, user, action, time.time(), own=True, index=reply.get("index", 0))
-    return Sent(_("The topic of {channel} is: {topic}", channel=channel, topic=text), spoken, None, follows=False)
+    spoken = ChatMessage(channel, user, action, time.time(), is_own=True, index=reply.get("index", 0))
+    return Sent(
+        _("The topic of {channel} is: {topic}", channel=channel, topic=text),
+        spoken,
+        None,
+        arrives_by_subscription=False,
+    )
 
 
 @command("/rename CHANNEL", N_("rename the open channel"), "/rename estudo", "/rename turma-b", also="renomear")

@@ -214,7 +214,7 @@ def _log(session: ChatSession, count: str = "") -> Done | Rows:
     notices = session.notices.latest(int(count or NOTICES))
     if not notices:
         return Done(_("Nothing has happened in the cluster since this prompt opened."))
-    columns = Column("time", _("time"), moment=True), Column("text", _("what happened"))
+    columns = Column("time", _("time"), is_time=True), Column("text", _("what happened"))
     rows = tuple((notice.time, notice.text) for notice in notices)
     return Rows(_("Events in the cluster: {count}", count=len(rows)), columns, rows)
 

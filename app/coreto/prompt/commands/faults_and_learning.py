@@ -6,8 +6,8 @@ import re
 from collections.abc import Callable, Mapping
 from typing import TypeVar
 
-from coreto.faults.active import tell
-from coreto.faults.fault import Fault, Request
+from coreto.faults.active import describe_active_faults
+from coreto.faults.fault import ControlRequest, Fault
 from coreto.faults.links import LINK_FAULTS, AnyLinkFault, Heal, Inject
 from coreto.faults.roles import BLANK_FLAG, ROLE_FAULTS, AnyRoleFault, Restart, Resume
 from coreto.launcher.admin.requests import ShowPage
@@ -19,13 +19,13 @@ from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _, language
 from coreto.texts.quantities import UnreadableError
 
-Wanted = TypeVar("Wanted", bound=Request)
+Wanted = TypeVar("Wanted", bound=ControlRequest)
 FIRST_STEPS = ("first-steps", "tour", "0")
 """The name of the list of what to try first, and its earlier names."""
 ALL = ("all", "todos")
 COORDINATOR = ("coordinator", "coordenador")
 _COORDINATOR = re.compile(rf"(?<![\w-])({'|'.join(COORDINATOR)})(?![\w-])")
-_READERS: dict[str, Callable[..., Request]] = {}
+_READERS: dict[str, Callable[..., ControlRequest]] = {}
 """For each command that is a fault: the function from its arguments to its request."""
 
 
@@ -88,22 +88,22 @@ def _path() -> Rows:
 
 @command("/faults", N_("list the active faults"), "/faults", also="falhas")
 def _faults(session: ChatSession) -> Rows:
-    told = tell(session.need_journal().in_force())
+    told = describe_active_faults(session.need_journal().in_force())
     columns = Column("where", _("where")), Column("what", _("problem"))
     title = _("Active faults: {count}", count=len(told)) if told else _("No faults are active.")
     return Rows(title, columns, tuple(told))
 
 
-def request_of(name: str, arguments: Mapping[str, str]) -> Request | None:
+def request_of(name: str, arguments: Mapping[str, str]) -> ControlRequest | None:
     """Return what a command would ask of the cluster, or None if it is no fault. Raise `UsageError` if its arguments
     cannot be read."""
     return _read(lambda: _READERS[name](**arguments)) if name in _READERS else None
 
 
-def _add(fault: type[Fault], handler: Handler, read: Callable[..., Request], *arguments: Argument) -> None:
-    name, also = fault.command(), tuple(fault.also.split())
+def _add(fault: type[Fault], handler: Handler, read: Callable[..., ControlRequest], *arguments: Argument) -> None:
+    name, also = fault.command(), tuple(fault.aliases.split())
     _READERS[name] = read
-    register(Command(name, fault.help, fault.example, handler, arguments, also, "lab", fault.another))
+    register(Command(name, fault.help, fault.example, handler, arguments, also, "lab", fault.second_example))
 
 
 @command(
@@ -128,11 +128,11 @@ def _add_of_role(fault: type[AnyRoleFault]) -> None:
         return Done(_ask(session, lambda: read(names, amount, options)).reply())
 
     role = Argument("role", "role", N_("ROLE"))
-    if fault.label.startswith("--"):
-        flags = Argument("options", "options", fault.label, optional=True, rest=True, choices=fault.choices)
+    if fault.argument_label.startswith("--"):
+        flags = Argument("options", "options", fault.argument_label, optional=True, rest=True, choices=fault.choices)
         _add(fault, inject, read, role, flags)
-    elif fault.label:
-        _add(fault, inject, read, role, Argument("amount", "amount", fault.label))
+    elif fault.argument_label:
+        _add(fault, inject, read, role, Argument("amount", "amount", fault.argument_label))
     else:
         _add(fault, inject, read, role)
 
@@ -142,7 +142,12 @@ def _add_of_links(fault: type[AnyLinkFault]) -> None:
         _ask(session, lambda: Inject(fault.read(_named(session, roles))))
         return _faults(session)
 
-    _add(fault, inject, lambda roles: Inject(fault.read(roles)), Argument("roles", "roles", fault.label, rest=True))
+    _add(
+        fault,
+        inject,
+        lambda roles: Inject(fault.read(roles)),
+        Argument("roles", "roles", fault.argument_label, rest=True),
+    )
 
 
 def _heal(session: ChatSession, roles: str = "") -> Done | Rows:
@@ -157,7 +162,9 @@ def _heal(session: ChatSession, roles: str = "") -> Done | Rows:
             )
         )
     return Done(
-        _("No network fault is active any more.") if "down" in session.cluster.ailing.values() else _(Heal.done)
+        _("No network fault is active any more.")
+        if "down" in session.cluster.ailing.values()
+        else _(Heal.injected_reply)
     )
 
 
@@ -205,4 +212,9 @@ for _fault in ROLE_FAULTS:
     _add_of_role(_fault)
 for _link_fault in LINK_FAULTS:
     _add_of_links(_link_fault)
-_add(Heal, _heal, lambda roles="": Heal.read(roles), Argument("roles", "role", Heal.label, optional=True, rest=True))
+_add(
+    Heal,
+    _heal,
+    lambda roles="": Heal.read(roles),
+    Argument("roles", "role", Heal.argument_label, optional=True, rest=True),
+)

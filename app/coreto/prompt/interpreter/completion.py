@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 
 import msgspec
 
-from coreto.faults.links import KIND_FLAG, kinds
+from coreto.faults.links import KIND_FLAG, message_kinds
 from coreto.output.control_characters import is_plain
 from coreto.prompt.commands import COMMANDS, command_named
 from coreto.prompt.interfaces import Known
@@ -87,7 +87,7 @@ def _last_argument(argument: Argument, words: list[str], known: Known, servers: 
     if argument.choices:
         return _fitting(_next_words(argument.choices, before, known), typed)
     if argument.kind == "roles" and (typed.startswith("-") or KIND_FLAG in before):
-        return _fitting(sorted(kinds()) if before[-1:] == [KIND_FLAG] else [KIND_FLAG], typed)
+        return _fitting(sorted(message_kinds()) if before[-1:] == [KIND_FLAG] else [KIND_FLAG], typed)
     return _values(argument, typed.rpartition(",")[2], known, servers)
 
 

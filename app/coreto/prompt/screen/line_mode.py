@@ -24,9 +24,9 @@ from coreto.net.crash_log import explain
 from coreto.net.threads import ThreadGroup
 from coreto.output.control_characters import visible, write_lines
 from coreto.output.json_data import as_json, data_of, error_data, message_data
-from coreto.output.render import Days, paint, paint_burst, plain, render_error
+from coreto.output.render import DateSeparator, paint, paint_burst, plain, render_error
 from coreto.output.results import Drawing, Facts, Leave, Result, Rows
-from coreto.output.tables import spoken_lines
+from coreto.output.tables import screen_reader_lines
 from coreto.prompt.chat.read_position_sync import SHARE_SECONDS
 from coreto.prompt.interpreter.execute import execute, unsent
 from coreto.prompt.interpreter.execution_lanes import WAITING_SECONDS, Lanes
@@ -73,7 +73,7 @@ class LineMode:
         self._running: deque[Future[None]] = deque()
         self.left: Leave | None = None
         """How the user left, or None before that."""
-        self._days = Days()
+        self._days = DateSeparator()
         self._writing = threading.Lock()
         self._output_error: OSError | None = None
         self._awaits_line = False
@@ -173,21 +173,21 @@ class LineMode:
             if self._as_data:
                 lines = [as_json(data_of(result))]
             elif self._is_spoken and isinstance(result, Rows | Facts | Drawing):
-                lines = spoken_lines(result)
+                lines = screen_reader_lines(result)
             else:
-                lines = plain(paint(result, days=self._days))
+                lines = plain(paint(result, date_separator=self._days))
             write_lines(self._stdout, lines)
 
     def _show_received(self, most: int | None = None) -> None:
         with self._writing:
             messages = self._session.take_received()
-            if self._session.view.bell and any((said.mention or said.direct) and not said.own for said in messages):
+            if self._session.view.bell and any((said.mention or said.direct) and not said.is_own for said in messages):
                 self._stdout.write("\a")
             if self._as_data:
                 write_lines(self._stdout, [as_json({"message": message_data(spoken)}) for spoken in messages])
             else:
                 count = len(messages) if most is None else most
-                burst = paint_burst(messages, count, self._session.view, days=self._days)
+                burst = paint_burst(messages, count, self._session.view, date_separator=self._days)
                 write_lines(self._stdout, plain(burst))
 
     def _show_between_lines(self) -> None:

@@ -36,10 +36,10 @@ from coreto.launcher.program import stop_request
 from coreto.net.crash_log import explain
 from coreto.output.control_characters import visible
 from coreto.output.line_wrapping import INDENT, Line, fold_line
-from coreto.output.render import Days, paint, paint_burst, paint_error, paint_sentence, paint_spoken
+from coreto.output.render import DateSeparator, paint, paint_burst, paint_error, paint_message, paint_sentence
 from coreto.output.results import Leave, Result, Sent
 from coreto.output.styles import STYLES
-from coreto.output.tables import folded
+from coreto.output.tables import wrap_text
 from coreto.prompt.chat.read_position_sync import SHARE_SECONDS
 from coreto.prompt.interpreter.completion import is_offered
 from coreto.prompt.interpreter.execute import execute, unsent
@@ -103,7 +103,7 @@ class TerminalPrompt:
         self._loop: asyncio.AbstractEventLoop
         self._news: asyncio.Event | None = None
         """Set if there may be something to paint; None while the event loop does not run."""
-        self._days = Days()
+        self._days = DateSeparator()
         self.left: Leave | None = None
         """How the user left the prompt; None if the prompt is still running."""
         self._lanes = Lanes()
@@ -242,8 +242,8 @@ class TerminalPrompt:
 
     def _painted(self, outcome: Result) -> list[Line]:
         view, place, columns = self._session.view, self._session.place, self._columns()
-        if isinstance(outcome, Sent) and outcome.spoken.direct and not outcome.follows:
-            return paint_spoken(outcome.spoken, view, place, columns)  # it does not arrive through the subscription
+        if isinstance(outcome, Sent) and outcome.message.direct and not outcome.arrives_by_subscription:
+            return paint_message(outcome.message, view, place, columns)  # it does not arrive through the subscription
         return paint(outcome, view, place, columns, self._days)
 
     # Received messages.
@@ -272,7 +272,7 @@ class TerminalPrompt:
         """Write what is new; return whether there was anything."""
         session = self._session
         received = session.take_received(ARRIVALS_MAX)
-        if session.view.bell and any((spoken.mention or spoken.direct) and not spoken.own for spoken in received):
+        if session.view.bell and any((spoken.mention or spoken.direct) and not spoken.is_own for spoken in received):
             self._output.bell()
         news, printed_lines = session.notices.take_news(), self._printed.take()
         if not (received or news or printed_lines):
@@ -360,7 +360,7 @@ class TerminalPrompt:
         text = status_line(self._session, columns - 1, waiting=self._lanes.waiting())
         bars = _bars(text, columns)
         banner = self._session.names.banner
-        asked = [("class:warning", f"{line}\n") for line in folded(visible(banner), columns)] if banner else []
+        asked = [("class:warning", f"{line}\n") for line in wrap_text(visible(banner), columns)] if banner else []
         return FormattedText([*((style, f"{bar}\n") for bar in bars), *asked, ("class:question", self._question())])
 
     def _question(self) -> str:
@@ -377,7 +377,7 @@ class TerminalPrompt:
 
 @lru_cache(maxsize=1)  # prompt-toolkit asks several times for each drawing
 def _bars(text: str, columns: int) -> tuple[str, ...]:
-    return tuple(f" {line}".ljust(columns) for line in folded(text, columns - 1))
+    return tuple(f" {line}".ljust(columns) for line in wrap_text(text, columns - 1))
 
 
 def folds_when_narrowed(environ: Mapping[str, str]) -> bool:

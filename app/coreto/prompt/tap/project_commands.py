@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from coreto.faults.active import BY_CODE, tell
+from coreto.faults.active import BY_CODE, describe_active_faults
 from coreto.faults.fault import Fault
 from coreto.faults.links import Drop, Heal, Partition
 from coreto.faults.roles import Kill, Pause, Restart, Resume, RoleFault
@@ -152,7 +152,7 @@ class Project:
         return Rows(_("The last messages: {count}", count=len(rows)), columns, rows)
 
     def faults(self) -> Rows:
-        told = tell(self.run.faults())
+        told = describe_active_faults(self.run.faults())
         title = _("Active faults: {count}", count=len(told)) if told else _("No faults are active.")
         return Rows(title, (Column("where", _("where")), Column("what", _("problem"))), tuple(told))
 
@@ -172,7 +172,7 @@ class Project:
 
     def heal(self, rest: str = "") -> Done | Rows:
         self.run.heal(Heal.read(rest).ways)
-        return self.faults() if rest else Done(_(Heal.done))
+        return self.faults() if rest else Done(_(Heal.injected_reply))
 
     def write(self, rest: str) -> Done:
         return Done(" ".join(self.save(Path(without_quotes(rest).strip("\"'")).expanduser())))
@@ -213,7 +213,7 @@ def wait(run: Run, seconds: float) -> None:
 
 
 def _time_column() -> Column:
-    return Column("time", _("time"), moment=True)
+    return Column("time", _("time"), is_time=True)
 
 
 def _help(_project: Project) -> Rows:
@@ -223,7 +223,7 @@ def _help(_project: Project) -> Rows:
 
 
 def _names(fault: type[Fault]) -> tuple[str, ...]:
-    return fault.command(), *fault.also.split()
+    return fault.command(), *fault.aliases.split()
 
 
 def _command(

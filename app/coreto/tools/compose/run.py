@@ -249,7 +249,7 @@ class Run:
                 if fault.kind or not isinstance(fault, Partition | Drop):
                     raise ComposeError(_("Between containers, only /partition and /drop work, and without --kind."))
                 links[fault.source, fault.target, fault.code()] = fault
-            self._apply({way: fault for way, fault in links.items() if not fault.ends})
+            self._apply({way: fault for way, fault in links.items() if not fault.is_undo})
 
     def overwrite(self, name: str, changes: Iterable[Overwrite]) -> None:
         """Change bytes in what a container sends, until the next restart, cut or heal."""

@@ -135,7 +135,7 @@ def _fault_times(events: Iterable[Event]) -> Iterator[_FaultSpan]:
                 key = event.fault, event.target, event.source, event.kind
                 if key in open_faults:
                     yield _FaultSpan(open_faults.pop(key), key, event.time)
-                if event.on and fault_of(event).cure:
+                if event.on and fault_of(event).undo_command:
                     open_faults[key] = event
                 elif event.on:  # it has no duration
                     yield _FaultSpan(event, key, event.time)
