@@ -74,14 +74,14 @@ def test_every_fault_class_has_a_code(base):
 @pytest.mark.parametrize("fault", [fault for fault in LINK_FAULTS if fault is not Partition])
 def test_command_that_ends_one_link_fault_leaves_the_others_active(fault):
     begun = fault("s1", "s2", kind="append")
-    name, _space, words = fault_of(begun.event()).cure_of(begun.event()).partition(" ")
+    name, _space, words = fault_of(begun.event()).undo_command_for(begun.event()).partition(" ")
     cures = fault.read(words)
     assert name == f"/{fault.command()}"
-    assert all(cure.ends for cure in cures)
+    assert all(cure.is_undo for cure in cures)
     assert (begun.source, begun.target, begun.kind) in {(cure.source, cure.target, cure.kind) for cure in cures}
 
 
 @pytest.mark.parametrize("fault", [SlowDisk("s1", 0.5), Drift("s1", 300.0)])
 def test_command_suggested_for_the_fault_of_a_role_ends_that_fault(fault):
     _name, role, words = fault.undo_command_for(fault.event()).split()
-    assert type(fault).read(role, words).ends
+    assert type(fault).read(role, words).is_undo

@@ -26,7 +26,7 @@ def never_asked():
 
 def table(*faults):
     made = FaultTable()
-    made.put(faults)
+    made.replace_all(faults)
     return made
 
 

@@ -44,7 +44,9 @@ def fault_of(event: FaultChanged) -> type[Fault]:
 
 def describe_active_faults(faults: FaultsInForce) -> list[tuple[str, str]]:
     """Return (affected role or link, description) for each active fault."""
-    descriptions = [(role.name, description) for role in faults.roles for description in _role_descriptions(role)]
+    descriptions = []
+    for role in faults.roles:
+        descriptions += [(role.name, description) for description in _role_descriptions(role)]
     for index, fault in enumerate(faults.links):
         reverse_fault = msgspec.structs.replace(fault, source=fault.target, target=fault.source)
         if reverse_fault not in faults.links[:index]:

@@ -20,7 +20,7 @@ class ControlRequest(msgspec.Struct, frozen=True, tag_field="command"):
 
 
 class Fault(msgspec.Struct, frozen=True):
-    """Base class of all faults."""
+    """Base class of all faults. Its class variables are the fault's command at the prompt, and its texts."""
 
     help: ClassVar[str]
     example: ClassVar[str]
@@ -32,7 +32,7 @@ class Fault(msgspec.Struct, frozen=True):
     choices: ClassVar[tuple[str, ...]] = ()
     """The allowed values of the argument. If there are none, any value is allowed."""
     second_example: ClassVar[str] = ""
-    """A second example."""
+
     injected_reply: ClassVar[str] = ""
     """The text that the prompt shows after the fault is injected. If it is empty, the prompt shows the active
     faults."""
@@ -49,6 +49,7 @@ class Fault(msgspec.Struct, frozen=True):
     undo_command: ClassVar[str] = ""
     """The command that ends the fault, or an empty string if the fault ends by itself."""
     affects: ClassVar[Literal["life", "disk", "clock", "messages"]] = "life"
+    """What the fault affects; `life` is whether the role runs."""
 
     @classmethod
     def command(cls) -> str:
@@ -63,8 +64,10 @@ class Fault(msgspec.Struct, frozen=True):
     @classmethod
     def format_sentence(cls, template: str, event: FaultChanged) -> str:
         """Translate `template`, and replace its placeholders with the values in a journal event."""
+        if event.kind:
+            template = cls.variants.get(template, template)
         return _(
-            cls.variants.get(template, template) if event.kind else template,
+            template,
             source=event.source,
             target=event.target,
             name=event.target,
@@ -85,5 +88,7 @@ class Fault(msgspec.Struct, frozen=True):
     @classmethod
     def undo_command_for(cls, event: FaultChanged) -> str:
         """Return the command that ends the fault in `event`, or an empty string if there is nothing to end."""
+        if not event.on:
+            return ""
         kind = f" --kind {event.kind}" if event.kind else ""
-        return cls.undo_command.format(source=event.source, target=event.target, kind=kind) if event.on else ""
+        return cls.undo_command.format(source=event.source, target=event.target, kind=kind)

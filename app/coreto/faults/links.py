@@ -71,15 +71,20 @@ class LinkFault(Fault, frozen=True, tag_field="effect"):
         return not self.share
 
     def apply_to(self, _delivery: Delivery, _rng: random.Random) -> Delivery:
-        """Apply the fault to a message, and return the message's new fate."""
+        """Apply the fault to a message, and return what then happens to it."""
         return LOST
 
     def event(self, *, on: bool = True) -> FaultChanged:
         """Return the journal event for the start or end of this fault."""
         return FaultChanged(
-            role="cluster", fault=self.code(), source=self.source, target=self.target, on=on, amount=self.share,
+            role="cluster",
+            fault=self.code(),
+            source=self.source,
+            target=self.target,
+            on=on,
+            amount=self.share,
             kind=self.kind,
-        )  # fmt: skip
+        )
 
     @classmethod
     def format_sentence(cls, template: str, event: FaultChanged) -> str:
@@ -205,7 +210,7 @@ class Inject(ControlRequest, frozen=True, tag="inject"):
 
 
 class Heal(Fault, ControlRequest, frozen=True, tag="heal"):
-    """End every fault between roles, or only those on the given ways."""
+    """End every fault between roles, or only those on the given links."""
 
     ways: tuple[tuple[str, str], ...] = ()
 
@@ -257,9 +262,10 @@ class FaultTable:
         """Decide what happens to one message. `kind` is called only if a fault is limited to one kind of message."""
         delivery = DELIVERED_AT_ONCE
         for fault in self._by_link.get((source, target), ()):
-            if (fault.kind and fault.kind != kind()) or rng.random() >= fault.share:
+            if fault.kind and fault.kind != kind():
                 continue
-            delivery = fault.apply_to(delivery, rng)
+            if rng.random() < fault.share:
+                delivery = fault.apply_to(delivery, rng)
         return delivery
 
 
@@ -270,13 +276,18 @@ def message_kinds() -> frozenset[str]:
 
 
 def _parse_links_and_amount(text: str, default: str = "") -> tuple[Links, str, str]:
+    """Parse `s1 s2 30% --kind ack` or `s1 -> s2 30%` into the links, the amount, and the kind of message."""
     rest, kind = _split_off_kind(text)
     tokens = rest.replace(ARROW, f" {ARROW} ").split()
     separator = ARROW if ARROW in tokens else "|"
-    names, amount = [word for word in tokens[:3] if word != ARROW][:2], tokens[3:] if ARROW in tokens else tokens[2:]
-    if len(names) < 2 or len(amount) > 1 or ARROW in tokens[::2] or not (amount or default):
+    names = [token for token in tokens[:3] if token != ARROW][:2]
+    amounts = tokens[3:] if ARROW in tokens else tokens[2:]
+    if not amounts and default:
+        amounts = [default]
+    is_arrow_misplaced = ARROW in tokens[::2]
+    if len(names) < 2 or len(amounts) != 1 or is_arrow_misplaced:
         raise UnreadableError(_("Give two names and a value: s1 s2 for both directions, or s1 -> s2 for one."))
-    return _parse_links(separator.join(names)), (amount or [default])[0], kind
+    return _parse_links(separator.join(names)), amounts[0], kind
 
 
 def _parse_links(text: str) -> Links:
@@ -291,7 +302,10 @@ def _parse_links(text: str) -> Links:
     if repeated_names := [name for name in names if names.count(name) > 1]:
         raise UnreadableError(_("{name} is in both groups: put it in only one.", name=repeated_names[0]))
     pairs = [groups] if is_one_direction else itertools.permutations(groups, 2)
-    return [link for senders, receivers in pairs for link in itertools.product(senders, receivers)]
+    links: Links = []
+    for senders, receivers in pairs:
+        links += itertools.product(senders, receivers)
+    return links
 
 
 def _split_off_kind(text: str) -> tuple[str, str]:

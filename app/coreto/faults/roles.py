@@ -84,7 +84,8 @@ class RoleFault(Fault, ControlRequest, frozen=True):
     @classmethod
     def read(cls, name: str, argument: str) -> Self:
         """Parse the user's input; raise `UnreadableError` if it is not valid."""
-        return cls(name, *([cls.parse_argument(argument)] if cls.argument_label else []))
+        values = [cls.parse_argument(argument)] if cls.argument_label else []
+        return cls(name, *values)
 
     @property
     def kind(self) -> str:
@@ -118,15 +119,17 @@ class RoleFault(Fault, ControlRequest, frozen=True):
         return self
 
     def event(self) -> FaultChanged:
-        code, on = self.code(), not self.is_undo
-        return FaultChanged(role="cluster", fault=code, target=self.name, on=on, amount=self.amount, kind=self.kind)
+        return FaultChanged(
+            role="cluster", fault=self.code(), target=self.name, on=not self.is_undo, amount=self.amount, kind=self.kind
+        )
 
     def reply(self) -> str:
         """Return the text that the prompt shows after the fault is injected or ended."""
-        return " ".join(
-            part.format_sentence(part.ended_reply if part.is_undo else part.injected_reply, part.event())
-            for part in self.parts()
-        )
+        sentences = []
+        for part in self.parts():
+            template = part.ended_reply if part.is_undo else part.injected_reply
+            sentences.append(part.format_sentence(template, part.event()))
+        return " ".join(sentences)
 
 
 def _read_kill_point(argument: str) -> str | None:
@@ -175,7 +178,10 @@ class Kill(RoleFault, frozen=True, tag="kill"):
         return self.cut or ""
 
     def inject(self, roles: RoleControl) -> None:
-        roles.send_fault(self) if self.cut else roles.kill(self.name)
+        if self.cut:
+            roles.send_fault(self)
+        else:
+            roles.kill(self.name)
 
     def apply_to(self, server: FaultyServer) -> None:
         server.disk.cut = self.cut

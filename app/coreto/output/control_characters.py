@@ -14,9 +14,26 @@ from typing import TextIO
 
 DUMB_TERMINALS = frozenset({"dumb", "unknown"})
 """Values of TERM for terminals without cursor movement."""
-SUBSTITUTES = {"✓": "+", "…": "...", "│": "|", "→": "->", "·": "-", "─": "-", "●": "o", "▶": ">", "◀": "<", "┄": ".",
-               "┼": "+", "┃": "#", "╏": ":", "░": "%", "⋮": ":", "✗": "x", "▲": "^",
-               **dict(zip("▁▂▃▄▅▆▇█", "_.,-=+*#", strict=True))}  # fmt: skip
+SUBSTITUTES = {
+    "✓": "+",
+    "…": "...",
+    "│": "|",
+    "→": "->",
+    "·": "-",
+    "─": "-",
+    "●": "o",
+    "▶": ">",
+    "◀": "<",
+    "┄": ".",
+    "┼": "+",
+    "┃": "#",
+    "╏": ":",
+    "░": "%",
+    "⋮": ":",
+    "✗": "x",
+    "▲": "^",
+    **dict(zip("▁▂▃▄▅▆▇█", "_.,-=+*#", strict=True)),
+}
 """Replacements for our own signs, if the encoding of a stream lacks them."""
 
 TAB = "    "
@@ -102,10 +119,10 @@ def _joins_emoji(text: str, index: int) -> bool:
     """Whether the zero-width joiner at `index` joins two emoji into one."""
     if not 0 < index < len(text) - 1:
         return False
-    before, after = text[index - 1], text[index + 1]
-    return (before in _EMOJI_MODIFIERS or unicodedata.category(before) == "So") and (
-        unicodedata.category(after) == "So"
-    )
+    previous_character = text[index - 1]
+    follows_emoji = previous_character in _EMOJI_MODIFIERS or unicodedata.category(previous_character) == "So"
+    precedes_emoji = unicodedata.category(text[index + 1]) == "So"
+    return follows_emoji and precedes_emoji
 
 
 def _escape(code: int) -> str:

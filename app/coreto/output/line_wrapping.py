@@ -41,9 +41,12 @@ def fold_line(line: Line, columns: int, prefix: str = CONTINUATION) -> list[Line
 def _pieces(line: Line, max_columns: int, *, keeps_commands: bool) -> Iterator[Fragment]:
     """With `keeps_commands`, a command in backticks counts as one word if it fits into a line."""
     for style, text in line:
-        for span in _COMMAND.split(text) if keeps_commands else [text]:
-            is_whole = keeps_commands and _COMMAND.fullmatch(span) and width(span) <= max_columns
-            for word in [span] if is_whole else _split_after_spaces(span):
+        spans = _COMMAND.split(text) if keeps_commands else [text]
+        for span in spans:
+            if keeps_commands and _COMMAND.fullmatch(span) and width(span) <= max_columns:
+                yield style, span
+                continue
+            for word in _split_after_spaces(span):
                 yield from ((style, part) for part in _split_long_word(word, max_columns))
 
 
@@ -57,12 +60,14 @@ def _split_after_spaces(text: str) -> Iterator[str]:
 
 
 def _split_long_word(word: str, max_columns: int) -> Iterator[str]:
-    part, used_columns = "", 0
+    part = ""
+    used_columns = 0
     for character in word:
         character_width = width(character)
         if part and used_columns + character_width > max_columns and character_width:
             yield part
-            part, used_columns = "", 0
+            part = ""
+            used_columns = 0
         part += character
         used_columns += character_width
     yield part

@@ -66,21 +66,25 @@ def _item(mark: str, number: int, content: str, max_columns: int) -> Iterator[st
     if mark == "- ":
         yield from hanging_indent(mark, _plain(content), max_columns)
         return
-    question, _mark, answer = content.partition("** ") if content.startswith("**") else (content, "", "")
+    question = content
+    answer = ""
+    if content.startswith("**"):
+        question, _end_of_bold, answer = content.partition("** ")
     yield from hanging_indent(f"{number}. ", _plain(question), max_columns)
-    yield from hanging_indent("   ", _plain(answer), max_columns) if answer else ()
+    if answer:
+        yield from hanging_indent("   ", _plain(answer), max_columns)
 
 
 def _plain(text: str) -> str:
     text = _PICTURE.sub(lambda picture: _("(picture: {title})", title=picture[1]), text)
-    return visible(" ".join(_EMPHASIS.sub(lambda match: match[1] or "", _LINK.sub(r"\1", text)).split()))
+    text = _LINK.sub(r"\1", text)
+    text = _EMPHASIS.sub(lambda match: match[1] or "", text)
+    return visible(" ".join(text.split()))
 
 
 def _table(text: str, max_columns: int) -> Iterator[str]:
     """Yield the lines of a table. If it is too wide, it becomes a list."""
-    heading, _line, *rows = [
-        [_plain(cell).replace("\\|", "|") for cell in _CELL.split(line.strip()[1:-1])] for line in text.split("\n")
-    ]
+    heading, _separator, *rows = [_cells(line) for line in text.split("\n")]
     lines = table_lines(Rows("", tuple(Column(name, name) for name in heading), tuple(map(tuple, rows))), columns=0)
     if max(map(width, lines)) <= max_columns:
         yield from lines
@@ -88,7 +92,13 @@ def _table(text: str, max_columns: int) -> Iterator[str]:
     for first, *others in rows:
         yield from hanging_indent("- ", first, max_columns)
         for label, cell in zip(heading[1:], others, strict=True):
-            yield from hanging_indent("    ", f"{label}: {cell}" if label else cell, max_columns) if cell else ()
+            if cell:
+                yield from hanging_indent("    ", f"{label}: {cell}" if label else cell, max_columns)
+
+
+def _cells(line: str) -> list[str]:
+    between_outer_bars = line.strip()[1:-1]
+    return [_plain(cell).replace("\\|", "|") for cell in _CELL.split(between_outer_bars)]
 
 
 def hanging_indent(mark: str, text: str, max_columns: int) -> Iterator[str]:

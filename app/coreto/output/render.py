@@ -47,8 +47,11 @@ class DateSeparator:
 
     def lines(self, message: ChatMessage, options: DisplayOptions) -> list[Line]:
         """Return a line with the date if times are shown and the previous message is from another day."""
-        before, self._last_day = self._last_day, day_of(message.time)
-        return [[("note", f"──── {self._last_day} ────")]] if options.time and self._last_day != before else []
+        previous_day = self._last_day
+        self._last_day = day_of(message.time)
+        if not options.time or self._last_day == previous_day:
+            return []
+        return [[("note", f"──── {self._last_day} ────")]]
 
 
 def plain(lines: Iterable[Line]) -> list[str]:
@@ -70,8 +73,7 @@ def paint(
 ) -> list[Line]:
     """Return the lines that show a result, at most `columns` wide; 0 means no limit.
 
-    `options`: which details of a message are shown. `open_conversation`: the open conversation, whose name is omitted. `date_separator`: the day
-    of the last message shown.
+    The name of `open_conversation` is omitted before its messages.
     """
     match result:
         case Done():
@@ -112,7 +114,9 @@ def paint_message(
     action = first.removeprefix(f"* {visible(message.user)} ")
     speaker = _speaker(message, open_conversation)
     if action != first and not message.direct:  # sent with /me
-        first, speaker = action, [speaker[0], (nick_style(message.user), f"* {visible(message.user)} ")]
+        first = action
+        conversation_fragment = speaker[0]
+        speaker = [conversation_fragment, (nick_style(message.user), f"* {visible(message.user)} ")]
     head: Line = [*_stamps(message, options), *_marks(message), *speaker, (style, first)]
     unread: list[Line] = [[("marker", _("──── unread messages ────"))]] if message.is_first_unread else []
     lines = [head, *([("note", CONTINUATION), (style, line)] for line in others)]
@@ -154,7 +158,8 @@ def _paint_messages(
 ) -> list[Line]:
     lines: list[Line] = []
     for message in messages:
-        lines += date_separator.lines(message, options) if date_separator else []
+        if date_separator:
+            lines += date_separator.lines(message, options)
         lines += paint_message(message, options, open_conversation, columns)
     return lines
 
@@ -182,15 +187,21 @@ def _stamps(message: ChatMessage, options: DisplayOptions) -> Line:
 
 
 def _marks(message: ChatMessage) -> Line:
-    marks = [
+    marks: Line = []
+    if message.by_teacher:
         # It is first, and has a space in it: so neither a user's name nor a channel's can stand in its place.
-        ("teacher", _("[the teacher]") if message.by_teacher else ""),
-        ("stored", STORED if message.is_own else ""),
-        ("warning", "" if message.confirmed else _("[not confirmed]")),
-        ("personal", _("[private]") if message.private else _("[direct]") if message.direct else ""),
-        ("personal", _("[for you]") if message.mention else ""),
-    ]
-    return [(style, f"{mark} ") for style, mark in marks if mark]
+        marks.append(("teacher", _("[the teacher]")))
+    if message.is_own:
+        marks.append(("stored", STORED))
+    if not message.confirmed:
+        marks.append(("warning", _("[not confirmed]")))
+    if message.private:
+        marks.append(("personal", _("[private]")))
+    elif message.direct:
+        marks.append(("personal", _("[direct]")))
+    if message.mention:
+        marks.append(("personal", _("[for you]")))
+    return [(style, f"{mark} ") for style, mark in marks]
 
 
 def _speaker(message: ChatMessage, open_conversation: str) -> Line:

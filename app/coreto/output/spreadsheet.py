@@ -24,7 +24,10 @@ def table_csv(rows: Iterable[Sequence[str | float | None]], *, excel: bool = Fal
         if isinstance(value, str):
             printable_text = printable(value, len(value))
             return f"'{printable_text}" if _FORMULA.match(printable_text) else printable_text
-        return "" if value is None else f"{value:.10g}".replace(".", "," if excel else ".")
+        if value is None:
+            return ""
+        number = f"{value:.10g}"
+        return number.replace(".", ",") if excel else number
 
     text = io.StringIO()
     writer = csv.writer(text, delimiter=";" if excel else ",", lineterminator="\r\n" if excel else "\n")

@@ -7,8 +7,16 @@ from __future__ import annotations
 
 import zlib
 
-RED, ORANGE, OLIVE, GREEN, TEAL = "#d7005f", "#af5f00", "#5f8700", "#008700", "#008787"
-SKY, BLUE, VIOLET, MAGENTA, ROSE = "#0087af", "#005fff", "#875fff", "#d700d7", "#af5f87"
+RED = "#d7005f"
+ORANGE = "#af5f00"
+OLIVE = "#5f8700"
+GREEN = "#008700"
+TEAL = "#008787"
+SKY = "#0087af"
+BLUE = "#005fff"
+VIOLET = "#875fff"
+MAGENTA = "#d700d7"
+ROSE = "#af5f87"
 GREY = "#767676"
 NICK_COLORS = (GREEN, BLUE, MAGENTA, TEAL, RED, ORANGE, OLIVE, SKY, VIOLET, ROSE)
 

@@ -82,22 +82,21 @@ def fact_lines(facts: Facts, columns: int) -> list[str]:
     pairs = [[label, cell(fact.value)] for label, fact in zip(labels, facts.facts, strict=True)]
     if not columns or max_columns < COLUMNS_MIN:
         return [padded(pair, [widest, 0]) for pair in pairs]
-    return [
-        line
-        for pair, fact in zip(pairs, facts.facts, strict=True)
-        for line in (
-            [padded(pair, [widest, 0])]
-            if fact.is_copied
-            else _row_with_wrapped_last_cell(pair, [widest, 0], max_columns)
-        )
-    ]
+    lines = []
+    for pair, fact in zip(pairs, facts.facts, strict=True):
+        if fact.is_copied:
+            lines.append(padded(pair, [widest, 0]))
+        else:
+            lines += _row_with_wrapped_last_cell(pair, [widest, 0], max_columns)
+    return lines
 
 
 def drawing_lines(drawing: Drawing, columns: int) -> list[str]:
     """Return a diagram as lines of text, with the descriptions to the right of the lanes."""
     lines: list[str] = []
     for line in drawing.lines:
-        lanes, description = visible(line.lanes), visible(line.description)
+        lanes = visible(line.lanes)
+        description = visible(line.description)
         max_columns = columns - width(lanes) - len(GAP)
         first, *others = (
             wrap_text(description, max_columns) if columns and max_columns >= COLUMNS_MIN else [description]

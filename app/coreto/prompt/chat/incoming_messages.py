@@ -184,7 +184,7 @@ class Arrivals:
             self._session.view.all or own or mention or message.direct or place == self._session.place
         ):
             return None
-        spoken = _spoken(message, own=bool(own), mention=mention)
+        spoken = _spoken(message, is_own=bool(own), mention=mention)
         self._session.seen.append(spoken)
         return spoken
 
