@@ -56,7 +56,7 @@ HARMLESS = [
 
 def spoken(message, **changes):
     """A message of ana in geral."""
-    return ChatMessage(**{"place": "geral", "user": "ana", "message": message, "time": NOON} | changes)
+    return ChatMessage(**{"conversation": "geral", "user": "ana", "message": message, "time": NOON} | changes)
 
 
 def is_harmless(line):
