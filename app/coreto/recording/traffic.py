@@ -155,7 +155,7 @@ class ServerTraffic(_Traffic):
         if batches:
             first, newest = batches[0].first, batches[-1]
             self._received(
-                STREAM, "append", "", newest.stamp, epoch=newest.epoch.counter, first=first, last=newest.last
+                STREAM, "append", "", newest.last_lamport, epoch=newest.epoch.counter, first=first, last=newest.last
             )
 
     def from_anybody(self, raw: bytes) -> None:
@@ -206,7 +206,7 @@ class ServerTraffic(_Traffic):
     def to_stream(self, effect: AppendStream) -> None:
         """Record entries that this server appends to the NATS stream."""
         first, newest = effect.batches[0].first, effect.batches[-1]
-        self._sent(STREAM, "append", "", newest.stamp, epoch=newest.epoch.counter, first=first, last=newest.last)
+        self._sent(STREAM, "append", "", newest.last_lamport, epoch=newest.epoch.counter, first=first, last=newest.last)
 
     def to_broker(self, message: BackendMessage) -> None:
         if isinstance(message, Ready) and not self._heartbeats.records_sent:

@@ -209,14 +209,22 @@ async def inspect(
     except NotFoundError:
         return Sentence("stream_missing", {"stream": name}), None
     last_seq, lost_count = info.state.last_seq, info.state.last_seq - info.state.messages
-    if last_seq < bookmark.place:
-        return Sentence("stream_older", {"stream": name, "last": last_seq, "place": bookmark.place}), info
-    if thorough and bookmark.place and (body := await _read_from_leader(stream, name, bookmark.place)) is not None:
+    if last_seq < bookmark.stream_seq:
+        return Sentence("stream_older", {"stream": name, "last": last_seq, "place": bookmark.stream_seq}), info
+    if (
+        thorough
+        and bookmark.stream_seq
+        and (body := await _read_from_leader(stream, name, bookmark.stream_seq)) is not None
+    ):
         batches = batches_of(body)
         if not batches or batches[-1].chain != bookmark.chain:
-            return Sentence("stream_differs", {"place": bookmark.place}), info
-    if lost_count and last_seq > bookmark.place and await _read_from_leader(stream, name, bookmark.place + 1) is None:
-        return Sentence("stream_gap", {"stream": name, "place": bookmark.place + 1}), info
+            return Sentence("stream_differs", {"place": bookmark.stream_seq}), info
+    if (
+        lost_count
+        and last_seq > bookmark.stream_seq
+        and await _read_from_leader(stream, name, bookmark.stream_seq + 1) is None
+    ):
+        return Sentence("stream_gap", {"stream": name, "place": bookmark.stream_seq + 1}), info
     return (Sentence("stream_incomplete", {"stream": name, "count": lost_count}) if lost_count else None), info
 
 

@@ -107,7 +107,7 @@ class Stream:
             on_message(number, api.batches_of(body))
 
         self._run(
-            lambda: self._read(bookmark.place, info.state.last_seq, on_body, direct=bool(info.config.allow_direct))
+            lambda: self._read(bookmark.stream_seq, info.state.last_seq, on_body, direct=bool(info.config.allow_direct))
         )
 
     async def _read(self, after: int, last: int, on_body: Callable[[int, bytes], None], *, direct: bool) -> None:

@@ -27,7 +27,7 @@ from nats.aio.msg import Msg
 from nats.errors import MaxPayloadError
 from nats.js import JetStreamContext
 
-from coreto.core.consensus.stream import STREAM_PATIENCE, Bookmark
+from coreto.core.consensus.stream import STREAM_TIMEOUT, Bookmark
 from coreto.net.sockets import Context, Socket
 from coreto.net.threads import ThreadGroup
 from coreto.net.worker import Worker
@@ -51,7 +51,7 @@ REPORT_DELAYS = {
     "stream_refused": 0.0,
     "stream_gap": 5.0,
     "stream_unreachable": 5.0,
-    "stream_silent": STREAM_PATIENCE,
+    "stream_silent": STREAM_TIMEOUT,
 }
 """How long a problem must last until it is reported. While NATS elects a leader it does not answer, and for a moment
 its new leader may lack the last messages."""
@@ -78,7 +78,7 @@ class StreamLink:
         worker.listen(self._socket, reports_sends=True)
         self._urls = list(urls)
         self._name = api.stream_name(cluster)
-        self._delivered_seq = bookmark.place
+        self._delivered_seq = bookmark.stream_seq
         """The sequence number of the last message that was handed to the server."""
         self._first_bookmark, self._last_body = bookmark, b""
         self._appends: asyncio.Queue[tuple[int, bytes]] = asyncio.Queue(1)
@@ -286,7 +286,7 @@ class StreamLink:
             self._problems.on_refused(api.explain_refusal(self._errors.latest), 0)
         self._last_comparison, self._errors.latest = comparison, None
         if info is None:
-            return problem if bookmark.place else Sentence("stream_absent", {"stream": self._name})
+            return problem if bookmark.stream_seq else Sentence("stream_absent", {"stream": self._name})
         self._allows_direct_reads = bool(info.config.allow_direct)
         return problem
 

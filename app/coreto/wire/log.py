@@ -207,7 +207,7 @@ class Batch(msgspec.Struct, frozen=True, array_like=True):
         return Position(self.epoch, self.last)
 
     @property
-    def stamp(self) -> int:
+    def last_lamport(self) -> int:
         """The Lamport value of the last entry."""
         return self.entries()[-1].lamport
 

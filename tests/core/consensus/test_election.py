@@ -6,7 +6,7 @@ Sources: Garcia-Molina 1982, Raft thesis §9.6, Omni-Paxos §2.
 import msgspec
 import pytest
 
-from coreto.core.consensus.election import STARTUP_SECONDS
+from coreto.core.consensus.election import HIGHER_RANK_WAIT
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import COUNTER_AHEAD_MAX, DEFAULTS
 from coreto.wire.log import POSITION_ZERO, Epoch
@@ -83,7 +83,7 @@ def test_server_waits_for_an_expected_higher_rank_but_not_for_ever(b, from_c):
     """E8."""
     b.node.election.expect_higher(b.time.now)
     b.hear(answer("a"), *(answer("c", **fields) for fields in from_c))
-    b.wait(STARTUP_SECONDS - 0.1)
+    b.wait(HIGHER_RANK_WAIT - 0.1)
     assert b.said(Prepare) == []
     b.wait(0.1 + 2 * DEFAULTS.call_round)
     assert b.plays(Role.CANDIDATE)

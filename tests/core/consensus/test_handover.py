@@ -2,7 +2,14 @@
 
 import pytest
 
-from coreto.core.consensus.handover import ASK_AGAIN, LAG_MAX, LOST_SOON, STABLE_MAX, HandoverSource, HandoverTarget
+from coreto.core.consensus.handover import (
+    DELAY_MAX,
+    DELAY_RESET_AFTER,
+    LAG_MAX,
+    REQUEST_INTERVAL,
+    HandoverSource,
+    HandoverTarget,
+)
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS, Settings
 from coreto.wire.log import POSITION_ZERO, RequestKey
@@ -33,8 +40,8 @@ def test_server_of_higher_rank_requests_a_handover_after_its_log_has_kept_up_lon
 
 def test_handover_request_is_repeated_after_a_wait(asker):
     assert asker.wants(STABLE)
-    assert not asker.wants(STABLE + ASK_AGAIN / 2)
-    assert asker.wants(STABLE + ASK_AGAIN)
+    assert not asker.wants(STABLE + REQUEST_INTERVAL / 2)
+    assert asker.wants(STABLE + REQUEST_INTERVAL)
 
 
 def test_falling_behind_restarts_the_wait_before_a_handover(asker):
@@ -64,15 +71,15 @@ def test_each_short_tenure_doubles_the_wait_before_a_handover_up_to_a_limit(aske
         asker.established(0.0)
         required.append(asker.stable)
     assert required[:3] == [STABLE, 2 * STABLE, 4 * STABLE]
-    assert required[-1] == STABLE_MAX
+    assert required[-1] == DELAY_MAX
 
 
 def test_long_tenure_resets_the_wait_before_a_handover_only_once(asker):
     asker.established(0.0)
-    assert not asker.has_lasted(LOST_SOON - 0.1)
-    assert asker.has_lasted(LOST_SOON)
+    assert not asker.has_lasted(DELAY_RESET_AFTER - 0.1)
+    assert asker.has_lasted(DELAY_RESET_AFTER)
     assert asker.stable == STABLE
-    assert not asker.has_lasted(LOST_SOON + 1.0)
+    assert not asker.has_lasted(DELAY_RESET_AFTER + 1.0)
 
 
 def test_failed_handover_doubles_the_wait_before_the_next_handover(asker):
@@ -304,7 +311,7 @@ def test_wait_before_a_handover_stays_the_same_if_an_ordinary_candidacy_fails():
 
 def test_default_wait_before_a_handover_is_stored_only_once():
     lead = Lead("b", VOTERS)
-    lead.sleep(LOST_SOON)
+    lead.sleep(DELAY_RESET_AFTER)
     assert lead.disk.meta["stable"] == (STABLE,)
     lead.slow_disk = True
     lead.pass_time(1.0)
@@ -326,7 +333,7 @@ def test_coordinator_hands_over_to_a_returning_server_of_higher_rank_and_no_writ
     assert group["c"].ask(request("users", level="local"))["users"] == ["ana"]
 
 
-@pytest.mark.parametrize("stable", [STABLE, STABLE_MAX])
+@pytest.mark.parametrize("stable", [STABLE, DELAY_MAX])
 def test_long_wait_before_a_handover_delays_neither_writes_nor_an_election(stable):
     group = Group(*VOTERS)
     group.pass_time(0.5)

@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from coreto.core.consensus.replica import Role
-from coreto.core.consensus.stream import APPEND_AGAIN, STREAM_PATIENCE
+from coreto.core.consensus.stream import APPEND_RETRY_INTERVAL, STREAM_TIMEOUT
 from coreto.core.effects import AppendStream
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import RoleChanged
@@ -59,7 +59,7 @@ def test_reading_an_entry_from_the_stream_advances_the_lamport_clock(a):
 
 def test_entries_missing_from_the_stream_are_appended_again_at_the_same_position(a):
     a.others.clear()
-    a.wait(APPEND_AGAIN + 0.1)
+    a.wait(APPEND_RETRY_INTERVAL + 0.1)
     assert appended(a).after == 0
 
 
@@ -84,7 +84,7 @@ def test_coordinator_steps_down_if_a_newer_coordinator_has_written_the_next_entr
 def test_coordinator_steps_down_if_the_stream_does_not_store_its_entries(a):
     establish(a)
     a.ask(request("login", user="ana"))
-    a.wait(STREAM_PATIENCE - 1)
+    a.wait(STREAM_TIMEOUT - 1)
     assert a.plays(Role.COORDINATOR)
     a.wait(1.1)
     assert a.plays(Role.FOLLOWER)
@@ -93,7 +93,7 @@ def test_coordinator_steps_down_if_the_stream_does_not_store_its_entries(a):
 def test_coordinator_does_not_treat_the_stream_as_lost_after_its_own_pause(a):
     establish(a)
     a.ask(request("login", user="ana"))
-    a.turn(STREAM_PATIENCE + 1)
+    a.turn(STREAM_TIMEOUT + 1)
     assert a.plays(Role.COORDINATOR)
 
 
@@ -103,7 +103,7 @@ def test_restarted_server_keeps_only_the_entries_that_it_had_read_from_the_strea
     a.wait(DEFAULTS.flush_after)
     assert a.node.log.last.index > 1
     a.start()
-    assert (a.node.bookmark.place, a.node.log.last.index) == (1, 1)
+    assert (a.node.bookmark.stream_seq, a.node.log.last.index) == (1, 1)
 
 
 @pytest.mark.parametrize("first", [1, 3])
@@ -117,7 +117,7 @@ def test_new_coordinator_appends_nothing_until_it_has_read_as_far_as_its_voters(
     server = Server("a", ("a", "b", "c"), rank=3, is_streamed=True)
     stand(server, "b", "c", rank=1)
     server.hear(msgspec.structs.replace(promise(server, "b"), commit=1))
-    server.wait(2 * APPEND_AGAIN)
+    server.wait(2 * APPEND_RETRY_INTERVAL)
     assert server.plays(Role.ESTABLISHING)
     assert not [effect for effect in server.others if isinstance(effect, AppendStream)]
     read(server, 1, make_batch(1, epoch(0, "b"), [entry(login(1), 7)], 0))
@@ -127,7 +127,7 @@ def test_new_coordinator_appends_nothing_until_it_has_read_as_far_as_its_voters(
 def test_stalled_stream_is_not_blamed_on_the_majority(a):
     establish(a)
     a.ask(request("login", user="ana"))
-    a.wait(STREAM_PATIENCE + 0.1)
+    a.wait(STREAM_TIMEOUT + 0.1)
     assert [event.reason for event in a.events if isinstance(event, RoleChanged) and event.state == "follower"] == [
         "stream_stalled"
     ]
@@ -137,7 +137,7 @@ def test_server_that_cannot_read_the_stream_does_not_run_for_coordinator_until_i
     establish(a)
     a.node.on_stream_trouble(Sentence("stream_unreachable"), a.time.now)
     a.ask(request("login", user="ana"))
-    a.wait(2 * STREAM_PATIENCE + 5)
+    a.wait(2 * STREAM_TIMEOUT + 5)
     assert a.plays(Role.FOLLOWER)
     a.node.on_stream_trouble(None, a.time.now)
     a.wait(1)

@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.core.consensus.replica import Role
-from coreto.core.consensus.timeouts import CALM, DOUBLINGS_MAX, OVERDUE_MAX, TimeoutBackoff
+from coreto.core.consensus.timeouts import DOUBLINGS_MAX, OVERDUE_MAX, RECOVERY_INTERVAL, TimeoutBackoff
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, Position
 from coreto.wire.peer import Append, AppendAccepted, PreVote, PreVoteReply, Promise
@@ -25,7 +25,7 @@ def test_timeout_grows_with_late_answers_and_shrinks_when_they_stop():
     assert timeouts.factor(0.0) == 1
     for now in range(DOUBLINGS_MAX + 2):
         timeouts.on_late_reply(now - MOMENT, now)
-    assert [timeouts.factor(now + CALM * n) for n in range(4)] == [4, 2, 1, 1]
+    assert [timeouts.factor(now + RECOVERY_INTERVAL * n) for n in range(4)] == [4, 2, 1, 1]
 
 
 @pytest.mark.parametrize(("now", "factor"), [(OVERDUE_MAX, 4), (OVERDUE_MAX + MOMENT, 1)], ids=["stall", "outage"])

@@ -24,7 +24,7 @@ class Environment(msgspec.Struct, frozen=True, eq=False):
     catalogue: Catalogue
     address: str = ""
     """The address at which other programs reach the server."""
-    look_up: bool = False
+    looks_up_peers: bool = False
     """Whether to ask the reference for the addresses of peers."""
     is_streamed: bool = False
     """Whether the log is in a stream (`consensus/stream`)."""

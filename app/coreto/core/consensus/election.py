@@ -33,7 +33,7 @@ from coreto.wire.peer import PreVote, PreVoteReply
 
 YIELDS_MAX = 2
 """Number of times that a server yields to one of higher rank before it becomes a candidate anyway (E3)."""
-STARTUP_SECONDS = 5.0
+HIGHER_RANK_WAIT = 5.0
 """Maximum wait for a server of higher rank that was started together with this one (E8)."""
 ROUNDS_KEPT = 32
 """Number of rounds whose start is remembered, to know how late an answer is."""
@@ -128,7 +128,7 @@ class Election:
 
     def expect_higher(self, now: float) -> None:
         """Give a server of higher rank, which is starting too, the time to take part in the first election (E8)."""
-        self._expects_higher_until = now + STARTUP_SECONDS
+        self._expects_higher_until = now + HIGHER_RANK_WAIT
 
     def start(self, now: float, rank: int) -> None:
         """Allow this server to call elections. It calls the first one as soon as it has a rank (E1)."""

@@ -8,7 +8,7 @@ returning server crashes, the coordinator continues after `yield_time`.
 
 A server that keeps crashing must not cause one election after another (H4). So its waiting time doubles each time the
 server becomes coordinator, and each time it finds no majority after a handover. The waiting time returns to its default
-when the server has been the coordinator for `LOST_SOON` seconds.
+when the server has been the coordinator for `DELAY_RESET_AFTER` seconds.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from coreto.core.settings import Settings
 
 LAG_MAX = 64
 """Maximum entries that the returning server may be behind."""
-ASK_AGAIN = 1.0
+REQUEST_INTERVAL = 1.0
 """Seconds between two requests from the same server."""
-LOST_SOON = 60.0
+DELAY_RESET_AFTER = 60.0
 """A server that was the coordinator for less than this many seconds must wait longer before it asks to take over
 again."""
-STABLE_MAX = 300.0
+DELAY_MAX = 300.0
 """Maximum waiting time before a server asks for a handover, in seconds."""
 
 
@@ -63,7 +63,7 @@ class HandoverTarget:
         """Whether to ask for a handover now. This does not compare the ranks: the caller must do that first."""
         if not self._settings.preempt or now < self._equal_since + self.stable or now < self._ask_at:
             return False
-        self._ask_at = now + ASK_AGAIN
+        self._ask_at = now + REQUEST_INTERVAL
         return True
 
     def deadline(self) -> float:
@@ -83,13 +83,13 @@ class HandoverTarget:
     def has_lasted(self, now: float) -> bool:
         """Reset the waiting time before a handover if we have been the coordinator for long enough; return whether it
         was reset."""
-        if now < self._established_at + LOST_SOON or self.stable == self._settings.stable:
+        if now < self._established_at + DELAY_RESET_AFTER or self.stable == self._settings.stable:
             return False
         self.stable = self._settings.stable
         return True
 
     def _require_more(self) -> None:
-        self.stable = min(self.stable * 2, STABLE_MAX)
+        self.stable = min(self.stable * 2, DELAY_MAX)
 
 
 class HandoverSource:

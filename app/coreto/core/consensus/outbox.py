@@ -101,7 +101,7 @@ class Outbox:
         """The name of each server that we have connected to, by replica id."""
         self.cause: PeerMessage | None = None
         """The message that is being handled: the cause of all events reported meanwhile."""
-        self.entrances: Callable[[], dict[str, object]] = dict
+        self.list_endpoints: Callable[[], dict[str, object]] = dict
         """Returns what to add to a reply for a client that asks for the servers."""
 
     # Effects that do not wait for the disk.
@@ -122,7 +122,7 @@ class Outbox:
         """Answer a request with `data`. If `data` is bytes, it is a complete reply from another server, and is sent
         unchanged."""
         if incoming.wants_entrances and isinstance(data, dict):
-            data = data | self.entrances()
+            data = data | self.list_endpoints()
         if isinstance(origin, BrokerOrigin):
             self._answers.setdefault(origin.broker, []).append((origin, incoming, data, code, index))
         elif isinstance(origin, DirectOrigin):

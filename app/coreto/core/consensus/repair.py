@@ -62,7 +62,7 @@ class Repair:
         self._promised = promised
         self._peers = [voter for voter in voters if voter.replica != identity.replica]
         self._addresses = {voter.replica: voter.address for voter in self._peers}
-        self._asks_reference = environment.look_up
+        self._asks_reference = environment.looks_up_peers
         self._damaged_ranges = list(damages)
         self._outbox = outbox = Outbox(identity, environment.lamport, environment.clock)
         self._join = Join(name=identity.name, address=environment.address, is_streamed=environment.is_streamed)

@@ -40,25 +40,25 @@ from coreto.texts import Sentence
 from coreto.wire.log import POSITION_ZERO, Batch, Epoch, is_intact
 from coreto.wire.peer import Promise
 
-APPEND_AGAIN = 0.2
+APPEND_RETRY_INTERVAL = 0.2
 """Seconds until entries that have not appeared in the stream are appended again."""
-STREAM_PATIENCE = 10.0
+STREAM_TIMEOUT = 10.0
 """A coordinator steps down if the stream stores nothing for this many seconds. JetStream needs up to 9 s to replace a
 server that stored the stream."""
-MESSAGE_BYTES = 900_000
+MESSAGE_BYTES_MAX = 900_000
 """Maximum bytes of entries in one message. A NATS server accepts 1 MiB by default."""
-ENTRIES_FIT = 128
+ENTRIES_THAT_ALWAYS_FIT = 128
 """This many entries always fit into one message."""
-FATAL = frozenset({"stream_differs", "stream_gap"})
+FATAL_PROBLEMS = frozenset({"stream_differs", "stream_gap"})
 """Problems after which a server can never follow the stream again."""
-UNREADABLE = frozenset({"stream_unreachable", "stream_login", "stream_missing", "stream_older"})
+READ_PROBLEMS = frozenset({"stream_unreachable", "stream_login", "stream_missing", "stream_older"})
 """Problems that keep a server from reading the stream for as long as they last."""
 
 
 class Bookmark(NamedTuple):
     """How far a server has read the stream."""
 
-    place: int = 0
+    stream_seq: int = 0
     """The number of the last message that it has read."""
     chain: int = 0
     """The chain hash of the log up to the end of that message."""
@@ -69,7 +69,7 @@ class StreamError(RuntimeError):
 
     def __init__(self, place: int) -> None:
         super().__init__(f"message {place} does not continue the log")
-        self.place = place
+        self.stream_seq = place
 
 
 class StreamCoordinatorState(CoordinatorState):
@@ -77,7 +77,7 @@ class StreamCoordinatorState(CoordinatorState):
 
     def __init__(self, context: Context, epoch: Epoch, now: float, commit: int) -> None:
         super().__init__(context, epoch, now, commit)
-        self.place = 0
+        self.stream_seq = 0
         """The number of the last message that this server has read."""
         self.is_behind = False
         """Whether this server must not append: it cannot read the stream, or a voter has read further."""
@@ -91,7 +91,7 @@ class StreamCoordinatorState(CoordinatorState):
 
     def is_stalled(self, now: float) -> bool:
         """Whether our entries should have been in the stream by now."""
-        return self._is_waiting and now >= self._asked_since + STREAM_PATIENCE
+        return self._is_waiting and now >= self._asked_since + STREAM_TIMEOUT
 
     def extend_timers(self, gap: float) -> None:
         super().extend_timers(gap)
@@ -100,26 +100,26 @@ class StreamCoordinatorState(CoordinatorState):
     def flush(self, now: float) -> None:
         """Send heartbeats, and append the entries that are not in the stream yet."""
         super().flush(now)
-        if self.place != self._asked_after:
+        if self.stream_seq != self._asked_after:
             self._asked_since, self._asked_at = now, -inf
-        if self._log.last.index > self.commit_index and now >= self._asked_at + APPEND_AGAIN:
-            self._asked_after, self._asked_at = self.place, now
+        if self._log.last.index > self.commit_index and now >= self._asked_at + APPEND_RETRY_INTERVAL:
+            self._asked_after, self._asked_at = self.stream_seq, now
             if not self.is_behind:
-                self._outbox.emit(AppendStream(self.place, self._next_message()))
+                self._outbox.emit(AppendStream(self.stream_seq, self._next_message()))
 
     def next_send_at(self) -> float:
         """Return the time at which `flush` must be called next."""
-        return min(super().next_send_at(), self._asked_at + APPEND_AGAIN if self._is_waiting else inf)
+        return min(super().next_send_at(), self._asked_at + APPEND_RETRY_INTERVAL if self._is_waiting else inf)
 
     @property
     def _is_waiting(self) -> bool:
         """Whether entries are on their way to the stream."""
-        return self._log.last.index > self.commit_index and self.place == self._asked_after
+        return self._log.last.index > self.commit_index and self.stream_seq == self._asked_after
 
     def _next_message(self) -> tuple[Batch, ...]:
         batches = self._log.read_range(self.commit_index, self._log.last.index)
-        if sum(len(batch.body) for batch in batches) > MESSAGE_BYTES:
-            batches = self._log.read_range(self.commit_index, self.commit_index + ENTRIES_FIT)
+        if sum(len(batch.body) for batch in batches) > MESSAGE_BYTES_MAX:
+            batches = self._log.read_range(self.commit_index, self.commit_index + ENTRIES_THAT_ALWAYS_FIT)
         return batches
 
     def _due(self, peer: str, progress: Progress) -> float:
@@ -144,7 +144,7 @@ class StreamReplica(Replica):
     ) -> None:
         """`read`: the number of the last message that this server has read, and the log index of the last entry in that
         message."""
-        self.place, index = read
+        self.stream_seq, index = read
         self._others_read = 0
         """The last entry that a voter had read when it promised our epoch."""
         self._is_unreadable = False
@@ -163,7 +163,7 @@ class StreamReplica(Replica):
 
     @property
     def bookmark(self) -> Bookmark:
-        return Bookmark(self.place, self.log.chain_at(self.commit_index))
+        return Bookmark(self.stream_seq, self.log.chain_at(self.commit_index))
 
     @property
     def is_eligible(self) -> bool:
@@ -189,7 +189,7 @@ class StreamReplica(Replica):
 
     def flush(self, now: float) -> None:
         if isinstance(self.coordinator_state, StreamCoordinatorState):
-            self.coordinator_state.place = self.place
+            self.coordinator_state.stream_seq = self.stream_seq
             self.coordinator_state.is_behind = self.commit_index < self._others_read or self._is_unreadable
         super().flush(now)
 
@@ -200,9 +200,9 @@ class StreamReplica(Replica):
         super().on_promise(msgspec.structs.replace(message, last=POSITION_ZERO), now)
 
     def on_stream_problem(self, trouble: Sentence | None, now: float) -> None:
-        """Report a problem with the stream that is not in `FATAL`, or with None that the problem is over."""
+        """Report a problem with the stream that is not in `FATAL_PROBLEMS`, or with None that the problem is over."""
         was_unreadable = self._is_unreadable
-        self._is_unreadable = trouble is not None and trouble.code in UNREADABLE
+        self._is_unreadable = trouble is not None and trouble.code in READ_PROBLEMS
         if (
             was_unreadable
             and not self._is_unreadable
@@ -216,7 +216,7 @@ class StreamReplica(Replica):
     def on_stream_message(self, place: int, batches: Sequence[Batch], now: float) -> None:
         """Handle the next message in the stream. Raise `StreamError` if the message does not continue our log after the
         last committed entry."""
-        if place <= self.place:
+        if place <= self.stream_seq:
             return
         if not batches:
             raise StreamError(place)
@@ -226,9 +226,9 @@ class StreamReplica(Replica):
                 raise StreamError(place)
             is_ours &= self._adopt(batch)
             self.commit_index = batch.last
-        self.place = place
+        self.stream_seq = place
         self._remember_place()
-        self._lamport.receive(batches[-1].stamp)
+        self._lamport.receive(batches[-1].last_lamport)
         newest = batches[-1].epoch
         self._election.max_epoch_counter = max(self._election.max_epoch_counter, newest.counter)
         if self.coordinator_state is None:
@@ -251,4 +251,4 @@ class StreamReplica(Replica):
         return False
 
     def _remember_place(self) -> None:
-        self._outbox.set_persistent("stream", (self.place, self.commit_index))
+        self._outbox.set_persistent("stream", (self.stream_seq, self.commit_index))

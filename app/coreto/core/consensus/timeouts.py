@@ -12,7 +12,7 @@ from __future__ import annotations
 
 DOUBLINGS_MAX = 2
 """A time-out becomes at most 2 ** DOUBLINGS_MAX times as long."""
-CALM = 60.0
+RECOVERY_INTERVAL = 60.0
 """Seconds without a late answer after which one doubling is undone."""
 OVERDUE_MAX = 4.0
 """An answer that misses its time-out by more seconds than this ends an outage: no time-out would be long enough."""
@@ -39,4 +39,4 @@ class TimeoutBackoff:
         return 2 ** self._doublings_at(now) if self._doublings else 1
 
     def _doublings_at(self, now: float) -> int:
-        return max(0, self._doublings - int(max(0.0, now - self._late_at) / CALM))
+        return max(0, self._doublings - int(max(0.0, now - self._late_at) / RECOVERY_INTERVAL))

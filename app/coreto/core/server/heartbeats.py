@@ -58,7 +58,7 @@ class Heartbeats:
         """Our rank, from the disk or from the reference."""
         self._addresses = addresses
         """Addresses of the peers, by replica id."""
-        self._look_up = environment.look_up
+        self._look_up = environment.looks_up_peers
         self._connected: set[str] = set()
         self._connected_configs: tuple[Config | None, Config | None] = (None, None)
         """The configurations for which `_connected` was last updated."""

@@ -28,7 +28,7 @@ from coreto.core.consensus.membership import Membership
 from coreto.core.consensus.outbox import BrokerOrigin, DirectOrigin, Origin, Outbox, PeerOrigin, ServerIdentity
 from coreto.core.consensus.peer_memory import DuplicateFilter, HelloHandshake, MessageFilter, PeerMemory
 from coreto.core.consensus.replica import Replica, Role
-from coreto.core.consensus.stream import FATAL, Bookmark, StreamError, StreamReplica
+from coreto.core.consensus.stream import FATAL_PROBLEMS, Bookmark, StreamError, StreamReplica
 from coreto.core.effects import Effect, Halt, Reload, Route
 from coreto.core.interfaces import LogView, TableView, Value
 from coreto.core.server.admin_requests import AdminRequests
@@ -159,7 +159,7 @@ class Node:
         self._handlers = self._peer_handlers()
         self.roles: dict[str, str] = {}
         """Where clients find the roles of the lab's first machine (see `ServerList`). The driver sets it."""
-        self._outbox.entrances = self._server_list
+        self._outbox.list_endpoints = self._server_list
 
     def _server_list(self) -> dict[str, object]:
         voters = self._contact.voter_addresses()
@@ -241,7 +241,7 @@ class Node:
         """Handle a problem with the stream, or with None its end."""
         self._pause.end()
         assert isinstance(self.replica, StreamReplica)
-        if trouble is not None and trouble.code in FATAL:
+        if trouble is not None and trouble.code in FATAL_PROBLEMS:
             self._halted = True
             self._outbox.emit(Halt(trouble))
         else:
@@ -254,7 +254,7 @@ class Node:
         try:
             self.replica.on_stream_message(place, batches, now)
         except StreamError as error:
-            self._halt("stream_differs", place=error.place)
+            self._halt("stream_differs", place=error.stream_seq)
 
     def on_backend(self, message: BackendMessage, now: float) -> None:
         self.lamport.receive(message.clock)

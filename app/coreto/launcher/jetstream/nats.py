@@ -204,7 +204,7 @@ class LogStream:
         location = OWN if self.servers else self.urls
         is_moved = recorded_location not in ((), location)
         try:
-            is_blank = not any(bookmark.place for bookmark in bookmarks)
+            is_blank = not any(bookmark.stream_seq for bookmark in bookmarks)
             may_create = is_blank and not (is_moved and bookmarks)
             info = self.stream(cluster).describe(bookmarks, may_create=may_create)
         except NoStreamError as error:

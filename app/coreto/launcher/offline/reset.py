@@ -112,7 +112,7 @@ def refuse_too_few(offline: OfflineFolder, names: Sequence[str]) -> None:
 
 def _refuse_only_copy(offline: OfflineFolder, names_to_wipe: set[str]) -> None:
     """Raise `FolderError` if only these servers have read the last messages. The stream may have lost them."""
-    sequences = {name: bookmark.place for name, bookmark in offline.cluster.bookmarks().items()}
+    sequences = {name: bookmark.stream_seq for name, bookmark in offline.cluster.bookmarks().items()}
     highest_remaining = max((sequence for name, sequence in sequences.items() if name not in names_to_wipe), default=0)
     if names_ahead := sorted(name for name in names_to_wipe if sequences.get(name, 0) > highest_remaining):
         raise FolderError(
