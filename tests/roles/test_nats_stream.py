@@ -21,7 +21,7 @@ class Reader(Worker):
         self.has_closed = True
 
 
-@pytest.mark.parametrize("task", ["_work", "_watch"])
+@pytest.mark.parametrize("task", ["_stay_connected", "_monitor_stream"])
 def test_unexpected_error_in_a_task_ends_the_server(context, monkeypatch, task):
     async def fail(*_arguments):
         raise ZeroDivisionError
