@@ -90,7 +90,8 @@ class Entrance:
             on_incoming=lambda route, incoming, now, trusted: self.taken.append((route, incoming.source, now, trusted)),
         )
         connections = SimpleNamespace(
-            sender_of=tuple, reply=lambda route, raw: self.replies.append((route, read_reply(raw)))
+            ports=SimpleNamespace(sender_of=tuple),
+            reply=lambda route, raw: self.replies.append((route, read_reply(raw))),
         )
         self.clients = ServerClients(node, connections)
 

@@ -17,6 +17,7 @@ class OneQuestion:
 
     def __init__(self) -> None:
         self.arrived = 0.0
+        self.ports = self
 
     def from_peer_port(self) -> list[ClockRequest]:
         self.arrived = time.monotonic()

@@ -115,7 +115,7 @@ def test_number_of_messages_waiting_for_an_unresponsive_peer_is_limited(peers):
     peers.connect("new", "s3", "tcp://127.0.0.1:1")
     for number in range(3 * EARLY_MESSAGES_MAX):
         peers.send("new", b"%d" % number)
-    assert len(peers._peers["new"].first) == EARLY_MESSAGES_MAX
+    assert len(peers._peers["new"].early_messages) == EARLY_MESSAGES_MAX
 
 
 def test_messages_sent_before_a_peer_restarted_still_prove_their_sender(context):

@@ -1,13 +1,13 @@
-"""Follows the address at which a room reaches this computer.
+"""Tracks the IP address at which the other computers in a classroom reach this one.
 
-Between two leases, or after a sleep, a laptop is without the room's network for some seconds. Its other addresses stay:
-a VPN, a container bridge, a second card. Such an address only stands in, until the room's network is back.
-The room's network is recognised by its address, or after a new lease by its interface.
+A laptop loses the classroom's network for some seconds when its DHCP lease changes, or after it has slept. Its other
+addresses remain: a VPN, a container bridge, a second card. One of these is used as a fallback, but only until the
+classroom's network is back. That network is recognised by its address, or after a new lease by its interface.
 """
 
 from __future__ import annotations
 
-from coreto.net import own_address as reach
+from coreto.net import own_address
 from coreto.net.interfaces import Interface
 
 _UNKNOWN_INTERFACE = Interface("")
@@ -17,32 +17,32 @@ class RoomAddress:
     """The address that other computers of a room should use."""
 
     def __init__(self, host: str = "", *, allows_fallback: bool = True) -> None:
-        """`host`: the address to begin with, if somebody has chosen one. `allows_fallback`: False if the user has left
-        out the other networks of this computer on purpose."""
+        """`host`: the initial address, if somebody has chosen one. `allows_fallback`: False if the user has excluded
+        the other networks of this computer on purpose."""
         self._allows_fallback = allows_fallback
-        self.choose(host or reach.room_host())
-        self._is_provisional = not host and not self._is_real(self._current_host, reach.own_interfaces())
-        """Whether we took an address only for lack of a real network."""
+        self.choose(host or own_address.room_host())
+        self._is_provisional = not host and not self._is_real(self._current_host, own_address.own_interfaces())
+        """Whether the address was chosen only because no real network was connected."""
 
     def choose(self, host: str) -> None:
         """Make this the room's address: it is used whenever it is connected."""
-        interfaces = reach.own_interfaces()
+        interfaces = own_address.own_interfaces()
         self._current_host = self._chosen_host = host
         self._interface = interfaces.get(host, _UNKNOWN_INTERFACE)
         self._is_provisional = False
         self._other_hosts = set(interfaces) - {host}
-        """The addresses that this computer had besides the room's."""
+        """The addresses of this computer on its other networks."""
 
     def current(self) -> str:
         """Return the address now, or an empty string if this computer has none for the room."""
-        interfaces = reach.own_interfaces()
-        still_has_address = reach.is_address(self._chosen_host) and reach.has_address(self._chosen_host)
-        if self._is_provisional and self._is_real(host := reach.room_host(), interfaces):
+        interfaces = own_address.own_interfaces()
+        still_has_address = own_address.is_address(self._chosen_host) and own_address.has_address(self._chosen_host)
+        if self._is_provisional and self._is_real(host := own_address.room_host(), interfaces):
             self.choose(host)
         elif still_has_address and interfaces.get(self._chosen_host, _UNKNOWN_INTERFACE).is_connected:
-            self._other_hosts |= {
-                host for host, interface in interfaces.items() if interface.name != self._interface.name
-            }
+            for host, interface in interfaces.items():
+                if interface.name != self._interface.name:
+                    self._other_hosts.add(host)
             self._other_hosts.discard(self._chosen_host)
             self._current_host = self._chosen_host
         else:
@@ -53,39 +53,43 @@ class RoomAddress:
         return self._current_host
 
     def _best_replacement(self, interfaces: dict[str, Interface]) -> str:
-        """Return the address at which the room most likely reaches us without its own, or an empty string."""
-        routed_host = reach.own_host(self._chosen_host if reach.is_address(self._chosen_host) else reach.INTERNET)
-        if reach.is_address(routed_host) and not reach.is_loopback(routed_host):
+        """Return the address at which the room most likely reaches us while the chosen one is gone, or an empty
+        string."""
+        routed_host = own_address.own_host(
+            self._chosen_host if own_address.is_address(self._chosen_host) else own_address.INTERNET
+        )
+        if own_address.is_address(routed_host) and not own_address.is_loopback(routed_host):
             interfaces = {
                 routed_host: _UNKNOWN_INTERFACE
             } | interfaces  # first among equals, and known even if no interface can be listed
-        candidates = [
-            host
-            for host, interface in interfaces.items()
-            if interface.is_connected and (self._interface.is_virtual or not interface.is_virtual)
-            if self._allows_fallback or host not in self._other_hosts
-        ]
+        candidates = [host for host, interface in interfaces.items() if self._may_fall_back_to(host, interface)]
 
         def drawbacks(host: str) -> tuple[bool, ...]:
-            is_other_network = host in self._other_hosts
+            """The most serious comes first."""
             return (
                 not self._is_new_lease(host, interfaces),
-                reach.is_self_assigned(host),
-                is_other_network,
+                own_address.is_self_assigned(host),
+                host in self._other_hosts,
                 host != self._current_host,
             )
 
         return min(candidates, key=drawbacks, default="")
 
+    def _may_fall_back_to(self, host: str, interface: Interface) -> bool:
+        if not interface.is_connected:
+            return False
+        if interface.is_virtual and not self._interface.is_virtual:
+            return False
+        return self._allows_fallback or host not in self._other_hosts
+
     def _is_new_lease(self, host: str, interfaces: dict[str, Interface]) -> bool:
-        is_new = (
-            host in interfaces
-            and host != self._chosen_host
-            and host not in self._other_hosts
-            and not reach.is_self_assigned(host)
-        )
-        return is_new and not self._is_provisional and self._interface.name in ("", interfaces[host].name)
+        """Whether the room's interface has got this address in place of the chosen one."""
+        if self._is_provisional or host not in interfaces:
+            return False
+        if host == self._chosen_host or host in self._other_hosts or own_address.is_self_assigned(host):
+            return False
+        return self._interface.name in ("", interfaces[host].name)
 
     @staticmethod
     def _is_real(host: str, interfaces: dict[str, Interface]) -> bool:
-        return host in interfaces and reach.is_real_network(host, interfaces[host])
+        return host in interfaces and own_address.is_real_network(host, interfaces[host])

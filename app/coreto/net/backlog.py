@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter, deque
 from collections.abc import Callable
+from typing import NamedTuple
 
 import zmq
 
@@ -26,13 +27,22 @@ def needs_backlog(socket: Socket) -> bool:
     return bool(socket.heartbeat_ivl) and socket.type != zmq.XPUB
 
 
+class _Message(NamedTuple):
+    frames: Frames
+    connection: int
+    """The file descriptor of the connection on which it arrived."""
+    first_frame: zmq.Frame | None
+    """Kept only if there is an `on_first_frame` to call."""
+
+
 class Backlog:
     """The unread messages of one socket, oldest first."""
 
     def __init__(self, socket: Socket, on_first_frame: Callable[[zmq.Frame], None] | None) -> None:
         """For `on_first_frame`, see `receive_all`."""
-        self._socket, self._on_first_frame = socket, on_first_frame
-        self._messages: deque[tuple[Frames, int, zmq.Frame | None]] = deque()
+        self._socket = socket
+        self._on_first_frame = on_first_frame
+        self._messages: deque[_Message] = deque()
         self._count_by_connection: Counter[int] = Counter()
         self._total_bytes = 0
 
@@ -42,12 +52,14 @@ class Backlog:
     def read_one(self) -> None:
         """Read a message that has arrived, and keep it if there is room."""
         parts = self._socket.recv_multipart(zmq.DONTWAIT, copy=False)
-        frames, connection = [part.bytes for part in parts], connection_of(parts[-1])
+        frames = [part.bytes for part in parts]
+        connection = connection_of(parts[-1])
         if (
             self._count_by_connection[connection] < MESSAGES_MAX
             and self._total_bytes + _memory_size(frames) <= BYTES_MAX
         ):
-            self._messages.append((frames, connection, parts[0] if self._on_first_frame else None))
+            first_frame = parts[0] if self._on_first_frame else None
+            self._messages.append(_Message(frames, connection, first_frame))
             self._count_by_connection[connection] += 1
             self._total_bytes += _memory_size(frames)
 

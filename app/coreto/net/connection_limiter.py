@@ -28,9 +28,11 @@ from coreto.wire.limits import FRAME_BYTES_CLIENT, FRAMES_PER_MESSAGE
 
 OPEN_PORTS = 8
 """Number of ports that share the limit for open files."""
-FEW_CONNECTIONS, UNTOUCHABLE_SHARE = 16, 0.25
-"""A port with fewer connections may use the reserved files, except for this share of them. Clients that leak sockets
-fill one port, and the prompt must still reach the reference and the servers."""
+FEW_CONNECTIONS = 16
+"""A port with fewer connections may use some of the file descriptors that are reserved for the program's own files.
+Otherwise clients that leak sockets on one port would keep the prompt from reaching the reference and the servers."""
+UNTOUCHABLE_SHARE = 0.25
+"""The share of the reserved file descriptors that even such a port may not use."""
 DRAIN_EVENTS = 1000
 """Maximum reports of new and closed connections that one call of `read_events` handles."""
 MEASURE_SECONDS = 0.1
@@ -69,7 +71,9 @@ class ConnectionLimiter:
         # Without a limit: a full queue would block the thread that serves all sockets of this process.
         self.monitor.rcvhwm = 0
         self.monitor.connect(address)
-        self._planned_at = self._slack = self._flooded_until = 0.0
+        self._planned_at = 0.0
+        self._slack = 0.0
+        self._flooded_until = 0.0
         self.next_measurement_at = math.inf
         """The time at which `measure` must be called next, in monotonic seconds."""
         self._closed_endless_message = False
@@ -83,13 +87,17 @@ class ConnectionLimiter:
             if event != zmq.EVENT_ACCEPTED:
                 self.limits.remove(descriptor)
                 any_closed = True
-            elif is_reserved(descriptor, share=1.0 if len(self.limits) >= FEW_CONNECTIONS else UNTOUCHABLE_SHARE):
+            elif self._is_reserved(descriptor):
                 self.is_short_of_files = True
                 close_connection(descriptor)
             elif not self.limits.add(descriptor, _peer_host(descriptor)):
                 close_connection(descriptor)
         self._schedule_measurement()
         return any_closed
+
+    def _is_reserved(self, descriptor: int) -> bool:
+        has_few_connections = len(self.limits) < FEW_CONNECTIONS
+        return is_reserved(descriptor, share=UNTOUCHABLE_SHARE if has_few_connections else 1.0)
 
     def may_measure(self, now: float) -> bool:
         """Whether a thread that is awake should call `measure` now."""
@@ -100,7 +108,7 @@ class ConnectionLimiter:
         self.next_measurement_at = self._planned_at if is_needed else math.inf
 
     def measure(self, now: float, *, is_empty: bool) -> None:
-        """Close connections that send an endless message.
+        """Close the connections that send an endless message: one whose bytes keep arriving, but which never completes.
 
         `is_empty`: whether all messages that arrived have been read.
         """
@@ -120,7 +128,12 @@ class ConnectionLimiter:
         self.messages_read = 0
         if self.limits.is_flooded:
             self._flooded_until = now + MEASURE_SECONDS
-        pause, self._slack = (FLOODED_SECONDS, 0.0) if now < self._flooded_until else (MEASURE_SECONDS, SLACK_SECONDS)
+        if now < self._flooded_until:
+            pause = FLOODED_SECONDS
+            self._slack = 0.0
+        else:
+            pause = MEASURE_SECONDS
+            self._slack = SLACK_SECONDS
         self._planned_at = now + max(pause, len(self.limits) * MEASURE_COST) + self._slack
         self._schedule_measurement()
 
@@ -187,9 +200,8 @@ def _bytes_received(descriptor: int) -> int | None:
         fcntl.ioctl(descriptor, termios.FIONREAD, unread_bytes)
     except (OSError, ValueError):
         return None
-    return int(_BYTES_RECEIVED.unpack_from(tcp_info, _BYTES_RECEIVED_OFFSET)[0]) - int.from_bytes(
-        unread_bytes, sys.byteorder
-    )
+    (total_bytes,) = _BYTES_RECEIVED.unpack_from(tcp_info, _BYTES_RECEIVED_OFFSET)
+    return int(total_bytes) - int.from_bytes(unread_bytes, sys.byteorder)
 
 
 @contextlib.contextmanager

@@ -19,8 +19,10 @@ from coreto.texts import ExplainedError, _
 LOGGER = "coreto.crash"
 FILE_BYTES_MAX = 500_000
 """A file of this size is renamed, and replaces the one that was renamed before."""
-FRAMES_MAX, CAUSES_MAX = 60, 8
-"""Maximum frames of one traceback, and exceptions in one record."""
+FRAMES_MAX = 60
+"""Maximum frames of one traceback."""
+CAUSES_MAX = 8
+"""Maximum exceptions in one record."""
 DISPLAYED_CHARACTERS_MAX = 200
 """Maximum characters of an exception on the screen."""
 
@@ -56,7 +58,8 @@ def explain(error: BaseException) -> ExplainedError:
             error=repr(error)[:DISPLAYED_CHARACTERS_MAX],
         )
     crash = CrashError(f"{sentence} {details}".rstrip())
-    crash.__cause__, crash.details = error, details
+    crash.__cause__ = error
+    crash.details = details
     return crash
 
 
@@ -114,5 +117,7 @@ def _tracebacks(outermost: BaseException) -> Iterator[str]:
         yield from (frame.rstrip() for frame in traceback.format_tb(error.__traceback__, -FRAMES_MAX))
         code = error.errno if isinstance(error, OSError) else None
         yield type(error).__qualname__ + (f": {os.strerror(code)}" if isinstance(code, int) else "")
-        pending_errors += error.exceptions if isinstance(error, BaseExceptionGroup) else []
-        pending_errors += filter(None, [error.__cause__ or error.__context__])
+        if isinstance(error, BaseExceptionGroup):
+            pending_errors.extend(error.exceptions)
+        if cause := error.__cause__ or error.__context__:
+            pending_errors.append(cause)

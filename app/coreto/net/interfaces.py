@@ -23,19 +23,28 @@ _VIRTUAL_WORDS = ("vpn", "tunnel", "wintun", "anyconnect", "zerotier", "hamachi"
 the adapter of a hotspot, which is a room's network."""
 
 # From <net/if.h>, <linux/sockios.h> and <linux/ethtool.h>, and from <sys/sockio.h> and <net/if_media.h> of macOS.
-_IFF_UP, _IFF_POINTOPOINT, _IFF_RUNNING = 0x1, 0x10, 0x40
-_LINUX_SIOCGIFFLAGS, _SIOCETHTOOL, _ETHTOOL_GDRVINFO = 0x8913, 0x8946, 3
-_MAC_SIOCGIFFLAGS, _SIOCGIFMEDIA = 0xC0206911, 0xC02C6938
-_IFM_AVALID, _IFM_ACTIVE = 0x1, 0x2
-_REQUEST_BYTES, _DRVINFO_BYTES = 64, 196
+_IFF_UP = 0x1
+_IFF_POINTOPOINT = 0x10
+_IFF_RUNNING = 0x40
+_LINUX_SIOCGIFFLAGS = 0x8913
+_SIOCETHTOOL = 0x8946
+_ETHTOOL_GDRVINFO = 3
+_MAC_SIOCGIFFLAGS = 0xC0206911
+_SIOCGIFMEDIA = 0xC02C6938
+_IFM_AVALID = 0x1
+_IFM_ACTIVE = 0x2
+_REQUEST_BYTES = 64
+_DRVINFO_BYTES = 196
 
 # From <netioapi.h> of Windows.
 _IF_ROW2_BYTES = 1352
 _IF_ROW2_INDEX = struct.Struct("<8xI")
 _IF_ROW2_STATE = struct.Struct("<1128xI20xB3xI")
 """The fields `Type`, `InterfaceAndOperStatusFlags` and `OperStatus` of `MIB_IF_ROW2`."""
-_IF_TYPE_IEEE80211, _HARDWARE_INTERFACE = 71, 0x1
-_OPER_STATUS_UP, _OPER_STATUS_UNKNOWN = 1, 4
+_IF_TYPE_IEEE80211 = 71
+_HARDWARE_INTERFACE = 0x1
+_OPER_STATUS_UP = 1
+_OPER_STATUS_UNKNOWN = 4
 
 
 class Interface(NamedTuple):
@@ -65,7 +74,8 @@ def list_interfaces() -> dict[str, Interface]:
         return {}
     interfaces: dict[str, Interface] = {}
     for adapter in adapters:
-        for host in (address.ip for address in adapter.ips if isinstance(address.ip, str)):
+        ipv4_hosts = [address.ip for address in adapter.ips if isinstance(address.ip, str)]  # IPv6 ones are tuples
+        for host in ipv4_hosts:
             if (
                 host not in interfaces or not interfaces[host].is_connected
             ):  # cable and Wi-Fi may have the same fixed address
@@ -86,7 +96,8 @@ def _describe(name: str, index: int) -> Interface:
 def _describe_on_linux(name: str, _index: int) -> Interface:
     (flags,) = struct.unpack_from("H", _ioctl(_LINUX_SIOCGIFFLAGS, name))
     # A TAP device has the flags of an Ethernet card, and the driver of a tunnel.
-    return Interface(name, bool(flags & _IFF_RUNNING), bool(flags & _IFF_POINTOPOINT) or _driver_of(name) == b"tun")
+    is_tunnel = bool(flags & _IFF_POINTOPOINT) or _driver_of(name) == b"tun"
+    return Interface(name, is_connected=bool(flags & _IFF_RUNNING), is_software=is_tunnel)
 
 
 def _driver_of(name: str) -> bytes:
@@ -105,13 +116,14 @@ def _describe_on_macos(name: str, _index: int) -> Interface:
     except OSError:  # a tunnel has no medium
         status = 0
     is_unplugged = status & (_IFM_AVALID | _IFM_ACTIVE) == _IFM_AVALID
-    return Interface(name, bool(flags & _IFF_UP) and not is_unplugged, bool(flags & _IFF_POINTOPOINT))
+    is_connected = bool(flags & _IFF_UP) and not is_unplugged
+    return Interface(name, is_connected, is_software=bool(flags & _IFF_POINTOPOINT))
 
 
 def _describe_on_windows(name: str, index: int) -> Interface:
     kind, flags, status = _IF_ROW2_STATE.unpack_from(_get_if_entry(index))
     is_card = flags & _HARDWARE_INTERFACE or kind == _IF_TYPE_IEEE80211  # a hotspot is Wi-Fi, but not hardware
-    return Interface(name, status in (_OPER_STATUS_UP, _OPER_STATUS_UNKNOWN), not is_card)
+    return Interface(name, is_connected=status in (_OPER_STATUS_UP, _OPER_STATUS_UNKNOWN), is_software=not is_card)
 
 
 def _ioctl(request: int, name: str, argument: bytes = b"") -> bytes:

@@ -1,6 +1,7 @@
-"""The link from one role to another: a socket, and a `Lane` for each direction.
+"""The link from one role to another: a socket through which injected network faults act.
 
-The lanes apply the active faults. One end of the connection does this for both directions.
+A `Lane` for each direction delays, drops, duplicates or reorders the messages. One end of the connection does this for
+both directions. Until a fault is injected, messages bypass the lanes.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ import random
 import time
 from collections import deque
 from collections.abc import Callable
+from typing import NamedTuple
 
 import zmq
 
@@ -120,6 +122,19 @@ OVERTAKEN_SECONDS = 0.15
 heartbeats."""
 
 
+class _DelayedMessage(NamedTuple):
+    due_at: float
+    frames: Frames
+
+
+class _ReorderedMessage(NamedTuple):
+    """A message that waits for the next one to overtake it."""
+
+    waits_until: float
+    delivery: Delivery
+    frames: Frames
+
+
 class Lane:
     """Applies the faults to the messages from `source` to `target`.
 
@@ -132,8 +147,8 @@ class Lane:
         self._source = source
         self._target = target
         self._random = random.Random(f"{SEED} {source} {target}")
-        self._delayed: deque[tuple[float, Frames]] = deque()
-        self._reordered: tuple[float, Delivery, Frames] | None = None
+        self._delayed: deque[_DelayedMessage] = deque()
+        self._reordered: _ReorderedMessage | None = None
 
     @property
     def is_clear(self) -> bool:
@@ -144,38 +159,39 @@ class Lane:
 
     def add(self, frames: Frames, now: float) -> None:
         """Add a message; its last frame is the body."""
-        decision = self._faults.decide(self._source, self._target, _service_reader(frames), self._random)
-        if not decision.delays or len(self._delayed) >= DELAYED_MAX:
+        delivery = self._faults.decide(self._source, self._target, _service_reader(frames), self._random)
+        if not delivery.delays or len(self._delayed) >= DELAYED_MAX:
             return
-        if decision.overtaken and self._reordered is None:
-            self._reordered = now + OVERTAKEN_SECONDS, decision, frames
+        if delivery.overtaken and self._reordered is None:
+            self._reordered = _ReorderedMessage(now + OVERTAKEN_SECONDS, delivery, frames)
             return
-        self._delay(decision, frames, now)
+        self._delay(delivery, frames, now)
         self._release_reordered(now)
 
     def pop_due(self, now: float) -> list[Frames]:
         """Return the messages that are due, in order of arrival."""
-        if self._reordered is not None and self._reordered[0] <= now:
+        if self._reordered is not None and self._reordered.waits_until <= now:
             self._release_reordered(now)
         messages = []
-        while self._delayed and self._delayed[0][0] <= now:
-            messages.append(self._delayed.popleft()[1])
+        while self._delayed and self._delayed[0].due_at <= now:
+            messages.append(self._delayed.popleft().frames)
         return messages
 
     def deadline(self) -> float:
         """Return the time at which the next message is due, or infinity if there is none."""
-        first = self._delayed[0][0] if self._delayed else math.inf
-        return min(first, self._reordered[0]) if self._reordered is not None else first
+        deadline = self._delayed[0].due_at if self._delayed else math.inf
+        if self._reordered is not None:
+            deadline = min(deadline, self._reordered.waits_until)
+        return deadline
 
     def _release_reordered(self, now: float) -> None:
         if self._reordered is not None:
-            _until, decision, frames = self._reordered
+            self._delay(self._reordered.delivery, self._reordered.frames, now)
             self._reordered = None
-            self._delay(decision, frames, now)
 
-    def _delay(self, decision: Delivery, frames: Frames, now: float) -> None:
-        for delay in decision.delays:
-            self._delayed.append((now + delay, frames))
+    def _delay(self, delivery: Delivery, frames: Frames, now: float) -> None:
+        for delay in delivery.delays:  # one for each copy of the message
+            self._delayed.append(_DelayedMessage(now + delay, frames))
 
 
 def _service_reader(frames: Frames) -> Callable[[], str]:

@@ -8,7 +8,10 @@ from typing import NamedTuple
 
 ADDRESSES_MAX = 64
 
-_ADDRESS = re.compile(r"(nats|tls)://(?:(.*)@)?((?:\[[0-9A-Fa-f:.]+\]|[\w.-]+)(?::(\d{1,5}))?)/?")
+_PORT_MAX = 65535
+_ADDRESS = re.compile(
+    r"(?P<scheme>nats|tls)://(?:(?P<login>.*)@)?(?P<server>(?:\[[0-9A-Fa-f:.]+\]|[\w.-]+)(?::(?P<port>\d{1,5}))?)/?"
+)
 _SEPARATOR = re.compile(r",?\s+|,(?=\w+://)|,$")
 """A comma that no address follows is part of a password."""
 
@@ -25,9 +28,9 @@ class NatsAddress(NamedTuple):
 def split_address(url: str) -> NatsAddress:
     """Raise `ValueError` if this is no address. A password may contain any character, also `@` and `/`."""
     parts = _ADDRESS.fullmatch(url)
-    if parts is None or not 0 < int(parts[4] or 1) < 2**16:
+    if parts is None or (parts["port"] and not 0 < int(parts["port"]) <= _PORT_MAX):
         raise ValueError("not an address of a NATS server")
-    return NatsAddress(f"{parts[1]}://{parts[3]}", parts[2] or "")
+    return NatsAddress(f"{parts['scheme']}://{parts['server']}", parts["login"] or "")
 
 
 def read_addresses(text: str) -> tuple[str, ...]:

@@ -9,7 +9,8 @@ FILES_WANTED = 65_536
 """The limit that the program requests for open files."""
 FILES_ASSUMED = 8_192
 """Assumed limit on systems that do not report one (Windows)."""
-RESERVE_SHARE, RESERVE_MAX = 8, 512
+RESERVE_SHARE = 8
+RESERVE_MAX = 512
 """File descriptors reserved for the program's own files: one in `RESERVE_SHARE`, at most `RESERVE_MAX`. Connections can
 use the rest."""
 
@@ -40,7 +41,9 @@ def files_max() -> int:
 
 
 def is_reserved(descriptor: int, *, share: float = 1.0) -> bool:
-    """Whether a new file descriptor is one of those reserved for the program's own files, or of their last `share`."""
+    """Whether a new file descriptor is reserved for the program's own files. With a `share` below 1, only that share of
+    the reserve counts: its highest numbers."""
     # The system assigns the lowest free number, so a high one means that only a few are left.
     limit = files_max()
-    return sys.platform != "win32" and descriptor >= limit - share * min(limit // RESERVE_SHARE, RESERVE_MAX)
+    reserved_count = share * min(limit // RESERVE_SHARE, RESERVE_MAX)
+    return sys.platform != "win32" and descriptor >= limit - reserved_count

@@ -54,7 +54,11 @@ def has_address(host: str) -> bool:
 
 def is_here(host: str) -> bool:
     """Whether a host is surely this computer. Names are not looked up, because that can take seconds."""
-    return is_loopback(host) or (has_address(host) if is_address(host) else host == socket.gethostname())
+    if is_loopback(host):
+        return True
+    if is_address(host):
+        return has_address(host)
+    return host == socket.gethostname()
 
 
 def is_loopback(host: str) -> bool:
@@ -120,12 +124,10 @@ def own_addresses() -> list[str]:
 def own_interfaces() -> dict[str, Interface]:
     """Return the interface of each address that can be bound, without loopback. Those of real networks come first."""
     # Windows also lists the addresses of adapters that are unplugged, which cannot be bound.
-    bindable = [
-        (host, interface)
-        for host, interface in list_interfaces().items()
-        if not is_loopback(host) and has_address(host)
-    ]
-    return dict(sorted(bindable, key=lambda pair: (pair[1].is_virtual, is_self_assigned(pair[0]))))
+    interfaces = list_interfaces()
+    hosts = [host for host in interfaces if not is_loopback(host) and has_address(host)]
+    hosts.sort(key=lambda host: (interfaces[host].is_virtual, is_self_assigned(host)))
+    return {host: interfaces[host] for host in hosts}
 
 
 def is_self_assigned(host: str) -> bool:

@@ -50,7 +50,10 @@ def _bind_both(client_socket: Socket, peer_socket: Socket, address: str, flag: s
         client_address = client_socket.get_string(zmq.LAST_ENDPOINT)
         try:
             peer_address = inner_address(client_address, key)
-            bind_with_retries(peer_socket, peer_address) if tries == 1 else peer_socket.bind(peer_address)
+            if tries == 1:
+                bind_with_retries(peer_socket, peer_address)
+            else:
+                peer_socket.bind(peer_address)
         except (ValueError, zmq.ZMQError):
             client_socket.unbind(client_address)
             if not tries_left:

@@ -21,18 +21,18 @@ def split(frames: list[bytes]) -> tuple[tuple[bytes, ...], bytes]:
 
     A reply is `[*route, reply]`. The route includes the empty delimiter frame of a REQ. A DEALER may omit this frame.
     """
-    if DELIMITER in frames[1:-1]:
-        end = frames.index(DELIMITER, 1) + 1
-        route = tuple(frames[:end])
-    else:
-        end = len(frames) - 1 if len(frames) > 1 else 1
-        route = tuple(frames[:end])
+    has_delimiter = DELIMITER in frames[1:-1]
+    route_length = frames.index(DELIMITER, 1) + 1 if has_delimiter else max(len(frames) - 1, 1)
+    route = tuple(frames[:route_length])
     if len(frames) > FRAMES_PER_MESSAGE:
-        raise UnframedError(_shortest_route(frames, end), "parts_many")
-    if len(frames) != end + 1:
+        raise UnframedError(_shortest_route(frames, route_length), "parts_many")
+    if len(frames) != route_length + 1:
         raise UnframedError(route, "not_readable")
-    return route, frames[end]
+    return route, frames[route_length]
 
 
-def _shortest_route(frames: list[bytes], end: int) -> tuple[bytes, ...]:
-    return tuple(frames[:2]) if end >= 2 and frames[1] == DELIMITER else (frames[0],)
+def _shortest_route(frames: list[bytes], route_length: int) -> tuple[bytes, ...]:
+    """Return only the sender's routing id, and the delimiter if that comes next."""
+    if route_length >= 2 and frames[1] == DELIMITER:
+        return frames[0], DELIMITER
+    return (frames[0],)

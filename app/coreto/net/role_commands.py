@@ -111,7 +111,3 @@ def decode_command(line: bytes) -> AnyCommand | None:
     except msgspec.DecodeError:
         return None
     return command
-
-
-AnyOrder, read_order, write_order = AnyCommand, decode_command, encode_command
-"""The names up to 0.4.0."""

@@ -58,8 +58,10 @@ CONNECTION_TIMEOUT_MS = 4_000
 """A connection to another computer is replaced if nothing arrives on it for this many milliseconds. An unplugged cable
 does not close it."""
 _SECRET_BYTES = 32
-_PEER_ID_PREFIX, _PART_BYTES = b"peer", 16
-"""The prefix of our routing ids, and the length of their two parts: random bytes, and the proof."""
+_PEER_ID_PREFIX = b"peer"
+"""The prefix of the routing ids from `new_peer_id`."""
+_PART_BYTES = 16
+"""Length of each of the two parts after the prefix of a routing id: a nonce, and the proof."""
 OWNER_ID_PREFIX = b"mine"
 """The prefix of the routing ids from `new_routing_id`."""
 TEACHER_ID = b"teacher"
@@ -113,7 +115,8 @@ def read_code(text: str) -> ClusterKey:
         data = base64.b32decode(re.sub(r"[\W_]", "", text).upper())
     except ValueError:
         raise KeyCodeError from None
-    raw, checksum = data[:-_CHECKSUM_BYTES], data[-_CHECKSUM_BYTES:]
+    raw = data[:-_CHECKSUM_BYTES]
+    checksum = data[-_CHECKSUM_BYTES:]
     if len(raw) not in (_SEED_BYTES, _SECRET_BYTES) or checksum != _checksum(raw):
         raise KeyCodeError
     return _key_from(raw)
@@ -187,13 +190,12 @@ class OwnerSecret(msgspec.Struct, frozen=True):
 
     def is_valid_peer_id(self, routing_id: bytes, addresses: Iterable[str]) -> bool:
         """Whether a program that knows the owner's secret has created this routing id for one of these addresses."""
-        nonce, proof = (
-            routing_id[len(_PEER_ID_PREFIX) :][:_PART_BYTES],
-            routing_id[len(_PEER_ID_PREFIX) + _PART_BYTES :],
-        )
-        return has_proof(routing_id) and any(
-            hmac.compare_digest(proof, self._proof(nonce, address)) for address in addresses
-        )
+        if not has_proof(routing_id):
+            return False
+        payload = routing_id.removeprefix(_PEER_ID_PREFIX)
+        nonce = payload[:_PART_BYTES]
+        proof = payload[_PART_BYTES:]
+        return any(hmac.compare_digest(proof, self._proof(nonce, address)) for address in addresses)
 
     def new_routing_id(self, machine: str = "") -> bytes:
         """Return a routing id which proves that a program belongs to the owner of the cluster.
@@ -206,14 +208,13 @@ class OwnerSecret(msgspec.Struct, frozen=True):
 
     def machine_of(self, routing_id: bytes) -> str | None:
         """Return the `machine` in a routing id from `new_routing_id`, or None for any other routing id."""
-        nonce, proof = (
-            routing_id[len(OWNER_ID_PREFIX) :][:_PART_BYTES],
-            routing_id[len(OWNER_ID_PREFIX) + _PART_BYTES :][:_PART_BYTES],
-        )
-        machine = routing_id[len(OWNER_ID_PREFIX) + 2 * _PART_BYTES :].decode("ascii", "replace")
-        is_valid = routing_id.startswith(OWNER_ID_PREFIX) and hmac.compare_digest(
-            proof, self._proof(nonce, f"window {machine}")
-        )
+        if not routing_id.startswith(OWNER_ID_PREFIX):
+            return None
+        payload = routing_id.removeprefix(OWNER_ID_PREFIX)
+        nonce = payload[:_PART_BYTES]
+        proof = payload[_PART_BYTES : 2 * _PART_BYTES]
+        machine = payload[2 * _PART_BYTES :].decode("ascii", "replace")
+        is_valid = hmac.compare_digest(proof, self._proof(nonce, f"window {machine}"))
         return machine if is_valid else None
 
     def _proof(self, nonce: bytes, address: str) -> bytes:
@@ -260,10 +261,10 @@ class ZapHandler:
             while len(frames := zap_socket.recv_multipart()) > 1:
                 version, request_id, domain, _address, _identity, mechanism, *credentials = frames
                 is_curve = (domain, mechanism) == (DOMAIN.encode(), b"CURVE")
-                users = {self.teacher: TEACHER_ID, self._public_key: b""}
-                user = users.get(z85.encode(credentials[0])) if is_curve else None
-                verdict = (b"400", b"No") if user is None else (b"200", b"OK")
-                zap_socket.send_multipart([version, request_id, *verdict, user or b"", b""])
+                user_by_key = {self.teacher: TEACHER_ID, self._public_key: b""}
+                user_id = user_by_key.get(z85.encode(credentials[0])) if is_curve else None
+                status = (b"400", b"No") if user_id is None else (b"200", b"OK")
+                zap_socket.send_multipart([version, request_id, *status, user_id or b"", b""])
             zap_socket.send(b"")
 
 

@@ -41,9 +41,13 @@ class Selector:
 
     def add(self, socket: Socket, *, reports_sends: bool) -> None:
         """Start watching a socket. `reports_sends`: whether the caller calls `mark_used` after each send."""
-        self._descriptors[socket] = descriptor = socket.fileno()
+        descriptor = socket.fileno()
+        self._descriptors[socket] = descriptor
         self._get_os_selector().register(descriptor, selectors.EVENT_READ, socket)
-        (self._check_next if reports_sends else self._check_always).add(socket)
+        if reports_sends:
+            self._check_next.add(socket)
+        else:
+            self._check_always.add(socket)
 
     def pass_first_frames(self, socket: Socket, on_first_frame: Callable[[zmq.Frame], None]) -> None:
         """From now on, call `on_first_frame` with the first frame of each message from a socket."""
@@ -66,7 +70,8 @@ class Selector:
 
     def wait(self, seconds: float) -> set[Socket]:
         """Wait up to `seconds` for a message on any socket; return the sockets with messages."""
-        select, deadline = self._get_os_selector().select, time.monotonic() + seconds
+        select = self._get_os_selector().select
+        deadline = time.monotonic() + seconds
         self._ready = ready = set(filter(has_message, self._check_next | self._check_always))
         ready.update(self._backlogs)
         while True:
@@ -82,7 +87,8 @@ class Selector:
 
     def wait_only_for(self, control: Socket) -> None:
         """Wait for a message on one socket. Those of the others are kept for later calls of `receive`."""
-        poller, backlogged_sockets = zmq.Poller(), set(filter(needs_backlog, self._descriptors))
+        poller = zmq.Poller()
+        backlogged_sockets = set(filter(needs_backlog, self._descriptors))
         for socket in (control, *backlogged_sockets):
             poller.register(socket, zmq.POLLIN)
         while control not in (ready := dict(poller.poll())):

@@ -1,4 +1,4 @@
-"""Creates ZeroMQ sockets with bounded queues."""
+"""Creates ZeroMQ sockets with bounded queues, binds and connects them, and sends and receives without blocking."""
 
 from __future__ import annotations
 
@@ -49,19 +49,23 @@ KEEPALIVE_TRIES = 3
 
 CABLE_PING_MS = 400
 """Milliseconds between two heartbeats of a subscriber to another computer. A pulled cable gives no other sign."""
-CONNECT_MS, UNACKNOWLEDGED_MS = 8_000, 20_000
-"""A client begins a connection to another computer anew if TCP has not connected, or has had no acknowledgement, for
-this many milliseconds. TCP's own pauses grow to minutes, so it would notice a mended cable late. These limits are long,
-because no client waits for them to leave a dead computer (see `core.client.endpoint_choice`)."""
+CONNECT_MS = 8_000
+UNACKNOWLEDGED_MS = 20_000
+"""A client reconnects to another computer if TCP has not connected, or has had no acknowledgement, for this many
+milliseconds. TCP's own pauses grow to minutes, so it would notice late that a cable is plugged in again. These limits
+are long, because clients have a faster way to leave a dead computer (see `core.client.endpoint_choice`)."""
 END_SECONDS = 1.0
 """Maximum wait until a context has ended."""
 
 CHECKED_RECEIVES = 3
 """After this many messages, `receive_all` tries to receive the next one without checking first whether there is one."""
 
-_EVENTS, _POLLIN, _DONTWAIT = int(zmq.EVENTS), int(zmq.POLLIN), int(zmq.DONTWAIT)
-_MORE_FOLLOWS, _SOURCE_DESCRIPTOR = int(zmq.SNDMORE | zmq.DONTWAIT), int(zmq.SRCFD)
-"""Plain integers are faster than `IntFlag`."""
+# ZeroMQ's flags as plain integers, because operations on an `IntFlag` are slow.
+_EVENTS = int(zmq.EVENTS)
+_POLLIN = int(zmq.POLLIN)
+_DONTWAIT = int(zmq.DONTWAIT)
+_MORE_FOLLOWS = int(zmq.SNDMORE | zmq.DONTWAIT)
+_SOURCE_DESCRIPTOR = int(zmq.SRCFD)
 
 _BUSY_ERRORS = BUSY_ERRORS | {zmq.EADDRINUSE}  # on Windows, ZeroMQ has another number than Python
 
@@ -186,11 +190,13 @@ def connected_socket(
 ) -> Socket:
     """Return a socket connected to one address.
 
-    If `queue_until_connected` is true, the socket keeps messages until it is connected; otherwise it drops them. `monitor_events`: events for
-    its monitor socket (`get_monitor_socket`). `key`: the cluster's key, if the address requires it. `routing_id`: the routing
-    id that a ROUTER receives. `ping_timeout_ms`: if given, send heartbeats, and close the connection if they
-    go unanswered for this long; the other end must know ZMTP 3.1. `teacher`: the teacher's key, to prove it in place of
-    the cluster's.
+    `queue_until_connected`: keep messages while there is no connection, instead of dropping them.
+    `monitor_events`: the events for its monitor socket (`get_monitor_socket`).
+    `key`: the cluster's key, if the address requires it.
+    `routing_id`: the id under which a ROUTER sees this connection.
+    `ping_timeout_ms`: if given, send heartbeats, and close the connection if they go unanswered for this long. The
+    other end must know ZMTP 3.1.
+    `teacher`: the teacher's key, to present it in place of the cluster's.
     """
     socket = context.socket(kind)
     _set_limits(socket, from_clients=False)
@@ -204,7 +210,8 @@ def connected_socket(
         if sys.platform != "win32":  # under Wine, a socket with this option delivers nothing
             socket.tcp_maxrt = UNACKNOWLEDGED_MS
     if ping_timeout_ms:
-        socket.heartbeat_ivl, socket.heartbeat_timeout = CABLE_PING_MS, ping_timeout_ms
+        socket.heartbeat_ivl = CABLE_PING_MS
+        socket.heartbeat_timeout = ping_timeout_ms
     monitor = socket.get_monitor_socket(monitor_events) if monitor_events else None
     try:
         socket.connect(address)
@@ -251,18 +258,18 @@ def receive_all(
 ) -> list[Frames]:
     """Return up to `limit` messages that have arrived.
 
-    `expected`: whether we know that at least one message has arrived. `on_first_frame` is called with the first frame of each
-    message. Connections from which a message has arrived are removed from `suspects` (see
-    `core.proxy.connection_limits`).
+    `expected`: whether we know that at least one message has arrived. `on_first_frame` is called with the first frame
+    of each message. `suspects`: the connections that may be sending an endless message (see
+    `core.proxy.connection_limits`); each one that has delivered a whole message is removed from this set.
     """
     messages: list[Frames] = []
     while len(messages) < limit:
-        # Checking first takes half the time of a failed attempt to receive.
+        # Checking first takes half the time of a failed attempt to receive, so skip it only if a message is likely.
         skips_check = expected if not messages else len(messages) >= CHECKED_RECEIVES
         if not skips_check and not has_message(socket):
             break
         try:
-            part = socket.recv(_DONTWAIT, False)
+            part = socket.recv(_DONTWAIT, False)  # `copy=False`, by position on this hot path
         except zmq.Again:
             break
         if on_first_frame is not None:

@@ -11,8 +11,11 @@ import math
 
 FUTILE_TURNS_MAX = 3
 """Turns in a row that may achieve nothing, before the loop pauses."""
-PAUSE_MIN, PAUSE_MAX = 0.001, 0.05
+PAUSE_MIN = 0.001
+PAUSE_MAX = 0.05
 """Seconds of the first pause and of the longest one; each is twice as long as the one before."""
+_DOUBLINGS_MAX = 16
+"""Keeps the power of two from overflowing."""
 
 
 class SpinGuard:
@@ -26,12 +29,19 @@ class SpinGuard:
     def pause(self, now: float, deadline: float, messages: int, *, had_input: bool) -> float:
         """Return the seconds to pause, usually 0.
 
-        `messages`: how many the thread has read in all. `had_input`: whether a socket had one in the latest turn.
+        `messages`: how many the thread has read since its start. `had_input`: whether a socket had a message in the
+        latest turn.
         """
         is_due = deadline <= now
+        had_work = is_due or had_input
         made_progress = messages != self._previous_messages or (is_due and deadline != self._previous_deadline)
-        self._previous_deadline, self._previous_messages = deadline, messages
-        self._futile_turns = 0 if made_progress or not (is_due or had_input) else self._futile_turns + 1
+        self._previous_deadline = deadline
+        self._previous_messages = messages
+        if had_work and not made_progress:
+            self._futile_turns += 1
+        else:
+            self._futile_turns = 0
         if self._futile_turns <= FUTILE_TURNS_MAX:
             return 0.0
-        return min(PAUSE_MAX, PAUSE_MIN * 2.0 ** min(self._futile_turns - FUTILE_TURNS_MAX - 1, 16))
+        doublings = min(self._futile_turns - FUTILE_TURNS_MAX - 1, _DOUBLINGS_MAX)
+        return min(PAUSE_MAX, PAUSE_MIN * 2.0**doublings)

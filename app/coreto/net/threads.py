@@ -30,7 +30,8 @@ class ThreadError(CrashError):
     def __init__(self, name: str, error: BaseException) -> None:
         reason = explain(error)
         super().__init__(_("The thread {name} has failed. {reason}", name=name, reason=reason))
-        self.__cause__, self.details = error, reason.details if isinstance(reason, CrashError) else ""
+        self.__cause__ = error
+        self.details = reason.details if isinstance(reason, CrashError) else ""
 
 
 def escalate(failure: ThreadError) -> NoReturn:
@@ -47,6 +48,7 @@ class ThreadGroup:
         """Set by `close`."""
         self._on_failure = on_failure
         self._running: dict[Thread, Callable[[], object] | None] = {}
+        """Each thread, with the function that stops it."""
         self._lock = threading.RLock()  # a finalizer may close the group at any line
 
     def __enter__(self) -> Self:
@@ -61,11 +63,8 @@ class ThreadGroup:
         thread = Thread(target=self._run, args=(name, work), name=f"coreto-{name}", daemon=True)
         with self._lock:
             thread.start()
-            self._running = {
-                running_thread: stop_function
-                for running_thread, stop_function in self._running.items()
-                if running_thread.is_alive()
-            } | {thread: stop}
+            self._running = {other: other_stop for other, other_stop in self._running.items() if other.is_alive()}
+            self._running[thread] = stop
         return thread
 
     def repeat(self, name: str, seconds: float, work: Callable[[], object]) -> None:
@@ -79,7 +78,12 @@ class ThreadGroup:
 
     def after(self, name: str, seconds: float, work: Callable[[], object]) -> None:
         """Call `work` in a new thread after `seconds`, unless `close` comes first."""
-        self.start(name, lambda: self.stopping.wait(seconds) or work())
+
+        def wait_and_work() -> None:
+            if not self.stopping.wait(seconds):
+                work()
+
+        self.start(name, wait_and_work)
 
     def is_alive(self) -> bool:
         """Whether any of the threads is running."""

@@ -1,6 +1,7 @@
 """A thread that handles messages and timers in one loop.
 
-The thread creates, uses and closes its own sockets. It receives commands on its control socket.
+The thread creates, uses and closes its own sockets. Other threads send it commands through its control socket. One
+iteration of the loop is called a *turn*: wait for a message or a deadline, then handle whatever has arrived.
 """
 
 from __future__ import annotations
@@ -27,7 +28,9 @@ from coreto.net.spin_guard import SpinGuard
 from coreto.net.threads import STOP_SECONDS, Check, ThreadError, ThreadGroup, escalate, keep_waiting, wait_checking
 from coreto.texts import ExplainedError, _
 
-STOP, PAUSE, RESUME = b"stop", b"pause", b"resume"
+STOP = b"stop"
+PAUSE = b"pause"
+RESUME = b"resume"
 START_SECONDS = 20.0
 """Maximum wait until a thread is ready. It may have to open a long log on a slow disk."""
 COMMANDS_MAX = 100_000
@@ -106,7 +109,8 @@ class Worker:
     def begin(self) -> None:
         """Start the thread without waiting."""
         # Both ends are connected here, because a PAIR without a peer cannot queue a command.
-        sending_end, receiving_end = self._context.socket(zmq.PAIR), self._context.socket(zmq.PAIR)
+        sending_end = self._context.socket(zmq.PAIR)
+        receiving_end = self._context.socket(zmq.PAIR)
         sending_end.sndhwm = receiving_end.rcvhwm = COMMANDS_MAX // 2
         sending_end.bind(self._control_address)
         receiving_end.connect(self._control_address)
@@ -152,7 +156,8 @@ class Worker:
 
     def fail(self, failure: ThreadError) -> None:
         """End as after a crash, because a thread that this one owns has died. A restart then replaces both."""
-        self.crash_details, self.failure = failure.details, failure.__cause__
+        self.crash_details = failure.details
+        self.failure = failure.__cause__
         self.stop()
 
     def join(self) -> bool:
@@ -204,7 +209,7 @@ class Worker:
         self._selector.mark_used(socket)
 
     def track_client_hosts(self, socket: Socket, ignored_address: str = "") -> ClientHosts:
-        """Return the addresses of the computers that send messages to this ROUTER, except the address `ignored_address`."""
+        """From now on, remember which computer sends on each connection of this ROUTER, except `ignored_address`."""
         hosts = ClientHosts(ignored_address)
         self.pass_first_frames(socket, hosts.register)
         return hosts
@@ -228,9 +233,9 @@ class Worker:
         before the socket is bound."""
         if not any(address.startswith("tcp:") for address in addresses):
             return None
-        limiter = self._limiters[socket] = ConnectionLimiter(
-            self._context, socket, default_limits(addresses, int(socket.maxmsgsize))
-        )
+        limits = default_limits(addresses, int(socket.maxmsgsize))
+        limiter = ConnectionLimiter(self._context, socket, limits)
+        self._limiters[socket] = limiter
         self._selector.add(limiter.monitor, reports_sends=True)
         return limiter
 
@@ -343,7 +348,8 @@ class Worker:
                     self.on_files_scarce()
 
     def _measure_connections(self, now: float) -> None:
-        """Call this after the turn: while the message that woke us is unread, no other one counts as unfinished."""
+        """Look for endless messages. Call this after the turn: until the messages that have arrived are read, their
+        bytes cannot be told from those of an unfinished one."""
         for socket, limiter in self._limiters.items():
             if limiter.may_measure(now):
                 limiter.measure(now, is_empty=not self._selector.has_unread(socket))
@@ -353,7 +359,9 @@ class Worker:
         """Handle all control messages; return False if one of them is the command to stop."""
         while control.poll(0):
             message = control.recv()
-            if message == STOP or (message == PAUSE and not self._stay_paused(control)):
+            if message == STOP:
+                return False
+            if message == PAUSE and not self._stay_paused(control):
                 return False
             if message not in (PAUSE, RESUME):
                 self.on_message(message)

@@ -90,9 +90,11 @@ class BrokerRole(Role):
     def turn(self, ready: set[Socket], now: float) -> None:
         if self.has_lost_connection(self._backend):
             self._dispatch.on_disconnected(now)
-        for frames in self.receive(self._backend, DRAIN_MAX) if self._backend in ready else ():
-            if len(frames) == 2:
-                self._from_server(frames[0], frames[1], now)
+        if self._backend in ready:
+            for frames in self.receive(self._backend, DRAIN_MAX):
+                if len(frames) == 2:
+                    routing_id, raw = frames
+                    self._from_server(routing_id, raw, now)
         for frames in self._clients.receive(DRAIN_MAX):
             self._from_client(frames, now)
         if self._traffic:

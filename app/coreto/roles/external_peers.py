@@ -65,7 +65,8 @@ class ExternalPeers:
             return None
         if len(self._connections) >= CONNECTIONS_MAX:
             self._disconnect(next(iter(self._connections)))
-        connection = self._connections[address] = _Connection(self._worker.listen(dealer))
+        connection = _Connection(self._worker.listen(dealer))
+        self._connections[address] = connection
         return connection
 
     def _disconnect(self, address: str) -> None:

@@ -40,6 +40,7 @@ class ExternalServers:
     def exchange_messages(self, now: float) -> Iterator[ReplyTo]:
         """Send the waiting requests, and yield the replies for clients."""
         for frames in self._worker.receive(self._socket, DRAIN_MAX):
+            # A REP server returns the frames in front of the request: [request id, delimiter, reply...].
             if 3 <= len(frames) <= FRAMES_PER_MESSAGE and frames[0].isdigit() and len(frames[0]) <= DIGITS_MAX:
                 self._dispatch.on_answer(int(frames[0]), *frames[2:])
         self._dispatch.tick(now)

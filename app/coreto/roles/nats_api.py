@@ -37,8 +37,10 @@ RETRY_SECONDS = 0.1
 """Seconds before a retry."""
 FETCHED_MAX = 32
 """Maximum messages that are fetched at once or wait for the server; each may be up to 1 MiB long."""
-SIZE_MAX, SIZE_MIN = 8 * 1024**3, 1024**2
-"""If an account demands a size for each stream, ask for the first, and halve it down to the second until it fits."""
+SIZE_MAX = 8 * 1024**3
+SIZE_MIN = 1024**2
+"""If an account demands a size for each stream, ask for `SIZE_MAX`, and halve it down to `SIZE_MIN` until it fits."""
+_UNLIMITED_SIZE = -1
 REASON_MAX = 160
 """Maximum characters of NATS's own words in a sentence."""
 LOGIN_FILES = {"NATS_CREDS": "user_credentials", "NATS_NKEY": "nkeys_seed"}
@@ -46,7 +48,10 @@ LOGIN_FILES = {"NATS_CREDS": "user_credentials", "NATS_NKEY": "nkeys_seed"}
 NATS_ERRORS = (nats.errors.Error, TimeoutError, OSError)
 """The errors of a failed request to NATS."""
 
-ONLY_ONE_SERVER, SIZE_REQUIRED = 10074, 10113
+ONLY_ONE_SERVER = 10074
+"""The error code of NATS for a replicated stream without a cluster."""
+SIZE_REQUIRED = 10113
+"""The error code of NATS for a stream without a size, in an account that demands one."""
 OUT_OF_SPACE_ERRORS = frozenset({10002, 10005, 10023, 10047, 10122})
 """Error codes of NATS for a size that the account, or every server, lacks."""
 TRANSIENT_ERRORS = frozenset({10008, 10071, 10164})
@@ -73,16 +78,17 @@ async def connect(urls: Sequence[str], errors: LatestError | None = None, **opti
     try:
         if any(url.startswith("tls://") for url in urls):
             options |= _tls_options()
-        if len(logins) == 1 and (decoded := _login_options(*logins, decode=True)) != _login_options(
-            *logins, decode=False
-        ):
-            # The % may also be a character of the password.
-            with suppress(*NATS_ERRORS):
-                return await _connect_if_accepted(servers, options | decoded, errors)
         if not logins:
             options |= {option: os.environ[name] for name, option in LOGIN_FILES.items() if os.environ.get(name)}
         elif len(logins) == 1:
-            options |= _login_options(*logins, decode=False)
+            (login,) = logins
+            # A % may begin an escape such as %40, or be a character of the password. Try the escape first.
+            decoded = _login_options(login, decode=True)
+            literal = _login_options(login, decode=False)
+            if decoded != literal:
+                with suppress(*NATS_ERRORS):
+                    return await _connect_if_accepted(servers, options | decoded, errors)
+            options |= literal
         return await _open(servers, options, errors)
     except NATS_ERRORS:
         raise
@@ -148,7 +154,8 @@ async def create(stream: JetStreamContext, name: str) -> StreamInfo:
     """
     with suppress(NotFoundError):
         return await stream.stream_info(name)
-    copies, size = REPLICAS, -1
+    copies = REPLICAS
+    size = _UNLIMITED_SIZE
     while True:
         try:
             return await stream.add_stream(
@@ -165,8 +172,9 @@ async def create(stream: JetStreamContext, name: str) -> StreamInfo:
             )
         except APIError as error:
             if error.err_code == ONLY_ONE_SERVER and copies > 1:
-                copies, size = 1, -1  # NATS 2.15 counts every copy against the account, so one may be larger
-            elif error.err_code == SIZE_REQUIRED and size < 0:
+                copies = 1
+                size = _UNLIMITED_SIZE  # NATS 2.15 counts every copy against the account, so one may be larger
+            elif error.err_code == SIZE_REQUIRED and size == _UNLIMITED_SIZE:
                 size = SIZE_MAX
             elif error.err_code in OUT_OF_SPACE_ERRORS and size > SIZE_MIN:
                 size //= 2
@@ -175,8 +183,8 @@ async def create(stream: JetStreamContext, name: str) -> StreamInfo:
 
 
 async def fetch(stream: JetStreamContext, name: str, after: int, count: int, *, direct: bool = True) -> list[bytes]:
-    """Return up to `count` messages that follow message `after`, in order. Raise one of the errors in `NATS_ERRORS` if the
-    first message cannot be fetched."""
+    """Return up to `count` messages that follow message `after`, in order. Raise one of the errors in `NATS_ERRORS` if
+    the first message cannot be fetched."""
     requests = [stream.get_msg(name, number, direct=direct) for number in range(after + 1, after + 1 + count)]
     bodies: list[bytes] = []
     for reply in await asyncio.gather(*requests, return_exceptions=True):
@@ -208,7 +216,8 @@ async def inspect(
         info = await stream.stream_info(name)
     except NotFoundError:
         return Sentence("stream_missing", {"stream": name}), None
-    last_seq, lost_count = info.state.last_seq, info.state.last_seq - info.state.messages
+    last_seq = info.state.last_seq
+    lost_count = last_seq - info.state.messages
     if last_seq < bookmark.stream_seq:
         return Sentence("stream_older", {"stream": name, "last": last_seq, "place": bookmark.stream_seq}), info
     if (
@@ -225,7 +234,9 @@ async def inspect(
         and await _read_from_leader(stream, name, bookmark.stream_seq + 1) is None
     ):
         return Sentence("stream_gap", {"stream": name, "place": bookmark.stream_seq + 1}), info
-    return (Sentence("stream_incomplete", {"stream": name, "count": lost_count}) if lost_count else None), info
+    if lost_count:
+        return Sentence("stream_incomplete", {"stream": name, "count": lost_count}), info
+    return None, info
 
 
 async def _read_from_leader(stream: JetStreamContext, name: str, number: int) -> bytes | None:

@@ -156,7 +156,8 @@ class Stream:
             except NATS_ERRORS as error:
                 reason = api.explain_failed_request(self._name, error, self._errors)
             self._check()
-            waited = time.monotonic() - first_seen_at.setdefault(reason.code, time.monotonic())
+            first_seen_at.setdefault(reason.code, time.monotonic())
+            waited = time.monotonic() - first_seen_at[reason.code]
             if waited >= self._retry_limits.seconds.get(reason.code, self._retry_limits.otherwise):
                 raise NoStreamError(reason)
             await asyncio.sleep(RETRY_SECONDS)

@@ -1,14 +1,13 @@
 """Connects one server to the NATS stream that holds its log.
 
-The client library of NATS needs an event loop, so it runs in a separate thread. This thread passes each message of the
-stream, in order, to the server's thread through an inproc socket. It also sends the entries that the server appends.
+The client library of NATS needs an event loop, so it runs in a separate thread, which has three tasks:
 
-As soon as a message is stored, NATS publishes it to all servers. So they receive it immediately, and fetch only the
-messages that they have missed. If an append fails, the server's entries do not appear in the stream, so the server
-tries again.
-
-Once a second, unless messages arrive, the thread compares the stream with what the server has read. It reports a
-problem that lasts, and its end, through the same socket.
+- Append the server's entries to the stream. If an append fails, the server does not see its entries in the stream, and
+  tries again.
+- Read the stream, and pass each message in order to the server's thread, through an inproc socket. NATS publishes a
+  message to all servers as soon as it is stored, so they fetch only the messages that they have missed.
+- Monitor the stream: once a second, unless messages arrive, compare it with what the server has read. A problem that
+  lasts, and its end, are reported through the same socket (see `nats_problems`).
 """
 
 from __future__ import annotations
@@ -59,8 +58,10 @@ DEFAULT_REPORT_DELAY = 2.0
 REFUSAL_SECONDS = 30.0
 """A refusal is over when NATS stores a message as long as the refused one, or any message after this many seconds. A
 full account may still accept short messages."""
+_MINOR_PROBLEMS = ("stream_incomplete", "stream_absent")
+"""A refusal is reported in place of these."""
 _PROBLEM_REPORT = 0
-"""Stands in for the number of a message in front of a problem. Messages are numbered from 1."""
+"""Takes the place of a message's sequence number if a problem is reported. Messages are numbered from 1."""
 
 _link_numbers = itertools.count(1)
 
@@ -80,7 +81,8 @@ class StreamLink:
         self._name = api.stream_name(cluster)
         self._delivered_seq = bookmark.stream_seq
         """The sequence number of the last message that was handed to the server."""
-        self._first_bookmark, self._last_body = bookmark, b""
+        self._first_bookmark = bookmark
+        self._last_body = b""
         self._appends: asyncio.Queue[tuple[int, bytes]] = asyncio.Queue(1)
         """The next message for the stream. A newer one replaces it, because the server repeats entries that are
         missing."""
@@ -98,11 +100,14 @@ class StreamLink:
     def messages(self) -> Iterator[tuple[int, tuple[Batch, ...]] | Sentence | None]:
         """Yield the sequence number of each message that has arrived, and a tuple of its entries. The tuple is empty if
         the entries cannot be read. Yield a sentence when a problem begins, and None when it is over."""
-        for head, body in self._worker.receive(self._socket, DRAIN_MAX):
-            if (number := int.from_bytes(head)) != _PROBLEM_REPORT:
-                yield number, api.batches_of(body)
+        for seq_bytes, body in self._worker.receive(self._socket, DRAIN_MAX):
+            seq = int.from_bytes(seq_bytes)
+            if seq != _PROBLEM_REPORT:
+                yield seq, api.batches_of(body)
+            elif body:
+                yield msgspec.msgpack.decode(body, type=Sentence)
             else:
-                yield msgspec.msgpack.decode(body, type=Sentence) if body else None
+                yield None
 
     def append(self, after: int, batches: tuple[Batch, ...]) -> None:
         """Append a message with these entries, if message `after` is the last one in the stream."""
@@ -136,13 +141,7 @@ class StreamLink:
         closing_task = asyncio.create_task(self._closing.wait())
         finished_tasks, _running = await asyncio.wait({closing_task, *own_tasks}, return_when=asyncio.FIRST_COMPLETED)
         to_server.close()  # the context cannot end while it is open, and the library may need seconds to stop
-        # The library sometimes swallows a cancellation, and may leave tasks of its own.
-        while remaining_tasks := {task for task in own_tasks if not task.done()} or asyncio.all_tasks() - {
-            asyncio.current_task()
-        }:
-            for task in remaining_tasks:
-                task.cancel()
-            await asyncio.wait(remaining_tasks, timeout=ANSWER_SECONDS + RETRY_SECONDS)
+        await _cancel_all_tasks(own_tasks)
         for task in finished_tasks:
             task.result()  # raises the error that has ended it
 
@@ -185,17 +184,18 @@ class StreamLink:
                     await api.create(connection.jetstream(timeout=ANSWER_SECONDS), self._name)
                 await connection.publish(self._name, body, f"{inbox}.{len(body)}", headers)
             except NATS_ERRORS as error:
-                if (reason := api.explain_failed_request(self._name, error, self._errors)).code == "stream_refused":
+                reason = api.explain_failed_request(self._name, error, self._errors)
+                if reason.code == "stream_refused":
                     self._problems.on_refused(reason, len(body) if isinstance(error, MaxPayloadError) else 0)
 
     async def _on_append_reply(self, reply: Msg) -> None:
-        if b'"error"' in reply.data:
-            with suppress(ValueError, LookupError, TypeError):
-                error = json.loads(reply.data)["error"]
-                if error["err_code"] not in api.TRANSIENT_ERRORS:
-                    self._problems.on_refused(
-                        api.explain_refusal(error["description"]), int(reply.subject.rpartition(".")[2])
-                    )
+        if b'"error"' not in reply.data:
+            return
+        with suppress(ValueError, LookupError, TypeError):
+            error = json.loads(reply.data)["error"]
+            if error["err_code"] not in api.TRANSIENT_ERRORS:
+                body_bytes = int(reply.subject.rpartition(".")[2])  # `_send_appends` has put it into the subject
+                self._problems.on_refused(api.explain_refusal(error["description"]), body_bytes)
 
     # Reading.
 
@@ -203,16 +203,15 @@ class StreamLink:
         """Pass each message to the server's thread as soon as the stream has stored it."""
         stream = connection.jetstream(timeout=ANSWER_SECONDS)
         subscription = await connection.subscribe(api.stored_subject(self._name))
-        behind_until = 0.0
+        behind_until = 0.0  # until then we know that a message is missing, and try to fetch it again soon
         while True:
             await self._fetch_missed(stream, to_server)
             with suppress(TimeoutError):
                 while True:
-                    message = await subscription.next_msg(
-                        SHORT_PAUSE_SECONDS if time.monotonic() < behind_until else QUIET_SECONDS
-                    )
+                    is_behind = time.monotonic() < behind_until
+                    message = await subscription.next_msg(SHORT_PAUSE_SECONDS if is_behind else QUIET_SECONDS)
                     seq = int((message.headers or {}).get("Nats-Sequence", 0))
-                    if seq > self._delivered_seq + 1:
+                    if seq > self._delivered_seq + 1:  # a gap
                         behind_until = time.monotonic() + QUIET_SECONDS
                         break
                     if seq == self._delivered_seq + 1:
@@ -232,11 +231,12 @@ class StreamLink:
 
     async def _deliver(self, to_server: Socket, body: bytes) -> None:
         await self._send_to_server(to_server, self._delivered_seq + 1, body)
-        self._delivered_seq, self._last_body = self._delivered_seq + 1, body
+        self._delivered_seq += 1
+        self._last_body = body
         self._problems.on_stored(len(body))
 
     async def _send_to_server(self, to_server: Socket, number: int, body: bytes) -> None:
-        """Send something to the server's thread; wait while its queue is full."""
+        """Send a message of the stream, or a report, to the server's thread; wait while its queue is full."""
         while not to_server.closed:
             try:
                 to_server.send_multipart([number.to_bytes(8), body], zmq.DONTWAIT)
@@ -248,7 +248,7 @@ class StreamLink:
                 return
             await asyncio.sleep(SHORT_PAUSE_SECONDS)
 
-    # Watching.
+    # Monitoring.
 
     async def _monitor_stream(self, to_server: Socket) -> None:
         while True:
@@ -270,12 +270,14 @@ class StreamLink:
             )
 
     async def _diagnose(self) -> Sentence | None:
+        """Compare the stream with what the server has read; return the problem, or None if there is none."""
         connection = self._connection
         if connection is None or not connection.is_connected:
             return api.explain_no_connection(self._urls, self._errors.latest)
         batches = api.batches_of(self._last_body)
         bookmark = Bookmark(self._delivered_seq, batches[-1].chain) if batches else self._first_bookmark
-        comparison = connection, connection.stats["reconnects"], bookmark
+        # Comparing contents costs a request, so repeat it only after a reconnect or a new message, or if in doubt.
+        comparison = (connection, connection.stats["reconnects"], bookmark)
         is_compared = comparison == self._last_comparison and not self._problems.suspected
         try:
             stream = connection.jetstream(timeout=ANSWER_SECONDS)
@@ -284,11 +286,25 @@ class StreamLink:
             return api.explain_failed_request(self._name, error, self._errors)
         if "permissions violation" in str(self._errors.latest).lower():
             self._problems.on_refused(api.explain_refusal(self._errors.latest), 0)
-        self._last_comparison, self._errors.latest = comparison, None
+        self._last_comparison = comparison
+        self._errors.latest = None
         if info is None:
             return problem if bookmark.stream_seq else Sentence("stream_absent", {"stream": self._name})
         self._allows_direct_reads = bool(info.config.allow_direct)
         return problem
+
+
+async def _cancel_all_tasks(own_tasks: set[asyncio.Task[None]]) -> None:
+    """Cancel our own tasks, then those that the library has left. It sometimes swallows a cancellation, so repeat."""
+    while True:
+        remaining_tasks = {task for task in own_tasks if not task.done()}
+        if not remaining_tasks:
+            remaining_tasks = {task for task in asyncio.all_tasks() if task is not asyncio.current_task()}
+        if not remaining_tasks:
+            return
+        for task in remaining_tasks:
+            task.cancel()
+        await asyncio.wait(remaining_tasks, timeout=ANSWER_SECONDS + RETRY_SECONDS)
 
 
 class ProblemFilter:
@@ -305,23 +321,33 @@ class ProblemFilter:
         self._refused_at = 0.0
 
     def on_refused(self, reason: Sentence, size: int) -> None:
-        self._refusal, self._refused_at = reason, time.monotonic()
+        """NATS has refused to store a message of `size` bytes; 0 if the size is not the cause."""
+        self._refusal = reason
+        self._refused_at = time.monotonic()
         self._refused_bytes = max(self._refused_bytes, size)
 
     def on_stored(self, size: int) -> None:
+        """NATS has stored a message of `size` bytes, which may end a refusal."""
         if self._refusal and (size >= self._refused_bytes or time.monotonic() > self._refused_at + REFUSAL_SECONDS):
-            self._refusal, self._refused_bytes = None, 0
+            self._refusal = None
+            self._refused_bytes = 0
 
     def update(self, problem: Sentence | None, now: float) -> bool:
-        """Take the result of a check; return whether `reported` has changed."""
-        code = problem.code if problem else ""
+        """Handle the result of a check; return whether `reported` has changed."""
+        code = _code_of(problem)
         if code != self.suspected:
-            self.suspected, self._suspected_since = code, now
+            self.suspected = code
+            self._suspected_since = now
         if problem is None or now >= self._suspected_since + REPORT_DELAYS.get(code, DEFAULT_REPORT_DELAY):
             self._lasting_problem = problem
-        is_minor = self._lasting_problem is None or self._lasting_problem.code in ("stream_incomplete", "stream_absent")
-        to_report = (self._refusal or self._lasting_problem) if is_minor else self._lasting_problem
-        if (to_report and to_report.code) == (self.reported and self.reported.code):
+        to_report = self._lasting_problem
+        if self._refusal and (to_report is None or to_report.code in _MINOR_PROBLEMS):
+            to_report = self._refusal
+        if _code_of(to_report) == _code_of(self.reported):
             return False
         self.reported = to_report
         return True
+
+
+def _code_of(problem: Sentence | None) -> str:
+    return problem.code if problem else ""

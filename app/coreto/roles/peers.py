@@ -116,8 +116,9 @@ class Peers:
         Also send the messages that were kept for new connections.
         """
         for replica, peer in self._peers.items():
-            events = receive_all(peer.monitor, DRAIN_MAX) if peer.monitor and peer.monitor in ready else ()
-            kinds = {_EVENT.unpack_from(frames[0])[0] for frames in events}
+            if peer.monitor is None or peer.monitor not in ready:
+                continue
+            kinds = {_EVENT.unpack_from(frames[0])[0] for frames in receive_all(peer.monitor, DRAIN_MAX)}
             if zmq.EVENT_HANDSHAKE_SUCCEEDED in kinds and peer.early_messages is not None:
                 has_message(peer.dealer)  # makes the socket notice its new connection
                 _send_early_messages(peer)

@@ -1,7 +1,7 @@
 """The proxy receives all publications and sends them to their subscribers.
 
-If the servers run in this process, libzmq's proxy does this, because it is fast (`ProxyRole`). But libzmq's proxy
-cannot detect a message that never ends, so publishers on TCP connections use a separate socket (`TcpRelay`).
+There are two implementations, and `make_proxy` chooses one. `GuardedProxyRole` forwards in Python, so it can check keys
+and translate dialects. If the servers run in this process, libzmq's own proxy is faster (see `libzmq_proxy`).
 """
 
 from __future__ import annotations
@@ -29,9 +29,11 @@ from coreto.wire.dialect import Dialect
 
 _LIBZMQ_COMMANDS = {STOP: b"TERMINATE", PAUSE: b"PAUSE", RESUME: b"RESUME"}
 """The worker's commands, as libzmq's steerable proxy expects them. The proxy stops if it receives any other message."""
-_STATISTICS_COMMAND, _COUNTER, _FRAMES_SENT_INDEX = b"STATISTICS", struct.Struct("=Q"), 6
-"""The command that requests libzmq's counters, the format of a counter, and the position of the counter for frames sent
-to subscribers."""
+_STATISTICS_COMMAND = b"STATISTICS"
+"""Requests libzmq's counters. The reply has one frame for each."""
+_COUNTER = struct.Struct("=Q")
+_FRAMES_SENT_INDEX = 6
+"""The position of the counter for frames sent to subscribers."""
 FRAMES_PER_PUBLICATION = 2
 """Frames of a publication: its topic and its body."""
 REPORT_SECONDS = 0.1
@@ -57,9 +59,11 @@ class PublicationReporter:
 
 
 class TcpRelay(Role):
-    """Receives publications over TCP, and passes them to libzmq's proxy. Reports how many publications were sent.
-    Closes connections of subscribers if there are too many, and the connection of any subscriber that sends an endless
-    message."""
+    """A thread beside libzmq's proxy, for the jobs that this cannot do.
+
+    It receives publications over TCP and passes them on, and it reports how many publications were sent. It also closes
+    the connections of subscribers if there are too many, or if one sends an endless message.
+    """
 
     def __init__(
         self,
@@ -70,7 +74,7 @@ class TcpRelay(Role):
         reporter: PublicationReporter,
         count_sent: Callable[[], int],
     ) -> None:
-        """`proxy_address`: the address where the proxy receives publications; `count_sent` returns how many publications the proxy
+        """`proxy_address`: where the proxy receives publications. `count_sent` returns how many publications the proxy
         has sent to subscribers."""
         super().__init__("proxy-entrance", context)
         self._addresses = addresses
@@ -101,7 +105,8 @@ class TcpRelay(Role):
         if self._subscribers.may_measure(now):
             self._subscribers.measure(now, is_empty=True)
         if self.detailed and now >= self._next_report:
-            previous_count, self._reported_count = self._reported_count, max(self._reported_count, self._count_sent())
+            previous_count = self._reported_count
+            self._reported_count = max(previous_count, self._count_sent())
             self._reporter.report_sent(self._reported_count - previous_count)
             is_watched = self._reported_count > previous_count or self.heartbeats.records_sent
             self._next_report = now + (REPORT_SECONDS if is_watched else IDLE_SECONDS)
@@ -125,7 +130,7 @@ class ProxyRole(Worker):
         self._subscribers: ConnectionLimiter | None = None
 
     def open(self) -> None:
-        """Bind the addresses for publishers and subscribers. Publishers connect over TCP through an `TcpRelay`, which
+        """Bind the addresses for publishers and subscribers. Publishers connect over TCP through a `TcpRelay`, which
         limits their connections."""
         tcp_addresses = [address for address in self._xsub_addresses if address.startswith("tcp:")]
         inproc_addresses = [address for address in self._xsub_addresses if address not in tcp_addresses]
@@ -150,7 +155,8 @@ class ProxyRole(Worker):
                 self._reporter,
                 self._count_sent_publications,
             )
-            self._tcp_relay.detailed, self._tcp_relay.heartbeats = self.detailed, self.heartbeats
+            self._tcp_relay.detailed = self.detailed
+            self._tcp_relay.heartbeats = self.heartbeats
             self._tcp_relay.on_files_scarce = self.on_files_scarce
             self._tcp_relay.on_failure = self.fail
             self._tcp_relay.start()
@@ -165,7 +171,7 @@ class ProxyRole(Worker):
             self._tcp_relay.send_command(message)
 
     def close(self) -> None:
-        # The entrance's thread uses the doorkeeper, so that thread must end first.
+        # The relay's thread uses the limiter, so that thread must end first.
         if self._tcp_relay is not None:
             self._tcp_relay.stop()
             self._tcp_relay.join()
@@ -180,7 +186,10 @@ class ProxyRole(Worker):
                 self._control.send(_STATISTICS_COMMAND, zmq.DONTWAIT)
                 while self._control.poll(0 if counters else ANSWER_MS):  # an earlier reply may have come late
                     counters = self._control.recv_multipart()
-        return int(_COUNTER.unpack(counters[_FRAMES_SENT_INDEX])[0]) // FRAMES_PER_PUBLICATION if counters else 0
+        if not counters:
+            return 0
+        (frames_sent,) = _COUNTER.unpack(counters[_FRAMES_SENT_INDEX])
+        return int(frames_sent) // FRAMES_PER_PUBLICATION
 
     def _guard_subscribers(self, socket: Socket, addresses: Sequence[str]) -> None:
         self._subscribers = ConnectionLimiter(self._context, socket, default_limits(addresses))

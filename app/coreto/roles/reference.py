@@ -32,7 +32,7 @@ _CLIENT_PORT_ROUTE = b"door"
 """First frame in the routes of programs that are not trusted; no connection has this routing id."""
 
 PERIODIC_SERVICES = frozenset({"heartbeat", "list"})
-"""The services that are recorded as heartbeats are."""
+"""The services that count as heartbeats in the journal: they are recorded only while heartbeats are."""
 
 
 class ReferenceRole(Role):
@@ -62,7 +62,8 @@ class ReferenceRole(Role):
         self._store = ReferenceStore(self._folder)
         clock = MachineClock()
         try:
-            ranks, genesis = self._store.ranks(), self._store.initial_voters()
+            ranks = self._store.ranks()
+            genesis = self._store.initial_voters()
         except DiskError as error:
             self._halt(error)
         self._registry = Registry(ranks, genesis, clock, self._shared.settings, self._shared.catalogue, self._cluster)
@@ -78,7 +79,8 @@ class ReferenceRole(Role):
             self._client_hosts = self.track_client_hosts(router)
             return
         peer_socket, client_socket = bind_port_pair(self._context, self._addresses, "--bind", self._key, self.guard)
-        self._socket, self._client_socket = self.listen(peer_socket), self.listen(client_socket)
+        self._socket = self.listen(peer_socket)
+        self._client_socket = self.listen(client_socket)
         self._client_hosts = self.track_client_hosts(client_socket)
 
     def deadline(self, now: float) -> float:
@@ -87,8 +89,9 @@ class ReferenceRole(Role):
     def turn(self, ready: set[Socket], now: float) -> None:
         for frames in self.receive(self._socket, DRAIN_MAX):
             self._on_request(frames, now)
-        for frames in self.receive(self._client_socket, DRAIN_MAX) if self._client_socket else ():
-            self._on_request(frames, now, is_external=True)
+        if self._client_socket:
+            for frames in self.receive(self._client_socket, DRAIN_MAX):
+                self._on_request(frames, now, is_external=True)
         for effect in self._registry.flush(now):
             match effect:
                 case Persist():
@@ -108,20 +111,18 @@ class ReferenceRole(Role):
         try:
             route, raw = split(frames)
         except UnframedError as error:
-            route, raw = error.route, b""
+            route = error.route
+            raw = b""  # gets the reply to an unreadable request
         if self._shared.settings.dialect:
             raw = self._shared.settings.dialect.read_request(raw)
+        connection = route[0]
         if is_external:
-            self._registry.on_request(
-                (_CLIENT_PORT_ROUTE, *route),
-                raw,
-                now,
-                external=route[0],
-                machine=self._client_hosts.address_of(route[0]),
-            )
+            host = self._client_hosts.address_of(connection)
+            self._registry.on_request((_CLIENT_PORT_ROUTE, *route), raw, now, external=connection, machine=host)
         else:
-            machine = "" if self._client_socket else self._client_hosts.address_of(route[0])
-            self._registry.on_request(route, raw, now, has_key=self._client_socket is not None, machine=machine)
+            has_key = self._client_socket is not None
+            host = "" if has_key else self._client_hosts.address_of(connection)
+            self._registry.on_request(route, raw, now, has_key=has_key, machine=host)
         if self.detailed:
             self._record_request(raw)
 
@@ -139,12 +140,11 @@ class ReferenceRole(Role):
             return
         user = getattr(incoming.request, "user", "")
         stamp = incoming.clock or 0
+        message_id = other_message_id(user, stamp) if user else ""
+        kind = printable(incoming.service)
         self._recorder.note(
-            Received(
-                role="reference", peer=user or CLIENTS, kind=printable(incoming.service),
-                message=other_message_id(user, stamp) if user else "", stamp=stamp,
-            )
-        )  # fmt: skip
+            Received(role="reference", peer=user or CLIENTS, kind=kind, message=message_id, stamp=stamp)
+        )
 
     def _record_reply(self, body: bytes) -> None:
         service, stamp = stamp_of(body)

@@ -1,4 +1,4 @@
-"""Finds out who sent a request to an entrance: the teacher, or which computer (`source` of `Incoming`)."""
+"""Finds out who sent a client's request: the teacher, or which computer (`source` of `Incoming`)."""
 
 from __future__ import annotations
 
@@ -23,7 +23,9 @@ class Sources:
         """`addresses`: where the socket is bound. `rate`: the limit for one client, or 0. `owner`: the secret of the
         user who runs the cluster, or None if nobody is the teacher here."""
         # Where everybody is at 127.0.0.1, muting that address for one user would mute them all.
-        self._client_hosts = worker.track_client_hosts(socket, "" if rate or any(map(is_open, addresses)) else LOOPBACK)
+        is_loopback_only = not any(map(is_open, addresses))
+        ignored_address = LOOPBACK if is_loopback_only and not rate else ""
+        self._client_hosts = worker.track_client_hosts(socket, ignored_address)
         self._owner = owner
         self._source_by_verified_id: dict[bytes, str] = {}
 
@@ -42,5 +44,9 @@ class Sources:
         sender = self._client_hosts.address_of(connection)
         # Students who use the teacher's account on other computers know the secret too. So the secret is accepted only
         # from this computer.
-        machine = self._owner.machine_of(connection) if self._owner and has_address(sender) else None
-        return sender if machine is None else machine or TEACHER
+        if self._owner is None or not has_address(sender):
+            return sender
+        stated_machine = self._owner.machine_of(connection)
+        if stated_machine is None:  # the proof is wrong
+            return sender
+        return stated_machine or TEACHER

@@ -1,4 +1,8 @@
-"""A server: one thread with its sockets and its database. It runs the phases of a server in order (see `phases`)."""
+"""A server: one thread with its sockets and its database. It runs the phases of a server in order.
+
+A server with an empty data folder forms a new cluster (`Founding`) or joins a running one (`Joining`). A server with a
+damaged log repairs it with entries from other servers (`Repairing`). Then the server runs as a `Node` (`Serving`).
+"""
 
 from __future__ import annotations
 
@@ -86,7 +90,7 @@ class ServerRole(Role):
         self._next_status = 0.0
         self._follow_command: Follow | None = None
         self.on_teacher: Callable[[bytes], bytes] = lambda message: b""
-        """See `ServerSockets.on_teacher`. Set this before the start."""
+        """See `ServerPorts.on_teacher`. Set this before the start."""
         self.expects_higher = False
         """See `Election.expect_higher`. Set this before the start."""
 
@@ -104,8 +108,9 @@ class ServerRole(Role):
         )
         self._store = ServerStore(self._folder)
         self._sockets = ServerSockets(self, self._context, self._addresses, self._shared.settings)
-        self._sockets.on_unproven = self._report_unproven
-        self._sockets.on_teacher, self._sockets.describe_first_machine = self.on_teacher, self._describe_first_machine
+        self._sockets.ports.on_unproven = self._report_unproven
+        self._sockets.ports.on_teacher = self.on_teacher
+        self._sockets.ports.describe_first_machine = self._describe_first_machine
         self.address = self._sockets.address
         try:
             self._phase = self._first_phase(self._store, self._sockets)
@@ -120,8 +125,8 @@ class ServerRole(Role):
         try:
             try:
                 self._phase.turn(ready, now)
-            except WrongTablesError as error_in_tables:
-                self._discard_tables(self._store, error_in_tables)
+            except WrongTablesError as tables_error:
+                self._discard_tables(self._store, tables_error)
                 self._phase = self._begin_incarnation(self._store, self._sockets)
             if isinstance(self._phase, WithoutCluster) and self._phase.bootstrap_record is not None:
                 self._lamport = self._phase.lamport
@@ -130,7 +135,8 @@ class ServerRole(Role):
             elif isinstance(self._phase, (Repairing, Serving)) and self._phase.done:
                 self._phase = self._begin_incarnation(self._store, self._sockets)
             if now >= self._next_status:
-                self.status, self._next_status = self._phase.status(now), now + STATUS_SECONDS
+                self.status = self._phase.status(now)
+                self._next_status = now + STATUS_SECONDS
         except DamageError as error:
             self._restart_with_repair(error)
         except DiskError as error:
@@ -181,9 +187,8 @@ class ServerRole(Role):
         self.clock.drift(time.monotonic(), ppm)
 
     def _describe_first_machine(self) -> bytes:
-        return (
-            encode_command(self._follow_command.first) if self._follow_command and self._follow_command.first else b""
-        )
+        command = self._follow_command
+        return encode_command(command.first) if command and command.first else b""
 
     def _follow(self, command: Follow) -> None:
         self._follow_command = command
@@ -194,7 +199,7 @@ class ServerRole(Role):
 
     def _move(self, old_host: str, host: str) -> None:
         if self._sockets is not None:
-            self._sockets.move(old_host, host)
+            self._sockets.change_host(old_host, host)
             self.address = self._sockets.address
             if isinstance(self._phase, Serving):
                 self._phase.node.change_address(self.address)
@@ -227,12 +232,12 @@ class ServerRole(Role):
             return self._begin_repair(stored, store, sockets)
         try:
             node = Node(stored, store.log, store.tables, self._environment(sockets))
-        except WrongTablesError as error_in_tables:
-            self._discard_tables(store, error_in_tables)
+        except WrongTablesError as tables_error:
+            self._discard_tables(store, tables_error)
             return self._begin_incarnation(store, sockets)
         node.roles = self._addresses.roles
         if self.expects_higher:
-            self.expects_higher = False  # a later life, as after a repair, begins alone
+            self.expects_higher = False  # a later incarnation, as after a repair, begins alone
             node.election.expect_higher(time.monotonic())
         node.start(time.monotonic())
         serving = Serving(node, sockets, store, self.disk, self._recorder, self._halt, self._open_stream(node))
@@ -256,7 +261,8 @@ class ServerRole(Role):
 
     def _begin_repair(self, stored: StoredState, store: ServerStore, sockets: ServerSockets) -> Phase:
         """Start repairing the log; halt if no other server has a copy."""
-        damages, identity = store.log.damages(), stored.identity
+        damages = store.log.damages()
+        identity = stored.identity
         holders = [voter for voter in store.known_voters(stored) if voter.replica != identity.replica]
         if not holders:
             self._halt(store.explain(DamageError(damages[0].first, damages[0].last), is_alone=True))
@@ -266,16 +272,15 @@ class ServerRole(Role):
 
     def _environment(self, sockets: ServerSockets) -> Environment:
         # In a lab, the peers on this machine are not enough: after a blank disk, none of them may be running.
-        look_up = not self._addresses.peers or self._addresses.key is not None
-        settings, catalogue = self._shared.settings, self._shared.catalogue
+        asks_reference_for_peers = not self._addresses.peers or self._addresses.key is not None
         return Environment(
             self.clock,
             self._lamport,
             random.Random(),
-            settings,
-            catalogue,
+            self._shared.settings,
+            self._shared.catalogue,
             sockets.address,
-            look_up,
+            asks_reference_for_peers,
             is_streamed=bool(self._addresses.stream),
             is_local=is_loopback(host_of(sockets.address)),
         )

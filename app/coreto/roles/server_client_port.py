@@ -1,4 +1,5 @@
-"""The entrance of one server: takes the requests of clients under the same rules as the broker (replication.md §7)."""
+"""Admits the requests that clients send directly to a server, under the same rules as the broker (replication.md
+§7)."""
 
 from __future__ import annotations
 
@@ -6,7 +7,8 @@ from coreto.core.broker.rate_limit import RateLimit
 from coreto.core.chat.replies import error_data
 from coreto.core.effects import Route
 from coreto.core.server.node import Node
-from coreto.roles.server_sockets import RoutedRequest, ServerSockets
+from coreto.roles.server_ports import RoutedRequest
+from coreto.roles.server_sockets import ServerSockets
 from coreto.wire.envelope import read, write
 from coreto.wire.services import CHANGES, TEACHER, Incoming
 
@@ -23,14 +25,17 @@ class ServerClients:
     def set_rate_limit(self, rate: float) -> None:
         """Change the maximum requests per second from one client."""
         if rate != self._rate:
-            self._rate, self._rate_limit = rate, RateLimit(rate)
+            self._rate = rate
+            self._rate_limit = RateLimit(rate)
 
-    def on_request(self, asked: RoutedRequest, now: float) -> None:
+    def on_request(self, request: RoutedRequest, now: float) -> None:
         """Handle a request from the peers' port or the clients' port."""
-        route, incoming = asked[0], read(asked[1])
-        connection, source, is_trusted = self._sockets.sender_of(route)
+        route, raw = request
+        incoming = read(raw)
+        connection, source, is_trusted = self._sockets.ports.sender_of(route)
         # Without a key, everybody who reaches a server may change the members there (protocol.md §2).
-        incoming.source = TEACHER if connection and is_trusted and incoming.service in CHANGES else source
+        may_change_members = bool(connection) and is_trusted
+        incoming.source = TEACHER if may_change_members and incoming.service in CHANGES else source
         machine = source if incoming.is_write and source != TEACHER else ""
         if not connection or self._rate_limit.admits(connection, now, machine):
             self._node.on_incoming(route, incoming, now, trusted=is_trusted)

@@ -1,7 +1,7 @@
-"""The phases of a server.
+"""The phases of a server that belongs to a cluster: `Serving`, and before it `Repairing` if its log is damaged.
 
-A server with an empty data folder forms a new cluster (`Founding`) or joins a running one (`Joining`). A server with a
-damaged log repairs it with entries from other servers (`Repairing`). Then the server runs as a `Node` (`Serving`).
+Each phase is a driver: it passes what has arrived to a state machine, and performs the effects that this returns. For
+the phases of a server with an empty data folder, see `server_bootstrap`.
 """
 
 from __future__ import annotations
@@ -41,7 +41,8 @@ from coreto.net.role_commands import Follow
 from coreto.net.sockets import Socket
 from coreto.recording.traffic import ServerTraffic
 from coreto.roles.server_client_port import ServerClients
-from coreto.roles.server_sockets import RoutedRequest, ServerSockets
+from coreto.roles.server_ports import RoutedRequest
+from coreto.roles.server_sockets import ServerSockets
 from coreto.roles.storage_faults import StorageFaults
 from coreto.store.database import DiskError, StoreError
 from coreto.store.server import BootstrapRecord, ServerStore
@@ -83,14 +84,14 @@ class WithoutCluster:
         return self.lamport.send(), time.time()
 
     def _refuse_requests(self) -> None:
-        for item in self._sockets.from_peer_port():
-            if isinstance(item, tuple):
-                self._refuse(item)
-        for asked in self._sockets.from_client_port():
-            self._refuse(asked)
+        for message in self._sockets.ports.from_peer_port():
+            if not isinstance(message, PeerMessage):
+                self._refuse(message)
+        for request in self._sockets.ports.from_client_port():
+            self._refuse(request)
 
-    def _refuse(self, asked: RoutedRequest) -> None:
-        route, raw = asked
+    def _refuse(self, request: RoutedRequest) -> None:
+        route, raw = request
         incoming = read(raw)
         data = error_data("no_coordinator", "no_coordinator", self._catalogue)
         self._sockets.reply(route, write(incoming.shape, incoming.service, data, *self._clock_and_timestamp()))
@@ -229,7 +230,7 @@ class Repairing:
 
     def turn(self, ready: set[Socket], now: float) -> None:
         """Request missing log entries from other servers, and write them to the disk."""
-        for item in self._sockets.from_peer_port():
+        for item in self._sockets.ports.from_peer_port():
             if isinstance(item, PeerMessage):
                 self._repair.on_peer(item, now)
         for data in self._sockets.from_reference():
@@ -294,15 +295,19 @@ class Serving:
 
     def turn(self, ready: set[Socket], now: float) -> None:
         """Pass the received messages and the expired timers to the node, and perform the node's effects."""
-        node, sockets = self.node, self._sockets
+        node = self.node
+        sockets = self._sockets
+        # Most turns have only messages from peers, clients and the broker. They skip all other sockets, to save time.
         has_rare_input = sockets.has_rare_input(ready)
-        messages = [*sockets.from_peer_port(), *sockets.from_client_port()]
+        messages = [*sockets.ports.from_peer_port(), *sockets.ports.from_client_port()]
         clock_replies = list(sockets.from_external_peers(ready)) if has_rare_input else ()
-        # All messages with clock readings have arrived, so their error is at most half a round trip (Berkeley).
+        # Read the time only now that all messages with clock readings have arrived. Then their error is at most half a
+        # round trip (Berkeley).
         now = time.monotonic()
         node.wake(now, wall_time(now))
-        for replica in sockets.peers.read_disconnects(ready) if has_rare_input else ():
-            node.on_disconnected(replica, now)
+        if has_rare_input:
+            for replica in sockets.peers.read_disconnects(ready):
+                node.on_disconnected(replica, now)
         self._receive_frequent(messages, now)
         if has_rare_input:
             self._receive_rare(now)
@@ -361,7 +366,8 @@ class Serving:
             else:
                 self._clients.on_request(item, now)
                 if self._traffic:
-                    self._traffic.from_anybody(item[1])
+                    _route, raw = item
+                    self._traffic.from_anybody(raw)
         for message in self._sockets.from_broker():
             self.node.on_backend(message, now)
             if self._traffic:

@@ -22,6 +22,7 @@ class StorageFaults:
         self._stopping = stopping
         self._abort = abort
         self.cut: KillPoint | None = None
+        """The moment around the next write to the log at which the server is killed, if any."""
         self._aborts_after_next_send = False
         self.slow_seconds = 0.0
         self.is_full = False

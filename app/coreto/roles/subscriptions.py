@@ -13,7 +13,8 @@ from coreto.net.worker import Worker
 from coreto.roles.role import DRAIN_MAX
 from coreto.wire.limits import SUBSCRIPTION_BYTES
 
-_SUBSCRIBE, _UNSUBSCRIBE = b"\x01", b"\x00"
+_SUBSCRIBE = b"\x01"
+_UNSUBSCRIBE = b"\x00"
 """First byte of a subscription message."""
 
 
@@ -38,9 +39,11 @@ class Subscriptions:
             if not self.socket.poll(0):
                 return
             frame = self.socket.recv(zmq.DONTWAIT, copy=False)
-            message, connection = frame.bytes, connection_of(frame)
+            message = frame.bytes
+            connection = connection_of(frame)
             self._limits.suspects.discard(connection)
-            if self._update_subscribers(message[:1], message[1:], None if connection < 0 else connection):
+            action, topic = message[:1], message[1:]
+            if self._update_subscribers(action, topic, connection if connection >= 0 else None):
                 yield message
 
     def _read_connection_events(self) -> None:

@@ -62,33 +62,36 @@ def summarize_file(folder: Path) -> FileSummary | None:
         if bootstrap_record is None:
             return None
         store.verify()
-        last, configs = store.log.last_batch(), store.log.configs()
-        config = configs[-1][1] if configs else bootstrap_record.initial_config
+        last = store.log.last_batch()
+        config = bootstrap_record.initial_config
+        if configs := store.log.configs():
+            _index, config = configs[-1]
         return FileSummary(folder, bootstrap_record, last.position if last else POSITION_ZERO, config)
 
 
 def copy_file(source: Path, target: Path, progress: Progress) -> None:
     """Copy the database of a stopped server to `target`. Raise `StoreError` if that fails, or `DamagedFileError`
     if the database is damaged."""
+
+    def report_progress(_status: int, pages_left: int, pages_total: int) -> None:
+        progress(1 - pages_left / max(pages_total, 1))
+
     # `immutable` lets SQLite read the file from a read-only medium, but without a write-ahead log.
     open_mode = "mode=rw" if has_wal(source) else "mode=ro&immutable=1"
     try:
         make_folder(target.parent)
         target.touch(OWNER_ONLY_FILE)
         source_uri = f"{sqlite_uri(source.absolute().as_uri())}?{open_mode}"
-        connected = sqlite3.connect(source_uri, uri=True, timeout=BUSY_SECONDS)
-        with closing(connected) as source_database, closing(sqlite3.connect(target)) as target_database:
+        with (
+            closing(sqlite3.connect(source_uri, uri=True, timeout=BUSY_SECONDS)) as source_database,
+            closing(sqlite3.connect(target)) as target_database,
+        ):
             source_database.execute("PRAGMA locking_mode = EXCLUSIVE")  # as in `open_database`
-            source_database.execute(
-                "SELECT count(*) FROM sqlite_schema"
-            )  # `backup` would wait forever for a file in use
+            # This fails if the file is in use; `backup` would wait forever.
+            source_database.execute("SELECT count(*) FROM sqlite_schema")
             target_database.execute("PRAGMA synchronous = FULL")
             target_database.execute("PRAGMA fullfsync = ON")
-            source_database.backup(
-                target_database,
-                pages=PAGES_AT_ONCE,
-                progress=lambda _code, pages_left, pages_total: progress(1 - pages_left / max(pages_total, 1)),
-            )
+            source_database.backup(target_database, pages=PAGES_AT_ONCE, progress=report_progress)
         sync_directory(target.parent)
     except (OSError, DiskError) as error:
         if isinstance(problem := unusable(source, error), DamagedFileError):
@@ -121,18 +124,21 @@ def enter_new_cluster(folder: Path, bootstrap_record: BootstrapRecord, epoch: Ep
     `epoch` is the first epoch of the new cluster. Raise `StoreError` if the copy cannot be changed.
     """
     with opened(folder) as store:
-        last = store.log.last_batch()
-        before = store.log.last_entry()
-        entry = Entry(
-            before.lamport + 1 if before else 1, before.time if before else 0.0, bootstrap_record.initial_config
-        )
-        first, chain = (last.last + 1, last.chain) if last else (1, 0)
-        store.enter_cluster(bootstrap_record, make_batch(first, epoch, [entry], chain))
+        config = bootstrap_record.initial_config
+        last_batch = store.log.last_batch()
+        if last_batch is None:
+            batch = make_batch(1, epoch, [Entry(1, 0.0, config)], 0)
+        else:
+            last_entry = last_batch.entries()[-1]
+            entry = Entry(last_entry.lamport + 1, last_entry.time, config)
+            batch = make_batch(last_batch.last + 1, epoch, [entry], last_batch.chain)
+        store.enter_cluster(bootstrap_record, batch)
 
 
 def epoch_above(folder: Path, cluster: str) -> Epoch:
     """Return an epoch for the new `cluster`. It is higher than any epoch that the server in `folder` promised or
     logged."""
     with opened(folder) as store:
-        last = store.log.last_batch()
-        return Epoch(max(store.promised().counter, last.epoch.counter if last else 0) + 1, cluster)
+        last_batch = store.log.last_batch()
+        logged_counter = last_batch.epoch.counter if last_batch else 0
+        return Epoch(max(store.promised().counter, logged_counter) + 1, cluster)

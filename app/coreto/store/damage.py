@@ -26,21 +26,30 @@ from typing import NamedTuple
 from coreto.core.interfaces import DamagedRange
 from coreto.wire.log import Batch, Epoch, is_intact
 
-Row = tuple[int, int, int, bytes, bytes, int, int, int]
-"""The columns first, count, counter, replica, body, chain, checksum and has_config. Any of them might be wrong or
-None."""
-
 ENTRY_BYTES_MIN = 8
 """Minimum size of a packed entry, in bytes."""
 _CRC_POLYNOMIAL = 0xEDB88320
 _MASK_32 = 0xFFFFFFFF
 
 
+class Row(NamedTuple):
+    """A row of the table `log`. In a damaged row, any column might be wrong or None."""
+
+    first: int
+    entry_count: int
+    counter: int
+    replica: bytes
+    body: bytes
+    chain: int
+    checksum: int
+    has_config: int
+
+
 class Boundary(NamedTuple):
     """A position in a log: the index of the next entry, and the chain hash of the entry before it."""
 
-    first: int
-    before: int
+    next_index: int
+    chain: int
 
 
 START = Boundary(1, 0)
@@ -58,11 +67,11 @@ def end_checksum(last: int, chain: int) -> int:
 
 def intact_batch(row: Row) -> Batch | None:
     """Return the batch stored in a database row, or None if its checksum is wrong."""
-    first, count, counter, replica, body, chain, stored_checksum, has_config = row
-    if not isinstance(replica, bytes) or not isinstance(body, bytes):
+    if not isinstance(row.replica, bytes) or not isinstance(row.body, bytes):
         return None
-    batch = Batch(first, count, Epoch(counter, replica.decode("utf-8", "replace")), body, chain)
-    return batch if checksum(batch, bool(has_config)) == stored_checksum else None
+    epoch = Epoch(row.counter, row.replica.decode("utf-8", "replace"))
+    batch = Batch(row.first, row.entry_count, epoch, row.body, row.chain)
+    return batch if checksum(batch, bool(row.has_config)) == row.checksum else None
 
 
 def claimed_last(row: Row) -> int:
@@ -70,13 +79,14 @@ def claimed_last(row: Row) -> int:
 
     If the row's number of entries is invalid, return the index of its first entry.
     """
-    first, count, body = row[0], row[1], row[4]
-    is_plausible = isinstance(count, int) and isinstance(body, bytes) and 0 < count * ENTRY_BYTES_MIN <= len(body)
-    return first + count - 1 if is_plausible else first
+    has_right_types = isinstance(row.entry_count, int) and isinstance(row.body, bytes)
+    if has_right_types and 0 < row.entry_count * ENTRY_BYTES_MIN <= len(row.body):
+        return row.first + row.entry_count - 1
+    return row.first
 
 
 def chain_before(batch: Batch) -> int:
-    """Return the chain hash of the entry before an intact `batch`."""
+    """Return the chain hash of the entry before an intact `batch`, by running CRC-32 backwards over its bytes."""
     state = batch.chain ^ _MASK_32
     for byte in reversed(batch.body):
         table_index = _CRC_INDEX_BY_HIGH_BYTE[state >> 24]
@@ -106,6 +116,7 @@ class _DamageScanner:
     def __init__(self, start: Boundary) -> None:
         self.damages: list[DamagedRange] = []
         self._expected = start
+        """Where the next row must begin."""
         self._last_trusted_start = start
         """Where the last trusted row began."""
         self._damage_start: Boundary | None = None
@@ -114,19 +125,17 @@ class _DamageScanner:
 
     def add_row(self, row: Row) -> None:
         batch = intact_batch(row)
-        if (
-            self._damage_start is None
-            and batch is not None
-            and batch.first == self._expected.first
-            and self._continues_chain(batch)
-        ):
-            self._trust(batch)
-            return
         if self._damage_start is None:
-            in_doubt = batch is not None and batch.first <= self._expected.first
-            self._damage_start = self._last_trusted_start if in_doubt else self._expected
-            batch = None if in_doubt else batch
-        if batch is not None and batch.first > self._damage_start.first:
+            if batch is not None and self._continues_log(batch):
+                self._trust(batch)
+                return
+            if batch is not None and batch.first <= self._expected.next_index:
+                # The row is intact but does not fit. Either it or the previous row is wrong, so both count as damaged.
+                self._damage_start = self._last_trusted_start
+                batch = None
+            else:
+                self._damage_start = self._expected
+        if batch is not None and batch.first > self._damage_start.next_index:
             self._end_damage(batch.first - 1, chain_before(batch))
             self._expected = Boundary(batch.first, chain_before(batch))
             self._trust(batch)
@@ -134,24 +143,23 @@ class _DamageScanner:
             self._last_damaged_row = row
 
     def finish(self, end: Boundary | None) -> None:
+        """End the search. `end`: where the log should end, if that is known."""
         if self._damage_start is None and end is not None:
-            if end.first > self._expected.first:
+            if end.next_index > self._expected.next_index:  # rows are missing at the end
                 self._damage_start = self._expected
-            elif end.first == self._expected.first and end.before != self._expected.before:
+            elif end.next_index == self._expected.next_index and end.chain != self._expected.chain:
                 self._damage_start = self._last_trusted_start
         if self._damage_start is None:
             return
-        if end is not None and end.first > self._damage_start.first:
-            self._end_damage(end.first - 1, end.before)
-        elif self._last_damaged_row is not None:
-            chain = self._last_damaged_row[5]
-            is_plausible = isinstance(chain, int) and 0 <= chain <= _MASK_32
-            self._end_damage(
-                max(claimed_last(self._last_damaged_row), self._damage_start.first), chain if is_plausible else None
-            )
+        if end is not None and end.next_index > self._damage_start.next_index:
+            self._end_damage(end.next_index - 1, end.chain)
+        elif (row := self._last_damaged_row) is not None:
+            last = max(claimed_last(row), self._damage_start.next_index)
+            is_plausible = isinstance(row.chain, int) and 0 <= row.chain <= _MASK_32
+            self._end_damage(last, row.chain if is_plausible else None)
 
-    def _continues_chain(self, batch: Batch) -> bool:
-        return is_intact(batch, self._expected.before)
+    def _continues_log(self, batch: Batch) -> bool:
+        return batch.first == self._expected.next_index and is_intact(batch, self._expected.chain)
 
     def _trust(self, batch: Batch) -> None:
         self._last_trusted_start = self._expected
@@ -160,10 +168,10 @@ class _DamageScanner:
     def _end_damage(self, last: int, chain: int | None) -> None:
         assert self._damage_start is not None
         start = self._damage_start
-        if self.damages and self.damages[-1].last + 1 >= start.first:
+        if self.damages and self.damages[-1].last + 1 >= start.next_index:
             adjacent = self.damages.pop()
             start = Boundary(adjacent.first, adjacent.before)
-        self.damages.append(DamagedRange(start.first, last, start.before, chain))
+        self.damages.append(DamagedRange(start.next_index, last, start.chain, chain))
         self._damage_start = self._last_damaged_row = None
 
 

@@ -1,12 +1,12 @@
 """Writes a copy of a server's file in which some texts are erased (replication.md §9, M8).
 
 Theory of operation. Nothing is changed in place: SQLite keeps old bytes in free pages and in its write-ahead log, and
-hashes of a text are in the tables. Instead every entry is copied to a new file, with a mark for each erased text, and
-the tables are derived from that log.
+hashes of a text are in the tables. Instead every entry is copied to a new file, with a placeholder for each erased
+text, and the tables are derived from that log.
 
 Every entry keeps its index, and every message its number. That needs care, because the log recognises a retry by its id
-*and its text*. So equal texts get equal marks, and different texts different ones: a mark is the index at which its
-text came first.
+*and its text*. So equal texts get equal placeholders, and different texts different ones: a placeholder contains the
+index at which its text came first.
 """
 
 from __future__ import annotations
@@ -38,7 +38,9 @@ def has_text(entry: Entry) -> bool:
     command = entry.body
     if not isinstance(command, Command) or not command.text or command.text.startswith(ERASED):
         return False
-    return command.change == "topic" if isinstance(command, ChannelCommand) else command.kind in ("publish", "message")
+    if isinstance(command, ChannelCommand):
+        return command.change == "topic"
+    return command.kind in ("publish", "message")
 
 
 def written_by(user: str) -> Selects:
@@ -59,10 +61,14 @@ def copies_of(folder: Path, index: int) -> Selects:
     if entry is None or not has_text(entry) or not isinstance(entry.body, Command):
         return lambda _command: False
     original = entry.body
-    return lambda other: (
-        (other.user, other.target, other.text) == (original.user, original.target, original.text)
-        and (other.key[:2] == original.key[:2] or other.id == original.id != "")
-    )
+
+    def is_copy(other: Command) -> bool:
+        has_same_content = (other.user, other.target, other.text) == (original.user, original.target, original.text)
+        has_same_key = (other.key.session_id, other.key.seq) == (original.key.session_id, original.key.seq)
+        has_same_id = original.id != "" and other.id == original.id
+        return has_same_content and (has_same_key or has_same_id)
+
+    return is_copy
 
 
 def selected(folder: Path, selects: Selects) -> Iterator[tuple[int, Command]]:
@@ -78,11 +84,13 @@ def write_without(source: Path, target: Path, selects: Selects, progress: Progre
     """Create a server's file in the folder `target`, with the log from the folder `source` but without the selected
     texts. The file is only fit to begin a new cluster. Raise `StoreError` if a file cannot be used."""
     with inspected(source) as source_store, opened(target) as target_store:
-        bootstrap_record, last_batch = source_store.bootstrap_record(), source_store.log.last_batch()
+        bootstrap_record = source_store.bootstrap_record()
+        last_batch = source_store.log.last_batch()
         assert bootstrap_record is not None
         assert last_batch is not None
         target_store.store_bootstrap_record(bootstrap_record)
-        eraser, chat = _Eraser(selects), Chat(Tables(target_store.tables, 0, 0))
+        eraser = _Eraser(selects)
+        chat = Chat(Tables(target_store.tables, 0, 0))
         pending_batches: list[Batch] = []
         pending_bytes = 0
         for batch in map(eraser.rewrite, _batches(source_store)):
@@ -92,12 +100,15 @@ def write_without(source: Path, target: Path, selects: Selects, progress: Progre
             pending_bytes += len(batch.body)
             if pending_bytes >= WRITE_BYTES or batch.last == last_batch.last:
                 tables = chat.tables.take_writes(batch.last, chat.applied, chat.digest)
-                meta = ("checkpoint", (chat.applied, chat.digest)), ("published", (chat.applied,))
-                target_store.persist(
-                    Persist(0, tuple(pending_batches), (*meta, ("promised", source_store.promised())), tables)
+                meta = (
+                    ("checkpoint", (chat.applied, chat.digest)),
+                    ("published", (chat.applied,)),
+                    ("promised", source_store.promised()),
                 )
+                target_store.persist(Persist(0, tuple(pending_batches), meta, tables))
                 chat.tables.persisted(batch.last)
-                pending_batches, pending_bytes = [], 0
+                pending_batches = []
+                pending_bytes = 0
                 progress(batch.last / last_batch.last)
 
 
@@ -116,7 +127,8 @@ class _Eraser:
             command = entry.body
             if isinstance(command, Command) and has_text(entry) and self._selects(command):
                 digest = hashlib.blake2b(command.text.encode(), digest_size=16).digest()
-                placeholder = f"{ERASED}{self._first_index_by_hash.setdefault(digest, batch.first + offset)}"
+                first_index = self._first_index_by_hash.setdefault(digest, batch.first + offset)
+                placeholder = f"{ERASED}{first_index}"
                 erased = msgspec.structs.replace(command, text=placeholder)
                 encoded_entries[offset] = msgspec.msgpack.encode(Entry(entry.lamport, entry.time, erased))
         body = b"".join(encoded_entries)

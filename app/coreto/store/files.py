@@ -15,12 +15,19 @@ import sys
 import time
 from pathlib import Path
 
-OWNER_ONLY_FOLDER, OWNER_ONLY_FILE = 0o700, 0o600
+OWNER_ONLY_FOLDER = 0o700
+OWNER_ONLY_FILE = 0o600
 _ACCESS_OF_OTHERS = stat.S_IRWXG | stat.S_IRWXO
-_ACCESS_LIST, _TOKEN_QUERY, _TOKEN_USER, _USER_BYTES = 4, 8, 1, 256
-"""Constants of the Windows functions that set who may use a file, and the maximum bytes of an account."""
-MOVE_SECONDS, MOVE_PAUSE = 2.0, 0.02
-"""Maximum wait while another program reads a file that should be renamed, and the seconds between two attempts."""
+MOVE_SECONDS = 2.0
+"""Maximum wait while another program reads a file that should be renamed."""
+MOVE_PAUSE = 0.02
+"""Seconds between two attempts to rename it."""
+
+# For the functions of Windows that set who may use a file.
+_DACL_SECURITY_INFORMATION = 4
+_TOKEN_QUERY = 8
+_TOKEN_USER = 1
+_USER_BYTES = 256
 
 
 def make_folder(folder: Path) -> None:
@@ -59,18 +66,22 @@ if sys.platform == "win32":
 
     def _set_access_list(path: Path) -> None:
         """Allow only this user, administrators and Windows itself to use a file or folder."""
-        if not ctypes.windll.advapi32.SetFileSecurityW(str(path), _ACCESS_LIST, _access_list()):
+        if not ctypes.windll.advapi32.SetFileSecurityW(str(path), _DACL_SECURITY_INFORMATION, _access_list()):
             raise PermissionError(path)
 
     @functools.cache
     def _access_list() -> ctypes.c_void_p:
-        kernel, security = ctypes.windll.kernel32, ctypes.windll.advapi32
+        kernel = ctypes.windll.kernel32
+        security = ctypes.windll.advapi32
         this_process = ctypes.c_void_p(-1)
-        token, user_id, descriptor = ctypes.c_void_p(), ctypes.c_wchar_p(), ctypes.c_void_p()
+        token = ctypes.c_void_p()
+        user_id = ctypes.c_wchar_p()
+        descriptor = ctypes.c_void_p()
         user = ctypes.create_string_buffer(_USER_BYTES)
         security.OpenProcessToken(this_process, _TOKEN_QUERY, ctypes.byref(token))
         security.GetTokenInformation(token, _TOKEN_USER, user, len(user), ctypes.byref(ctypes.c_ulong()))
         security.ConvertSidToStringSidW(ctypes.c_void_p.from_buffer(user), ctypes.byref(user_id))
+        # In Windows's notation (SDDL): allow full access to the system (SY), the administrators (BA) and this user.
         rights = "".join(f"(A;OICI;FA;;;{account})" for account in ("SY", "BA", user_id.value))
         security.ConvertStringSecurityDescriptorToSecurityDescriptorW(f"D:P{rights}", 1, ctypes.byref(descriptor), None)
         kernel.CloseHandle(token)

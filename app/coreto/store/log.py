@@ -84,7 +84,7 @@ class StoredLog:
         """Verify the log, and return the damaged ranges in order. If `tail_only` is true, verify only the last
         `TAIL_ROWS` rows."""
         start = self._tail_start() if tail_only else START
-        rows = self._select_rows("WHERE first >= ? ORDER BY first", (start.first,))
+        rows = self._select_rows("WHERE first >= ? ORDER BY first", (start.next_index,))
         return find_damages(rows, start, self._recorded_end(), to_the_end=True)
 
     def scrub(self, limit: int) -> None:
@@ -94,16 +94,16 @@ class StoredLog:
         start = Boundary(previous_batch.last + 1, previous_batch.chain) if previous_batch is not None else START
         rows: list[Row] = []
         size = 0
-        for row in self._select_rows("WHERE first >= ? ORDER BY first LIMIT ?", (start.first, limit)):
+        for row in self._select_rows("WHERE first >= ? ORDER BY first LIMIT ?", (start.next_index, limit)):
             rows.append(row)
-            size += len(row[4] or b"")
+            size += len(row.body or b"")
             if size > SCRUB_BYTES:
                 break
-        reaches_end = not self._has_row_after(rows[-1][0] if rows else start.first)
+        reaches_end = not self._has_row_after(rows[-1].first if rows else start.next_index)
         damages = find_damages(rows, start, self._recorded_end(), to_the_end=reaches_end)
         if damages:
             raise DamageError(damages[0].first, damages[0].last)
-        self._last_scrubbed_row = 0 if reaches_end else rows[-1][0]
+        self._last_scrubbed_row = 0 if reaches_end else rows[-1].first
 
     def _tail_start(self) -> Boundary:
         """Return the position where the last `TAIL_ROWS` rows begin."""
@@ -118,11 +118,13 @@ class StoredLog:
         return self._connection.execute("SELECT 1 FROM log WHERE first > ? LIMIT 1", (first,)).fetchone() is not None
 
     def _recorded_end(self) -> Boundary | None:
+        """Return the end of the log according to `log_end`, or None if that row is missing or damaged."""
         sql = "SELECT CAST(last AS INTEGER), CAST(chain AS INTEGER), CAST(checksum AS INTEGER) FROM log_end"
         row = self._connection.execute(sql).fetchone()
-        if row is None or end_checksum(row[0], row[1]) != row[2]:
+        if row is None:
             return None
-        return Boundary(row[0] + 1, row[1])
+        last, chain, stored_checksum = row
+        return Boundary(last + 1, chain) if end_checksum(last, chain) == stored_checksum else None
 
     # Writing, inside the transaction of the caller.
 
@@ -163,9 +165,8 @@ class StoredLog:
         if cut_batch is not None and cut_batch.first < index:
             previous_batch = self.batch_at(cut_batch.first - 1)
             self._connection.execute("DELETE FROM log WHERE first = ?", (cut_batch.first,))
-            self._append(
-                slice_batch(cut_batch, cut_batch.first, index - 1, previous_batch.chain if previous_batch else 0)
-            )
+            previous_chain = previous_batch.chain if previous_batch else 0
+            self._append(slice_batch(cut_batch, cut_batch.first, index - 1, previous_chain))
 
     def _record_end(self, changes: Sequence[int | Batch]) -> None:
         if changes:
@@ -175,15 +176,15 @@ class StoredLog:
             last = intact_batch(row) if row is not None else None
             # A repair alone never moves the end to a lower index.
             end = self._recorded_end()
-            if last is None or (end is not None and last.last + 1 < end.first):
+            if last is None or (end is not None and last.last + 1 < end.next_index):
                 return
         end_of_log = (last.last, last.chain) if last is not None else (0, 0)
         values = (*end_of_log, end_checksum(*end_of_log))
         self._connection.execute("INSERT OR REPLACE INTO log_end VALUES (1, ?, ?, ?)", values)
 
     def _apply_repair(self, repair: RepairWrite, *, is_last: bool) -> None:
-        """Replace the rows in the range of `repair`. If an intact row extends beyond the range, keep its entries outside
-        the range.
+        """Replace the rows in the range of `repair`. If an intact row extends beyond the range, keep its entries
+        outside the range.
 
         If `is_last` is true, also delete all rows after the range.
         """
@@ -192,15 +193,22 @@ class StoredLog:
         self._connection.execute("DELETE FROM log WHERE first BETWEEN ? AND ?", (repair.first, repair.last))
         if is_last:
             self._connection.execute("DELETE FROM log WHERE first > ?", (repair.last,))
-        previous_batch, next_batch = self._intact_batch_at(repair.first - 1), self._intact_batch_at(repair.last + 1)
-        expected = START if repair.first == 1 else Boundary(repair.first, chain_before(repair.batches[0]))
-        expected = Boundary(previous_batch.last + 1, previous_batch.chain) if previous_batch is not None else expected
-        for batch in (*repair.batches, *([next_batch] if next_batch is not None else [])):
-            if batch.first != expected.first or not is_intact(batch, expected.before):
-                raise DamageError(repair.first, repair.last)
-            expected = Boundary(batch.last + 1, batch.chain)
+        self._check_repair_fits(repair)
         for batch in repair.batches:
             self._append(batch)
+
+    def _check_repair_fits(self, repair: RepairWrite) -> None:
+        """Raise `DamageError` unless the batches of a repair form one chain with the intact rows around them."""
+        expected = START if repair.first == 1 else Boundary(repair.first, chain_before(repair.batches[0]))
+        if previous_batch := self._intact_batch_at(repair.first - 1):
+            expected = Boundary(previous_batch.last + 1, previous_batch.chain)
+        batches = list(repair.batches)
+        if next_batch := self._intact_batch_at(repair.last + 1):
+            batches.append(next_batch)
+        for batch in batches:
+            if batch.first != expected.next_index or not is_intact(batch, expected.chain):
+                raise DamageError(repair.first, repair.last)
+            expected = Boundary(batch.last + 1, batch.chain)
 
     def _split_row_at(self, index: int) -> None:
         batch = self._intact_batch_at(index)
@@ -214,11 +222,11 @@ class StoredLog:
     # Rows.
 
     def _select_rows(self, clause: str, parameters: Value) -> Iterator[Row]:
-        return iter(self._connection.execute(f"SELECT {_COLUMNS} FROM log {clause}", parameters))
+        return map(Row._make, self._connection.execute(f"SELECT {_COLUMNS} FROM log {clause}", parameters))
 
     def _select_row(self, clause: str, parameters: Value) -> Row | None:
-        row: Row | None = self._connection.execute(f"SELECT {_COLUMNS} FROM log {clause}", parameters).fetchone()
-        return row
+        columns = self._connection.execute(f"SELECT {_COLUMNS} FROM log {clause}", parameters).fetchone()
+        return Row._make(columns) if columns is not None else None
 
     def _select_batch(self, clause: str, parameters: Value) -> Batch | None:
         row = self._select_row(clause, parameters)
@@ -236,5 +244,5 @@ class StoredLog:
 def _verified_batch(row: Row) -> Batch:
     batch = intact_batch(row)
     if batch is None:
-        raise DamageError(row[0], claimed_last(row))
+        raise DamageError(row.first, claimed_last(row))
     return batch

@@ -37,7 +37,8 @@ from coreto.wire.log import Batch, Config, Epoch, Voter
 FILE_NAME = "server.db"
 LONE_REMEDY = Sentence("restore_backup")
 """Advice for a damaged file in a cluster that never had another server."""
-_UNBORN = "unborn"
+_EARLY_REPLICA_KEY = "unborn"
+"""The key under which a server stores its replica id before it has a `BootstrapRecord`."""
 _INITIAL_VALUES: dict[str, Value] = {
     "incarnation": (0,),
     "promised": (0, ""),
@@ -173,25 +174,26 @@ class ServerStore:
         raw = self._meta.get("birth")
         if raw is not None:
             return msgspec.msgpack.decode(raw, type=BootstrapRecord)
-        if self._meta.keys() - {_UNBORN} or not self.log.is_blank():
+        if self._meta.keys() - {_EARLY_REPLICA_KEY} or not self.log.is_blank():
             raise damaged(Sentence("damaged_birth"))
         return None
 
     def store_bootstrap_record(self, bootstrap_record: BootstrapRecord, addresses: tuple[str, ...] = ()) -> None:
         """Store the identity and the initial values of a new server. `addresses`: replica id and address of each peer,
         alternating."""
-        assert self.bootstrap_record() is None, "a server is born once"
-        first = {**_INITIAL_VALUES, "rank": (bootstrap_record.rank,)}
+        assert self.bootstrap_record() is None, "a server is bootstrapped only once"
+        initial_values = {**_INITIAL_VALUES, "rank": (bootstrap_record.rank,)}
         if addresses:
-            first["addresses"] = addresses
-        values = {key: msgspec.msgpack.encode(value) for key, value in first.items()}
+            initial_values["addresses"] = addresses
+        values = {key: msgspec.msgpack.encode(value) for key, value in initial_values.items()}
         self._write_meta({**values, "birth": msgspec.msgpack.encode(bootstrap_record)})
 
     def store_addresses(self, addresses: dict[str, str]) -> None:
         """Replace the addresses of these peers, by replica id, before the server starts."""
         stored = self._optional_value("addresses", ())
         merged = dict(zip(stored[::2], stored[1::2], strict=True)) | addresses
-        self._write_meta({"addresses": msgspec.msgpack.encode([part for pair in merged.items() for part in pair])})
+        alternating = [part for pair in merged.items() for part in pair]
+        self._write_meta({"addresses": msgspec.msgpack.encode(alternating)})
 
     def has_run(self) -> bool:
         """Whether the server has ever been started, or has got a log in another way."""
@@ -213,16 +215,16 @@ class ServerStore:
     def replica_before_bootstrap(self) -> str:
         """Return the replica id of a server that has not joined a cluster yet. The first call creates and stores the
         id."""
-        raw = self._meta.get(_UNBORN)
+        raw = self._meta.get(_EARLY_REPLICA_KEY)
         if raw is None:
             raw = secrets.token_hex(16).encode()
-            self._write_meta({_UNBORN: raw})
+            self._write_meta({_EARLY_REPLICA_KEY: raw})
         return raw.decode()
 
     def begin_incarnation(self) -> StoredState:
         """Store the next incarnation number, and return the state from which the server starts."""
         bootstrap_record = self.bootstrap_record()
-        assert bootstrap_record is not None, "only a server that is born lives"
+        assert bootstrap_record is not None, "a server must be bootstrapped before it starts"
         incarnation = int(self._value("incarnation")[0]) + 1
         with transaction(self._connection):
             self._meta.put("incarnation", msgspec.msgpack.encode((incarnation,)))

@@ -11,10 +11,9 @@ from coreto.core.chat.checksums import checksum_of
 from coreto.core.chat.tables import CHECKED, LOCAL, TABLES
 from coreto.core.effects import TableWrite
 from coreto.core.interfaces import Key, Value
+from coreto.store.request_id_filter import RequestIdFilter
 from coreto.wire.snapshot import TableRows
 
-MARKS = 1 << 22
-"""Number of bits that mark the request ids stored in one range of log indexes."""
 STAGED = "staged_"
 """Begins the name of a table with rows of a snapshot that is not installed yet."""
 
@@ -48,15 +47,14 @@ class StoredTables:
         self._get_statements = {name: _get_statement(name) for name in TABLES}
         self._put_statements = {name: _put_statement(name) for name in TABLES}
         self._delete_statements = {name: _delete_statement(name) for name in TABLES}
-        self._marks: dict[str | int | float | bytes, bytearray] = {}
-        """The key is a range of log indexes (`age` in `requests`); only the latest two ranges are kept. The value
-        contains a bit for the hash of every stored request id. If the bit of an id is 0, this id is not stored."""
+        self._request_ids = RequestIdFilter(connection)
 
     def get(self, table: str, key: Key) -> Value | None:
-        if table == "requests" and not self._might_have_request(key[0], key[1]):
+        if table == "requests" and not self._request_ids.might_contain(age=key[0], request_id=key[1]):
             return None
         row: Value | None = self._connection.execute(self._get_statements[table], key).fetchone()
-        return row if row is None or TABLES[table][1] else ()
+        _keys, value_columns = TABLES[table]
+        return row if row is None or value_columns else ()
 
     def scan(
         self, table: str, prefix: Key, after: Key, before: Key, limit: int, reverse: bool
@@ -65,12 +63,14 @@ class StoredTables:
         conditions = [f"{column} = ?" for column in keys[: len(prefix)]]
         parameters: list[str | int | float] = list(prefix)
         for bound, comparison in ((after, ">"), (before, "<")):
+            if not bound:
+                continue
             # A bound must not repeat the prefix: SQLite would then read all rows from the prefix's first one.
-            skipped_columns = len(prefix) if len(bound) > len(prefix) and bound[: len(prefix)] == prefix else 0
-            if bound:
-                columns = keys[skipped_columns : len(bound)]
-                conditions.append(f"({', '.join(columns)}) {comparison} ({', '.join('?' * len(columns))})")
-                parameters.extend(bound[skipped_columns:])
+            extends_prefix = len(bound) > len(prefix) and bound[: len(prefix)] == prefix
+            skipped_columns = len(prefix) if extends_prefix else 0
+            columns = keys[skipped_columns : len(bound)]
+            conditions.append(f"({', '.join(columns)}) {comparison} ({', '.join('?' * len(columns))})")
+            parameters.extend(bound[skipped_columns:])
         where = f" WHERE {' AND '.join(conditions)}" if conditions else ""
         order = ", ".join(f"{column} DESC" if reverse else column for column in keys)
         sql = f"SELECT {', '.join((*keys, *values))} FROM {table}{where} ORDER BY {order} LIMIT ?"
@@ -88,7 +88,7 @@ class StoredTables:
                 else:
                     new_rows.append(change.key + change.value)
             if table == "requests":
-                self._mark_requests(new_rows)
+                self._request_ids.add(new_rows)
             self._connection.executemany(self._delete_statements[table], deleted_keys)
             self._connection.executemany(self._put_statements[table], new_rows)
 
@@ -112,28 +112,11 @@ class StoredTables:
         for table in TABLES:
             self._connection.execute(f"DROP TABLE {table}")
             self._connection.execute(f"ALTER TABLE {STAGED}{table} RENAME TO {table}")
-        self._marks.clear()
+        self._request_ids.clear()
 
     def _staged_tables(self) -> list[str]:
         names = self._connection.execute("SELECT name FROM sqlite_schema WHERE type = 'table'").fetchall()
         return [name for (name,) in names if name.removeprefix(STAGED) in TABLES and name not in TABLES]
-
-    def _might_have_request(self, age: str | int, request_id: str | int) -> bool:
-        """Return False if no request with this id is stored, or True if there might be one. `age` is the range of log
-        indexes to search."""
-        if age not in self._marks:
-            if len(self._marks) == 2:
-                del self._marks[min(self._marks)]
-            self._marks[age] = bytearray(MARKS // 8)
-            self._mark_requests(self._connection.execute("SELECT age, id FROM requests WHERE age = ?", (age,)))
-        place = hash(request_id) % MARKS
-        return bool(self._marks[age][place >> 3] & 1 << (place & 7))
-
-    def _mark_requests(self, rows: Iterable[Value]) -> None:
-        for row in rows:
-            if (marks := self._marks.get(row[0])) is not None:
-                place = hash(row[1]) % MARKS
-                marks[place >> 3] |= 1 << (place & 7)
 
 
 def _get_statement(table: str) -> str:

@@ -1,22 +1,23 @@
 """Verifies SQLite's write-ahead log before SQLite opens it (replication.md D7).
 
-Theory of operation. SQLite reads the file NAME-wal from the start up to the first invalid frame, and drops this frame
-and all frames after it. This is correct if a power cut corrupted the frame, but wrong if a flipped bit did:
+Background (sqlite.org/fileformat2.html, section 4). The file NAME-wal is a header and a series of *frames*, each with
+one page of the database. A *commit frame* ends a transaction. Each frame has a checksum that continues the checksum of
+the previous frame, and repeats the header's *salts*: random numbers that change whenever SQLite reuses the file.
 
-- A power cut corrupts only the last transaction, because each transaction is synced before the next one is written. The
-  last transaction was never acknowledged, so SQLite may drop it.
-- A flipped bit can corrupt an older transaction. SQLite then silently drops the acknowledged transactions after it.
+The problem. SQLite reads the file up to the first invalid frame, and drops this frame and all frames after it.
 
-A valid frame of a *later* transaction proves damage: it was written after the sync of the previous transaction. Each
-checksum continues the checksum of the previous frame (sqlite.org/fileformat2.html, section 4). So a later transaction
-is proven by a commit frame followed by a frame that continues its checksum. Both the stored and the computed checksum
-of the commit frame are tried, since perhaps only the stored one is damaged. Frames left from an earlier use of the file
-continue frames that are overwritten now, and prove nothing.
+- After a power cut this is right. Each transaction is synced before the next one is written, so only the last one can
+  be incomplete, and that one was never acknowledged.
+- After a flipped bit in an older transaction it is wrong: SQLite silently drops acknowledged transactions.
 
-Two kinds of damage look like a power cut and are not detected: damage to the last transaction, and damage to the field
-that marks the end of the previous transaction. If the header with that field lies in two sectors, it proves nothing,
-and no damage to that transaction is detected. The other servers remember how much of the log this server had, and
-refuse this server if it has less (D6).
+The test. An invalid frame is damage if a valid frame of a *later* transaction follows, because that was written after
+the sync of the invalid one. So after an invalid frame, we look for a commit frame whose checksum the next frame
+continues. Frames left from an earlier use of the file continue frames that have been overwritten, and prove nothing.
+
+The limits. Some damage looks like a power cut and is not detected: damage to the last transaction, and damage to the
+field that marks the commit frame before it. If the header of that commit frame lies in two sectors, no damage to its
+transaction is detected. The other servers remember how much of the log this server had, and refuse this server if it
+has less (D6).
 """
 
 from __future__ import annotations
@@ -25,25 +26,52 @@ import struct
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from typing import IO
+from typing import IO, NamedTuple
 
 WAL_SUFFIX = "-wal"
 HEADER_BYTES = 32
 FRAME_HEADER_BYTES = 24
-_SUMMED_OF_HEADER = 24
-_SUMMED_OF_FRAME = 8
-_MAGIC = 0x377F0682
-"""The number at the start of the file. Its lowest bit gives the byte order of the checksums."""
-_PAGE_SIZE_AT = 16
+
+_HEADER = struct.Struct(">I4xI4x8s2I")
+"""From the file's header: the magic number, the page size, the salts, and the two halves of the checksum."""
+_FRAME_HEADER = struct.Struct(">4xI8s2I")
+"""From a frame's header: the size of the database (0 unless it is a commit frame), the salts, and the checksum."""
+_DATABASE_SIZE_OFFSET = 4
+_CHECKED_HEADER_BYTES = 24
+_CHECKED_FRAME_HEADER_BYTES = 8
+"""How many bytes at the start of each header its checksum covers."""
+_MAGIC_LITTLE_ENDIAN = 0x377F0682
+_MAGIC_BIG_ENDIAN = 0x377F0683
+"""The number at the start of the file, which gives the byte order of the checksums."""
+_NATIVE_BYTE_ORDER = ">" if sys.byteorder == "big" else "<"
+_PAGE_SIZE_OFFSET = 16
 """Offset of the page size in the header of the database; a stored 1 means 65536."""
 _PAGE_SIZES = frozenset(1 << power for power in range(9, 17))
 _NO_SALTS = bytes(8)
 _SECTOR_BYTES = 512
 """A disk writes this many bytes completely or not at all."""
-_WORD = 0xFFFFFFFF
-_NATIVE = ">" if sys.byteorder == "big" else "<"
+_MASK_32 = 0xFFFFFFFF
 
-Sums = tuple[int, int]
+Checksum = tuple[int, int]
+
+
+class _Header(NamedTuple):
+    page_size: int
+    byte_order: str
+    salts: bytes | None
+    """None if the header is damaged."""
+    stored_checksum: Checksum
+    computed_checksum: Checksum
+
+
+class _Frame(NamedTuple):
+    number: int
+    has_current_salts: bool
+    """False for a frame that is left from an earlier use of the file, or was never written."""
+    is_commit: bool
+    stored_checksum: Checksum
+    checked_bytes: bytes
+    """The bytes that the checksum covers."""
 
 
 def find_wal_damage(database: Path) -> int | None:
@@ -55,71 +83,87 @@ def find_wal_damage(database: Path) -> int | None:
     if not path.exists():
         return None
     with path.open("rb") as file:
-        return _walk(file, _page_size_of(database))
+        header = _read_header(file, _page_size_of(database))
+        if header is None:
+            return None
+        return _find_damaged_frame(header, _read_frames(file, header))
 
 
-def _walk(file: IO[bytes], page_size: int) -> int | None:
-    header = file.read(HEADER_BYTES)
-    if len(header) < HEADER_BYTES:
-        return None
-    magic, _version, size, _sequence = struct.unpack_from(">4I", header)
-    order = ">" if magic & 1 else "<"
-    stored = _sums_at(header, _SUMMED_OF_HEADER)
-    running = _sum(order, header[:_SUMMED_OF_HEADER], (0, 0))
-    committed = False
-    bad: int | None = None
-    wanted: bytes | None = header[16:24]
-    if magic | 1 != _MAGIC | 1 or running != stored:
-        # The salts, page size and byte order in a damaged header might be wrong.
-        bad, wanted, size, order = 0, None, page_size, _NATIVE
-    for number, frame in enumerate(_frames(file, size), 1):
-        salts, next_stored = frame[8:16], _sums_at(frame, 16)
-        next_running = _sum_frame(order, frame, running)
-        ours = salts == wanted if wanted is not None else salts != _NO_SALTS
-        if bad is None:
-            bad = None if ours and next_running == next_stored else number
-        elif ours and (committed or bad == 0) and next_stored in (next_running, _sum_frame(order, frame, stored)):
-            return bad
-        stored, running, committed = next_stored, next_running, _is_commit(number, frame)
+def _find_damaged_frame(header: _Header, frames: Iterator[_Frame]) -> int | None:
+    is_header_damaged = header.salts is None
+    first_invalid = 0 if is_header_damaged else None
+    previous_stored = header.stored_checksum
+    previous_computed = header.computed_checksum
+    follows_commit = False
+    for frame in frames:
+        computed = _checksum(frame.checked_bytes, previous_computed, header.byte_order)
+        if first_invalid is None:
+            if not frame.has_current_salts or frame.stored_checksum != computed:
+                first_invalid = frame.number
+        elif frame.has_current_salts and (follows_commit or is_header_damaged):
+            # The damage may be in the previous frame's content or in its stored checksum, so try to continue both.
+            computed_from_stored = _checksum(frame.checked_bytes, previous_stored, header.byte_order)
+            if frame.stored_checksum in (computed, computed_from_stored):
+                return first_invalid  # this valid frame was written after the invalid one had been synced
+        previous_stored = frame.stored_checksum
+        previous_computed = computed
+        follows_commit = frame.is_commit
     return None
 
 
-def _frames(file: IO[bytes], page_size: int) -> Iterator[bytes]:
-    size = FRAME_HEADER_BYTES + page_size
-    while page_size in _PAGE_SIZES and len(frame := file.read(size)) == size:
-        yield frame
+def _read_header(file: IO[bytes], database_page_size: int) -> _Header | None:
+    """Return None if the file is too short to have a header."""
+    raw = file.read(HEADER_BYTES)
+    if len(raw) < HEADER_BYTES:
+        return None
+    magic, page_size, salts, sum_0, sum_1 = _HEADER.unpack(raw)
+    byte_order = ">" if magic & 1 else "<"
+    stored = (sum_0, sum_1)
+    computed = _checksum(raw[:_CHECKED_HEADER_BYTES], (0, 0), byte_order)
+    if magic in (_MAGIC_LITTLE_ENDIAN, _MAGIC_BIG_ENDIAN) and computed == stored:
+        return _Header(page_size, byte_order, salts, stored, computed)
+    # The page size, the byte order and the salts in a damaged header might be wrong.
+    return _Header(database_page_size, _NATIVE_BYTE_ORDER, None, stored, computed)
 
 
-def _is_commit(number: int, frame: bytes) -> bool:
-    """Whether frame `number` ends a transaction."""
-    start = HEADER_BYTES + (number - 1) * len(frame)
-    # Only such a frame has the size of the database. After a power cut, the size and the checksum may be of different
-    # age if they lie in two sectors.
-    return frame[4:8] != bytes(4) and (start + 4) // _SECTOR_BYTES == (start + 23) // _SECTOR_BYTES
+def _read_frames(file: IO[bytes], header: _Header) -> Iterator[_Frame]:
+    if header.page_size not in _PAGE_SIZES:
+        return
+    frame_bytes = FRAME_HEADER_BYTES + header.page_size
+    number = 0
+    while len(raw := file.read(frame_bytes)) == frame_bytes:
+        number += 1
+        database_size, salts, sum_0, sum_1 = _FRAME_HEADER.unpack_from(raw)
+        offset = HEADER_BYTES + (number - 1) * frame_bytes
+        yield _Frame(
+            number,
+            has_current_salts=salts != _NO_SALTS if header.salts is None else salts == header.salts,
+            is_commit=database_size != 0 and _is_header_in_one_sector(offset),
+            stored_checksum=(sum_0, sum_1),
+            checked_bytes=raw[:_CHECKED_FRAME_HEADER_BYTES] + raw[FRAME_HEADER_BYTES:],
+        )
 
 
-def _sums_at(raw: bytes, place: int) -> Sums:
-    first, second = struct.unpack_from(">2I", raw, place)
-    return first, second
+def _is_header_in_one_sector(frame_offset: int) -> bool:
+    """Whether a frame's database size and checksum are in one sector. If not, a power cut may have written only one."""
+    first_byte = frame_offset + _DATABASE_SIZE_OFFSET
+    last_byte = frame_offset + FRAME_HEADER_BYTES - 1
+    return first_byte // _SECTOR_BYTES == last_byte // _SECTOR_BYTES
 
 
-def _sum_frame(order: str, frame: bytes, before: Sums) -> Sums:
-    return _sum(order, frame[FRAME_HEADER_BYTES:], _sum(order, frame[:_SUMMED_OF_FRAME], before))
-
-
-def _sum(order: str, raw: bytes, before: Sums) -> Sums:
-    """Return SQLite's checksum over `raw`, continued from `before`."""
-    first, second = before
-    for one, other in struct.iter_unpack(f"{order}2I", raw):
-        first = (first + one + second) & _WORD
-        second = (second + other + first) & _WORD
-    return first, second
+def _checksum(raw: bytes, previous: Checksum, byte_order: str) -> Checksum:
+    """Return SQLite's checksum over `raw`, continued from `previous`."""
+    sum_0, sum_1 = previous
+    for word_0, word_1 in struct.iter_unpack(f"{byte_order}2I", raw):
+        sum_0 = (sum_0 + word_0 + sum_1) & _MASK_32
+        sum_1 = (sum_1 + word_1 + sum_0) & _MASK_32
+    return sum_0, sum_1
 
 
 def _page_size_of(database: Path) -> int:
     if not database.exists():
         return 0
     with database.open("rb") as file:
-        raw = file.read(_PAGE_SIZE_AT + 2)[_PAGE_SIZE_AT:]
+        raw = file.read(_PAGE_SIZE_OFFSET + 2)[_PAGE_SIZE_OFFSET:]
     size = int.from_bytes(raw, "big")
-    return 1 << 16 if size == 1 else size
+    return 65536 if size == 1 else size

@@ -77,10 +77,13 @@ class Dialect(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     def read_request(self, raw: bytes) -> bytes:
         """Return a client's request with Coreto's names for services and fields."""
         rules = self.requests
-        request = _decode_map(raw) if rules != Requests() else None
+        if rules == Requests():
+            return raw
+        request = _decode_map(raw)
         if request is None:
             return raw
-        envelope, data = _with_our_keys(request, rules.keys), request.get("data")
+        envelope = _with_our_keys(request, rules.keys)
+        data = request.get("data")
         if isinstance(data, dict):
             envelope["data"] = _with_our_keys(data, rules.keys)
         for key in ("service", "action", "type"):
@@ -92,7 +95,9 @@ class Dialect(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     def write_reply(self, raw: bytes) -> bytes:
         """Return a reply with the field names and status values that clients expect."""
         rules = self.replies
-        envelope = _decode_map(raw) if rules != Replies() else None
+        if rules == Replies():
+            return raw
+        envelope = _decode_map(raw)
         if envelope is None or not isinstance(envelope.get("data"), dict):
             return raw
         data: Map = dict(envelope["data"])
@@ -128,12 +133,14 @@ def write_in(rules: Publications, publication: Publication, zone: tzinfo | None)
     None means local time."""
     if rules.format == "text":
         published_at = datetime.fromtimestamp(publication.time, zone)
-        line = f"{publication.topic} {publication.user}: {publication.message} [{published_at:%H:%M:%S}] (clock={publication.clock})"
+        time_of_day = f"{published_at:%H:%M:%S}"
+        line = (
+            f"{publication.topic} {publication.user}: {publication.message} [{time_of_day}] (clock={publication.clock})"
+        )
         return (one_line(line).encode(),)
     data, top_level = publication_maps(publication)
-    top_level = _with_client_keys(
-        {**top_level, "service": rules.services.get(top_level["service"], top_level["service"])}, rules.keys
-    )
+    service = rules.services.get(top_level["service"], top_level["service"])
+    top_level = _with_client_keys({**top_level, "service": service}, rules.keys)
     if rules.format == "msgpack":
         top_level["data"] = _with_client_keys(data, rules.keys)
     return publication.topic.encode(), encode(top_level, rules.format)
@@ -167,8 +174,10 @@ def _decode_map(raw: bytes) -> Map | None:
 
 
 def _encode_like(raw: bytes, value: Map) -> bytes:
+    """Encode `value` in the encoding of `raw`. Return `raw` if that fails."""
     try:
-        return encode(value, decode(raw)[1])
+        _original, encoding = decode(raw)
+        return encode(value, encoding)
     except (TypeError, ValueError, OverflowError, RecursionError):
         return raw
 
@@ -176,26 +185,24 @@ def _encode_like(raw: bytes, value: Map) -> bytes:
 def _with_our_keys(fields: Map, keys: Translations) -> Map:
     """Rename the clients' keys to Coreto's. If the map contains both keys of a field, the value of Coreto's key is
     used."""
-    return {**{keys[key]: value for key, value in fields.items() if key in keys}, **fields}
+    renamed = {keys[key]: value for key, value in fields.items() if key in keys}
+    return renamed | fields
 
 
 def _with_client_keys(fields: Map, keys: Translations) -> Map:
     """Add a copy of each value under the clients' key, including in maps inside lists."""
     if not keys:
         return fields
-    translated = {
-        key: [_with_client_keys(row, keys) if isinstance(row, dict) else row for row in value]
-        if isinstance(value, list)
-        else value
-        for key, value in fields.items()
-    }
-    return translated | {
-        client_key: translated[our_key] for our_key, client_key in keys.items() if our_key in translated
-    }
+    translated = dict(fields)
+    for key, value in fields.items():
+        if isinstance(value, list):
+            translated[key] = [_with_client_keys(row, keys) if isinstance(row, dict) else row for row in value]
+    copies = {client_key: translated[our_key] for our_key, client_key in keys.items() if our_key in translated}
+    return translated | copies
 
 
 def _merge(base: Mapping[str, Any], override: Mapping[str, Any]) -> dict[str, Any]:
-    """Merge two maps. Maps and lists with the same key are merged too; for anything else, the value in `override` wins."""
+    """Merge two maps. Maps and lists with the same key are merged too; for anything else, `override` wins."""
     merged = {**base, **override}
     for key in base.keys() & override.keys():
         if isinstance(base[key], dict) and isinstance(override[key], dict):

@@ -15,6 +15,8 @@ from coreto.wire.services import READERS, Data, Incoming, Level, Refused, Shape,
 from coreto.wire.timestamps import TimestampKind, read_clock, timestamp_kind, write_timestamp
 
 _LEVELS: dict[object, Level] = {None: "session", "local": "local", "session": "session", "linear": "linear"}
+_FAILURES = frozenset({"erro", "error", "falha", "fail"})
+"""The values of `status` with which servers report an error."""
 
 
 def read(raw: bytes) -> Incoming:
@@ -38,7 +40,8 @@ def _read_envelope(envelope: Data, encoding: Encoding) -> Incoming:
     raw_data = envelope.get("data")
     data: Data = raw_data if isinstance(raw_data, dict) else {}
     shape = Shape(encoding, timestamp_kind(data.get("timestamp", envelope.get("timestamp"))))
-    service, clock = "", read_clock(envelope, data)
+    service = ""
+    clock = read_clock(envelope, data)
     try:
         service = _read_service(envelope)
         reader = READERS.get(service)
@@ -46,15 +49,23 @@ def _read_envelope(envelope: Data, encoding: Encoding) -> Incoming:
             raise RefusalError("unknown_service", service=printable(service))
         if not isinstance(raw_data, dict) and raw_data is not None:
             raise RefusalError("data_missing")
-        options = _read_level(data.get("level")), read_id(data.get("id")), read_index(data.get("min_index", 0))
+        level = _read_level(data.get("level"))
+        request_id = read_id(data.get("id"))
+        min_index = read_index(data.get("min_index", 0))
         fields = data if isinstance(raw_data, dict) else envelope
         request = reader(fields)
     except RefusalError as refusal:
         return Incoming(shape, service if service in READERS else "error", Refused(refusal.rule, refusal.fields), clock)
-    level, request_id, min_index = options
-    code_hash = hash_of(as_text(fields.get(NAME_CODE)) or "")
     return Incoming(
-        shape, service, request, clock, request_id, level, min_index, "", data.get(SERVER_LIST_KEY) is True, code_hash
+        shape,
+        service,
+        request,
+        clock,
+        request_id,
+        level,
+        min_index,
+        wants_entrances=data.get(SERVER_LIST_KEY) is True,
+        code_hash=hash_of(as_text(fields.get(NAME_CODE)) or ""),
     )
 
 
@@ -97,7 +108,8 @@ def read_reply(raw: bytes) -> tuple[str, dict[str, Any]]:
     if not isinstance(value, dict):
         raise UndecodableError("an answer is a map")
     nested = value.get("data")
-    data = {str(key): item for key, item in (nested if isinstance(nested, dict) else value).items()}
+    fields = nested if isinstance(nested, dict) else value
+    data = {str(key): field for key, field in fields.items()}
     if isinstance(data.get("success"), bool):
         data.setdefault("status", "sucesso" if data["success"] else "erro")
     return str(value.get("service", "")), data
@@ -115,6 +127,3 @@ def names_in(service: str, data: dict[str, Any]) -> list[str]:
         if isinstance(names, list):
             return [name for name in names if isinstance(name, str)]
     return []
-
-
-_FAILURES = frozenset({"erro", "error", "falha", "fail"})

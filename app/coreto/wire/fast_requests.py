@@ -47,7 +47,8 @@ class _Direct(msgspec.Struct, tag_field="service", tag="message"):
     data: _DirectData
 
 
-_PUBLISH, _MESSAGE = b"\xa7publish", b"\xa7message"
+_PUBLISH = b"\xa7publish"
+_MESSAGE = b"\xa7message"
 """The encoded names of the two services."""
 _decoder = msgspec.msgpack.Decoder(_Publish | _Direct)
 
@@ -76,8 +77,14 @@ def read_typed(raw: bytes) -> Incoming | None:
         return None
     has_default_shape = isinstance(data.timestamp, float) and 0 <= data.timestamp <= _SECONDS_MAX
     shape = _DEFAULT_SHAPE if has_default_shape else Shape("msgpack", timestamp_kind(data.timestamp))
-    level, min_index = data.level or "session", read_index(data.min_index)
-    code_hash = hash_of(data.name_code)
     return Incoming(
-        shape, service, request, as_clock(data.clock), request_id, level, min_index, "", data.entrances, code_hash
+        shape,
+        service,
+        request,
+        as_clock(data.clock),
+        request_id,
+        data.level or "session",
+        read_index(data.min_index),
+        wants_entrances=data.entrances,
+        code_hash=hash_of(data.name_code),
     )

@@ -19,16 +19,33 @@ from typing import NamedTuple
 
 from coreto.wire.names import NAME_CACHE_SIZE
 
+# The letters that look like a Latin one, by their Unicode names.
 _CYRILLIC = {
-    "A": "a", "VE": "b", "ES": "c", "IE": "e", "EN": "h", "SHHA": "h", "BYELORUSSIAN-UKRAINIAN I": "i", "JE": "j",
-    "KA": "k", "EM": "m", "PE": "n", "O": "o", "ER": "p", "GHE": "r", "DZE": "s", "TE": "t", "HA": "x", "U": "y",
-}  # fmt: skip
+    "A": "a",
+    "VE": "b",
+    "ES": "c",
+    "IE": "e",
+    "EN": "h",
+    "SHHA": "h",
+    "BYELORUSSIAN-UKRAINIAN I": "i",
+    "JE": "j",
+    "KA": "k",
+    "EM": "m",
+    "PE": "n",
+    "O": "o",
+    "ER": "p",
+    "GHE": "r",
+    "DZE": "s",
+    "TE": "t",
+    "HA": "x",
+    "U": "y",
+}
 _GREEK = {"ALPHA": "a", "BETA": "b", "EPSILON": "e", "IOTA": "i", "KAPPA": "k", "OMICRON": "o", "RHO": "p", "TAU": "t"}
 _AS_LATIN = {
-    unicodedata.lookup(f"{script} SMALL LETTER {name}"): latin
-    for script, letters in (("CYRILLIC", _CYRILLIC), ("GREEK", _GREEK))
-    for name, latin in letters.items()
-} | {"0": "o"}
+    **{unicodedata.lookup(f"CYRILLIC SMALL LETTER {name}"): latin for name, latin in _CYRILLIC.items()},
+    **{unicodedata.lookup(f"GREEK SMALL LETTER {name}"): latin for name, latin in _GREEK.items()},
+    "0": "o",
+}
 _LATIN_VARIANT = re.compile(r"LATIN .*?(?:LETTER|CAPITAL|DOTLESS) ([A-Z])\b")
 """Finds the plain letter in a Unicode name such as LATIN SMALL LETTER O WITH STROKE."""
 _I_FOR_L = re.compile(r"(?<=[a-z])I(?![a-z]{4})|(?<=[A-Z])I(?=[a-z])")
@@ -40,6 +57,8 @@ _WILDCARD = "?"
 
 
 class _Skeleton(NamedTuple):
+    """What remains of a name without the differences that are ignored (the term is from Unicode's UTS 39)."""
+
     spellings: frozenset[str]
     """The words in small letters without accents: with the symbols as letters, and as spaces."""
     accents: str
@@ -51,6 +70,7 @@ class Lookalikes:
 
     def __init__(self, names: Iterable[str]) -> None:
         self._by_length: dict[int, list[tuple[str, str]]] = {}
+        """Pairs of a spelling and its name, by the length of the spelling."""
         for name in sorted(names):
             for spelling in sorted(_skeleton(name).spellings):
                 self._by_length.setdefault(len(spelling), []).append((spelling, name))
@@ -61,40 +81,44 @@ class Lookalikes:
         for spelling in sorted(spellings):
             for known_spelling, known_name in self._by_length.get(len(spelling), ()):
                 known_accents = _skeleton(known_name).accents
-                if all(map(_may_pass_for, spelling, known_spelling)) and (
-                    accents == known_accents or not (accents and known_accents)
-                ):
+                accents_differ = accents and known_accents and accents != known_accents
+                if not accents_differ and all(map(_may_pass_for, spelling, known_spelling)):
                     return known_name
         return ""
 
 
 def _may_pass_for(letter: str, known_letter: str) -> bool:
-    return (
-        letter == known_letter
-        or (letter == _WILDCARD and "a" <= known_letter <= "z")
-        or (letter == "1" and known_letter in "il")
-    )
+    if letter == known_letter:
+        return True
+    if letter == _WILDCARD:
+        return "a" <= known_letter <= "z"
+    return letter == "1" and known_letter in "il"
 
 
 @lru_cache(NAME_CACHE_SIZE)
 def _skeleton(name: str) -> _Skeleton:
     text = unicodedata.normalize("NFKC", name)
-    text = _I_FOR_L.sub(lambda match: match[0].replace("I", "l"), _L_FOR_I.sub("I", text)).casefold()
+    text = _L_FOR_I.sub("I", text)
+    text = _I_FOR_L.sub("l", text).casefold()
     accents = "".join(character for character in text if _plain_letter(character) != character)
-    spellings = (_spelling(text, has_symbols=has_symbols) for has_symbols in (True, False))
-    return _Skeleton(frozenset(filter(None, spellings)) or frozenset({name}), accents)
+    spellings = {_spelling(text, has_symbols=True), _spelling(text, has_symbols=False)} - {""}
+    return _Skeleton(frozenset(spellings or {name}), accents)
 
 
 def _spelling(text: str, *, has_symbols: bool) -> str:
-    spaced = "".join(
-        character if _is_word_character(character) or (has_symbols and _is_symbol(character)) else " "
-        for character in text
-    )
+    """Return the words of a name with one space between them. `has_symbols`: whether symbols count as letters."""
+
+    def is_letter(character: str) -> bool:
+        return _is_word_character(character) or (has_symbols and _is_symbol(character))
+
+    spaced = "".join(character if is_letter(character) else " " for character in text)
     words = [_as_latin_word(word) for word in spaced.split()]
-    return "".join(words) if all(len(word) == 1 for word in words) else " ".join(words)
+    is_spelled_out = all(len(word) == 1 for word in words)  # "a n a" counts as "ana"
+    return "".join(words) if is_spelled_out else " ".join(words)
 
 
 def _as_latin_word(word: str) -> str:
+    """Replace look-alike letters with Latin ones. Inside a Latin word, any other character becomes `_WILDCARD`."""
     letters = list(map(_plain_letter, word))
     if not any("a" <= letter <= "z" for letter in letters):
         return "".join(_AS_LATIN.get(letter, letter) for letter in letters)

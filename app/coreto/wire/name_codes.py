@@ -20,7 +20,8 @@ TYPED_MAX = 64
 HASH_CACHE_SIZE = 4_096
 """Size of the cache of hashes."""
 
-_LETTERS, _DIGITS = "abcdefghjkmnpqrstuvwxyz", "23456789"
+_LETTERS = "abcdefghjkmnpqrstuvwxyz"
+_DIGITS = "23456789"
 """None of these is easily mistaken for another."""
 _GROUPS = 4
 _GROUP = f"([{_LETTERS}]{{3}}[{_DIGITS}])"
@@ -31,7 +32,8 @@ CODE = re.compile(r"\b" + r"\W{0,3}".join([_GROUP] * _GROUPS) + r"\b", re.IGNORE
 def new_code() -> str:
     alphabets = _LETTERS, _LETTERS, _LETTERS, _DIGITS
     while True:
-        code = "-".join("".join(map(secrets.choice, alphabets)) for _group in range(_GROUPS))
+        groups = ["".join(map(secrets.choice, alphabets)) for _group in range(_GROUPS)]
+        code = "-".join(groups)
         if looks_random(code):
             return code
 
@@ -40,9 +42,9 @@ def looks_random(text: str) -> bool:
     """Whether some groups between dashes are unlike a list of numbered things: their letters differ, and not all of
     them can be pronounced."""
     letters = [group[:3] for group in text.lower().split("-")]
-    return len(set(letters)) == len(letters) > 1 and not all(
-        set(group_letters) & set("aeu") for group_letters in letters
-    )
+    all_differ = len(set(letters)) == len(letters)
+    all_have_vowels = all(set(group_letters) & set("aeu") for group_letters in letters)
+    return len(letters) > 1 and all_differ and not all_have_vowels
 
 
 def has_stray_code(text: str, known_codes: Container[str] = ()) -> bool:

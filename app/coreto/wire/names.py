@@ -29,9 +29,12 @@ _INVISIBLE_CATEGORIES = _UNSAFE_CATEGORIES | {"Cf"}
 """Unsafe characters, and format characters, which are invisible or reverse the direction of the text."""
 _BLANK = re.compile("[\u034f\u115f\u1160\u17b4\u17b5\u180b-\u180f\u2800\u3164\ufe00-\ufe0f\uffa0\U000e0100-\U000e01ef]")
 """Invisible letters, marks and symbols (Default_Ignorable_Code_Point, and the empty Braille pattern)."""
-_AS_EMOJI, _JOINER, _KEYCAP = "\ufe0f", "\u200d", "\u20e3"
-"""Variation selector 16 (shows a symbol as an emoji), zero width joiner, and the enclosing keycap."""
+_AS_EMOJI = "\ufe0f"
+"""Variation selector 16, which shows a symbol as an emoji."""
+_JOINER = "\u200d"
+_KEYCAP = "\u20e3"
 _SYMBOLS = frozenset({"So", "Sk"})
+"""The Unicode categories of emoji and their modifiers."""
 
 _TEXT_CONTROLS = frozenset("\n\t")
 
@@ -67,14 +70,18 @@ def _has_invisible_character(name: str) -> bool:
     for before, character, after in zip(f" {name}", name, f"{name[1:]} ", strict=False):
         if character == UNREADABLE:
             return True
-        if unicodedata.category(character) not in _INVISIBLE_CATEGORIES and not _BLANK.match(character):
-            continue
-        follows_symbol = unicodedata.category(before) in _SYMBOLS
-        if character == _AS_EMOJI and (follows_symbol or after == _KEYCAP):
-            continue
-        joins = follows_symbol or before == _AS_EMOJI
-        if character != _JOINER or not joins or unicodedata.category(after) not in _SYMBOLS:
+        is_invisible = unicodedata.category(character) in _INVISIBLE_CATEGORIES or _BLANK.match(character)
+        if is_invisible and not _is_part_of_emoji(before, character, after):
             return True
+    return False
+
+
+def _is_part_of_emoji(before: str, character: str, after: str) -> bool:
+    follows_symbol = unicodedata.category(before) in _SYMBOLS
+    if character == _AS_EMOJI:
+        return follows_symbol or after == _KEYCAP
+    if character == _JOINER:
+        return (follows_symbol or before == _AS_EMOJI) and unicodedata.category(after) in _SYMBOLS
     return False
 
 
@@ -126,7 +133,8 @@ def _without_accents(match: re.Match[str]) -> str:
 
 def mentions(text: str, user: str) -> bool:
     """Whether a message contains `user` as a word, or with @ in front. Case and accents are ignored."""
-    name, text = comparable(user), comparable(text)
+    name = comparable(user)
+    text = comparable(text)
     if not name or name not in text:
         return False
     prefix = "@" if len(user) < BARE_LETTERS_MIN else "@?"

@@ -62,7 +62,8 @@ def write_publication(publication: Publication) -> tuple[bytes, bytes]:
 def publication_maps(publication: Publication) -> tuple[dict[str, Any], dict[str, Any]]:
     """Return the `data` of a publication, and its top-level fields: the same values, their aliases, and Coreto's own
     keys."""
-    user, topic = publication.user, publication.topic
+    user = publication.user
+    topic = publication.topic
     data: dict[str, Any]
     if publication.direct:
         data = {"src": user, "dst": topic, "message": publication.message, "type": "private"}
@@ -70,9 +71,12 @@ def publication_maps(publication: Publication) -> tuple[dict[str, Any], dict[str
     else:
         data = {"user": user, "channel": topic, "message": publication.message, "type": "channel"}
         top_level = {"service": "publish"}
-    data["timestamp"], data["clock"] = publication.time, publication.clock
+    data["timestamp"] = publication.time
+    data["clock"] = publication.clock
     top_level.update(data)
-    top_level["seq"], top_level["index"], top_level["id"] = publication.seq, publication.index, publication.id
+    top_level["seq"] = publication.seq
+    top_level["index"] = publication.index
+    top_level["id"] = publication.id
     if publication.change:
         top_level["change"] = publication.change
     return data, top_level
@@ -92,10 +96,11 @@ def announcement_map(announcement: Announcement) -> dict[str, Any]:
         "coordinator": announcement.coordinator,
         "rank": announcement.rank,
         "epoch": announcement.epoch,
+        "timestamp": announcement.time,
+        "clock": announcement.clock,
     }
-    data |= {"timestamp": announcement.time, "clock": announcement.clock} | (
-        {"cluster": announcement.cluster} if announcement.cluster else {}
-    )
+    if announcement.cluster:
+        data["cluster"] = announcement.cluster
     return {"service": "election", **data, "data": data}
 
 
@@ -152,11 +157,20 @@ def read_publication(topic: bytes, raw: bytes) -> Publication:
 def read_history_row(topic: str, row: dict[str, Any], *, direct: bool) -> Publication:
     """Parse a row of a `history` reply as a publication; raise `UndecodableError` if it is malformed."""
     try:
-        user = row["src"] if direct else row["user"]
-        fields = {"topic": topic, "direct": direct, "user": user, "message": row["message"]}
-        fields |= {"seq": row["seq"], "index": row["index"], "id": row["id"]}
-        fields |= {"by_teacher": row.get("by_teacher") is True, "private": row.get("private") is True}
-        return msgspec.convert({**fields, "time": row["timestamp"], "clock": row["clock"]}, Publication)
+        fields = {
+            "topic": topic,
+            "direct": direct,
+            "user": row["src"] if direct else row["user"],
+            "message": row["message"],
+            "seq": row["seq"],
+            "index": row["index"],
+            "id": row["id"],
+            "by_teacher": row.get("by_teacher") is True,
+            "private": row.get("private") is True,
+            "time": row["timestamp"],
+            "clock": row["clock"],
+        }
+        return msgspec.convert(fields, Publication)
     except (KeyError, TypeError, msgspec.ValidationError) as error:
         raise UndecodableError(f"a message of a history is none: {error}") from None
 
@@ -186,11 +200,16 @@ def read_history_page(topic: str, data: dict[str, Any], *, direct: bool) -> Hist
     rows = data.get("messages")
     if not isinstance(rows, list) or not all(isinstance(row, dict) for row in rows):
         raise UndecodableError("a history has a list of messages")
-    messages = tuple(read_history_row(topic, row, direct=direct) for row in rows)
-    index, created = as_clock(data.get("index")) or 0, as_clock(data.get("created")) or 0
-    about, renamed = as_text(data.get("topic")) or "", as_text(data.get("renamed")) or ""
-    is_removed, author = data.get("removed") is True, as_text(data.get("author")) or ""
-    return HistoryPage(messages, data.get("more") is True, index, created, about, renamed, is_removed, author)
+    return HistoryPage(
+        messages=tuple(read_history_row(topic, row, direct=direct) for row in rows),
+        more=data.get("more") is True,
+        index=as_clock(data.get("index")) or 0,
+        created=as_clock(data.get("created")) or 0,
+        about=as_text(data.get("topic")) or "",
+        renamed=as_text(data.get("renamed")) or "",
+        is_removed=data.get("removed") is True,
+        author=as_text(data.get("author")) or "",
+    )
 
 
 def topic_and_body(frames: Sequence[bytes]) -> tuple[bytes, bytes]:
@@ -205,6 +224,7 @@ def topic_and_body(frames: Sequence[bytes]) -> tuple[bytes, bytes]:
 
 
 def _decode_flattened(raw: bytes) -> dict[Any, Any]:
+    """Return the fields at the top level and those under `data` in one map."""
     value, _ = decode(raw)
     if not isinstance(value, dict):
         raise UndecodableError("a publication is a map")

@@ -46,29 +46,33 @@ ALIASES = {
 
 def schema() -> Schema:
     """Return one JSON Schema document with all messages and their shared components."""
-    requests = get_args(services.AnyRequest)
-    families = {"peers": get_args(peer.AnyPeerMessage), "backend": get_args(broker_messages.AnyBackendMessage)}
-    types = [kind for family in families.values() for kind in family]
-    schemas, structs = msgspec.json.schema_components(
-        [*types, *requests, publication.Publication], ref_template="#/$defs/{name}"
-    )
-    found = iter(schemas)
-    inner = {name: [next(found) for _kind in family] for name, family in families.items()}
-    sent = {
-        f"Request.{kind.__struct_config__.tag}": _request_schema(kind, structs[next(found)["$ref"].rpartition("/")[2]])
-        for kind in requests
-    }
-    answered = {"Reply": _reply_schema(), "Published": _publication_schema(), "Announced": _announcement_schema()}
+    request_types = get_args(services.AnyRequest)
+    peer_types = get_args(peer.AnyPeerMessage)
+    backend_types = get_args(broker_messages.AnyBackendMessage)
+    all_types = [*peer_types, *backend_types, *request_types, publication.Publication]
+    references, structs = msgspec.json.schema_components(all_types, ref_template="#/$defs/{name}")
+    reference_by_type = dict(zip(all_types, references, strict=True))
+    requests = {}
+    for request_type in request_types:
+        struct_name = reference_by_type[request_type]["$ref"].rpartition("/")[2]
+        requests[f"Request.{request_type.__struct_config__.tag}"] = _request_schema(request_type, structs[struct_name])
     document = {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
         "title": "Coreto",
-        "anyOf": _references(*sent),
-        "requests": _references(*sent),
+        "anyOf": _references(*requests),
+        "requests": _references(*requests),
         "replies": _references("Reply"),
         "publications": _references("Published"),
         "announcements": _references("Announced"),
-        **inner,
-        "$defs": {**structs, **sent, **answered},
+        "peers": [reference_by_type[peer_type] for peer_type in peer_types],
+        "backend": [reference_by_type[backend_type] for backend_type in backend_types],
+        "$defs": {
+            **structs,
+            **requests,
+            "Reply": _reply_schema(),
+            "Published": _publication_schema(),
+            "Announced": _announcement_schema(),
+        },
     }
     return dict(msgspec.json.decode(msgspec.json.encode(document)))
 
@@ -82,15 +86,18 @@ def _object_schema(properties: Schema, *required: str) -> Schema:
 
 
 def _request_schema(kind: type[services.Request], struct: Schema) -> Schema:
+    """Return the schema of a request as clients send it. `struct`: the schema of the struct that it is read into."""
     tag = kind.__struct_config__.tag_field
     fields = {name: field for name, field in struct["properties"].items() if name != tag}
+    # A request must have at least one key of each group.
     required_groups = [(name, *ALIASES.get(name, ())) for name in struct["required"] if name != tag]
     if kind is services.ChangeChannel:
         del fields["change"], fields["text"]
         required_groups.remove(("change",))
         fields |= {"topic": TEXT, "rename": NON_EMPTY_TEXT, "remove": {"type": "boolean"}}
     for keys in required_groups:
-        fields |= dict.fromkeys(keys, NON_EMPTY_TEXT if fields[keys[0]] == TEXT else fields[keys[0]])
+        field_schema = fields[keys[0]]
+        fields |= dict.fromkeys(keys, NON_EMPTY_TEXT if field_schema == TEXT else field_schema)
     if kind is services.ChangeChannel:
         required_groups.append(("topic", "rename", "remove"))
     if kind in (services.Protect, services.Claim):
@@ -101,10 +108,8 @@ def _request_schema(kind: type[services.Request], struct: Schema) -> Schema:
     if required_groups:
         data["allOf"] = [{"anyOf": [{"required": [key]} for key in keys]} for keys in required_groups]
     service = {key: {"enum": [kind.__struct_config__.tag]} for key in SERVICE_KEYS}
-    envelope = {
-        **_object_schema({**service, "data": data}, "data"),
-        "anyOf": [{"required": [key]} for key in SERVICE_KEYS],
-    }
+    envelope = _object_schema({**service, "data": data}, "data")
+    envelope["anyOf"] = [{"required": [key]} for key in SERVICE_KEYS]
     return {"description": struct.get("description", ""), **envelope}
 
 

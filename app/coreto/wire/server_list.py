@@ -1,4 +1,4 @@
-"""The servers at which a client can enter without the broker (protocol.md §2)."""
+"""The list of servers to which a client can send its requests directly, without the broker (protocol.md §2)."""
 
 from __future__ import annotations
 

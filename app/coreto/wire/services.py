@@ -1,7 +1,6 @@
-"""The requests of the course protocol, which all student projects use.
+"""The requests of the course protocol, which all student projects use, as typed structs (protocol.md §2).
 
-The requests are typed structs. The functions that read them accept aliases of keys (protocol.md §2, and §4 rule 5), and
-raise `RefusalError` if a request breaks a rule.
+`request_readers` builds them from the fields that a client has sent.
 """
 
 from __future__ import annotations
@@ -281,7 +280,18 @@ CHANGES = frozenset({"promote", "remove"})
 """Services that change the members of the cluster."""
 READS = frozenset({"users", "channels", "history", "search", "places"})
 """Services that read data from the log."""
-USER_FIELDS = dict.fromkeys((WRITES | READS) - {"users", "channels", "moderate", "claim"}, "user") | {"message": "src"}
+USER_FIELDS = {
+    "login": "user",
+    "protect": "user",
+    "channel": "user",
+    "publish": "user",
+    "message": "src",
+    "place": "user",
+    "change_channel": "user",
+    "history": "user",
+    "search": "user",
+    "places": "user",
+}
 """For each service that writes or reads as a user, the field with that user's name."""
 
 
@@ -326,6 +336,15 @@ class Incoming(msgspec.Struct, array_like=True):
         return self.request if isinstance(self.request, Refused) else None
 
 
+_STRING_CHARACTERS_MAX = 256
+_PORT_DIGITS = 5
+_SECONDS_MAX = 253_402_300_799.0
+"""The last second of the year 9999. Python has no later dates."""
+_INTEGER_END = 2**53
+"""From here on, JavaScript cannot represent every integer."""
+_USER_KEYS = ("user", "username", "src", "from")
+
+
 def _first_present(data: Data, *keys: str) -> object:
     for key in keys:
         if data.get(key) is not None:
@@ -367,7 +386,7 @@ def _natural_number(data: Data, key: str, default: int | None) -> int | None:
         return default
     if isinstance(value, float) and value.is_integer():
         value = int(value)
-    if isinstance(value, bool) or not isinstance(value, int) or not 0 <= value < 2**53:
+    if isinstance(value, bool) or not isinstance(value, int) or not 0 <= value < _INTEGER_END:
         raise RefusalError("bad_number", key=key)
     return value
 
@@ -402,20 +421,14 @@ def read_address(data: Mapping[Any, Any]) -> str:
             host, _colon, port = address.rpartition(":")
             lacks_scheme = "://" not in address and host and port.isdecimal()
             return f"tcp://{address}" if lacks_scheme else address
-    host, port = _string_or_empty(data, "host") or _string_or_empty(data, "ip"), str(data.get("port"))
+    host = _string_or_empty(data, "host") or _string_or_empty(data, "ip")
+    port = str(data.get("port"))
     return f"tcp://{host}:{port}" if host and port.isdecimal() and len(port) <= _PORT_DIGITS else ""
 
 
 def _number_or_zero(data: Mapping[Any, Any], key: str) -> int:
     value = data.get(key)
     return value if type(value) is int and 0 <= value < 2**32 else 0
-
-
-_STRING_CHARACTERS_MAX = 256
-_PORT_DIGITS = 5
-_SECONDS_MAX = 253_402_300_799.0
-"""The last second of the year 9999. Python has no later dates."""
-_USER_KEYS = ("user", "username", "src", "from")
 
 
 def read_id(value: object) -> str:
@@ -429,10 +442,7 @@ def read_id(value: object) -> str:
 
 def read_index(value: object) -> int:
     """Convert a value to a log index; return 0 if the value is invalid."""
-    return value if type(value) is int and 0 < value < _INDEX_END else 0
-
-
-_INDEX_END = 2**53
+    return value if type(value) is int and 0 < value < _INTEGER_END else 0
 
 
 def _creator(data: Data) -> str:
@@ -451,16 +461,17 @@ def _read_history(data: Data) -> History:
     return History(
         channel,
         user,
-        "" if channel else _optional_name(data, "peer"),
-        _natural_number(data, "after", None),
-        _natural_number(data, "before", None),
-        _bounded_number(data, "limit", HISTORY_ROWS_DEFAULT, HISTORY_ROWS_MAX),
-        _natural_number(data, "created", 0) or 0,
+        peer="" if channel else _optional_name(data, "peer"),
+        after=_natural_number(data, "after", None),
+        before=_natural_number(data, "before", None),
+        limit=_bounded_number(data, "limit", HISTORY_ROWS_DEFAULT, HISTORY_ROWS_MAX),
+        created=_natural_number(data, "created", 0) or 0,
     )
 
 
 def _read_search(data: Data) -> Search:
-    text, conversations = as_text(data.get("text")) or "", data.get("places") or []
+    text = as_text(data.get("text")) or ""
+    conversations = data.get("places") or []
     if not comparable(text).split():
         raise RefusalError("search_what")
     if not isinstance(conversations, list) or len(conversations) > SEARCH_PLACES_MAX:
@@ -488,7 +499,8 @@ def _conversation(data: Data) -> str:
 
 
 def _read_change_channel(data: Data) -> ChangeChannel:
-    user, channel = _name(data, *_USER_KEYS), _channel(data)
+    user = _name(data, *_USER_KEYS)
+    channel = _channel(data)
     if data.get("remove") is True:
         return ChangeChannel(user, channel, "remove")
     if data.get("rename") is not None:
@@ -498,7 +510,8 @@ def _read_change_channel(data: Data) -> ChangeChannel:
 
 
 def _read_moderation(data: Data) -> Moderate:
-    user, number = _optional_name(data, "user"), _natural_number(data, "number", 0) or 0
+    user = _optional_name(data, "user")
+    number = _natural_number(data, "number", 0) or 0
     match data.get("action"):
         case "close" | "open" | "slow" as action:
             return Moderate(action, number=number)
@@ -539,19 +552,29 @@ def _read_places(data: Data) -> Places:
 
 
 def _read_heartbeat(data: Data) -> Heartbeat:
-    numbers = _number_or_zero(data, "epoch"), _number_or_zero(data, "rank")
-    address, leads, replica = read_address(data), data.get("coordinator") is True, _string_or_empty(data, "replica")
-    listed = data.get("silenced")
-    silenced = tuple(one for one in listed if isinstance(one, str)) if isinstance(listed, list) else ()
+    silenced = data.get("silenced")
+    if not isinstance(silenced, list):
+        silenced = []
     return Heartbeat(
-        _name(data, *_USER_KEYS), address, leads, *numbers, replica, _string_or_empty(data, "cluster"), silenced
+        user=_name(data, *_USER_KEYS),
+        address=read_address(data),
+        coordinator=data.get("coordinator") is True,
+        epoch=_number_or_zero(data, "epoch"),
+        rank=_number_or_zero(data, "rank"),
+        replica=_string_or_empty(data, "replica"),
+        cluster=_string_or_empty(data, "cluster"),
+        silenced=tuple(address for address in silenced if isinstance(address, str)),
     )
 
 
 def _read_rank(data: Data) -> RankRequest:
-    loose = read_address(data), _string_or_empty(data, "replica"), _number_or_zero(data, "rank")
     return RankRequest(
-        _name(data, *_USER_KEYS), *loose, _number_or_zero(data, "genesis"), _string_or_empty(data, "cluster")
+        _name(data, *_USER_KEYS),
+        read_address(data),
+        _string_or_empty(data, "replica"),
+        _number_or_zero(data, "rank"),
+        _number_or_zero(data, "genesis"),
+        _string_or_empty(data, "cluster"),
     )
 
 
