@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from coreto.wire.services import READERS
+from coreto.wire.request_readers import READERS
 from tests.support.program import environment, run
 
 NODE_KINDS = {"array", "boolean", "integer", "null", "number", "object", "string"}

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from coreto.wire.codec import decode
-from coreto.wire.services import READERS
+from coreto.wire.request_readers import READERS
 from scripts.generating.protocol.vectors import FILE, make, text
 
 VECTORS = json.loads(FILE.read_text("utf-8"))

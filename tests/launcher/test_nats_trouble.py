@@ -16,7 +16,7 @@ from coreto.launcher.jetstream.nats import OWN, LogStream, NatsError, check_clie
 from coreto.launcher.jetstream.nats_server import NatsServer, find_program
 from coreto.net.nats_address import read_addresses, without_logins
 from coreto.roles.nats_offline import NoStreamError
-from coreto.roles.nats_stream import ProblemFilter
+from coreto.roles.nats_problems import ProblemFilter
 from coreto.texts import ExplainedError, Sentence
 from tests.support.advice import advised, follow
 from tests.support.nats import Nats

@@ -12,7 +12,7 @@ from coreto.core.broker.rate_limit import BURST, MACHINE_BURST, REFUSAL_DELAY_MI
 from coreto.core.lamport import Lamport
 from coreto.core.settings import DEFAULTS
 from coreto.net import own_address as reach
-from coreto.net.security import OwnerSecret
+from coreto.net.owner_secret import OwnerSecret
 from coreto.roles import request_sources as sources_module
 from coreto.roles.request_sources import Sources
 from coreto.roles.server_client_port import ServerClients

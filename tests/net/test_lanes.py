@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.faults.links import Delay, Drop, Duplicate, FaultTable, Reorder
-from coreto.net.links import DELAYED_MAX, OVERTAKEN_SECONDS, Lane
+from coreto.net.lane import DELAYED_MAX, OVERTAKEN_SECONDS, Lane
 
 NOW = 100.0
 

@@ -3,15 +3,8 @@
 import pytest
 import zmq
 
-from coreto.net.security import (
-    PEER_PORT_STEP,
-    ClusterKey,
-    KeyCodeError,
-    OwnerSecret,
-    inner_address,
-    is_open,
-    read_code,
-)
+from coreto.net.owner_secret import OwnerSecret
+from coreto.net.security import PEER_PORT_STEP, ClusterKey, KeyCodeError, inner_address, is_open, read_code
 from coreto.net.sockets import AddressError, connected_socket, inner_socket
 from tests.support.intruders import INTRUDERS, intruder, try_to_send
 

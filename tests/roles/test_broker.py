@@ -9,7 +9,7 @@ import zmq
 
 from coreto.journal.events import BrokerOpened, ServerLost
 from coreto.journal.traffic_events import Received
-from coreto.net.security import BROKER, OwnerSecret
+from coreto.net.owner_secret import BROKER, OwnerSecret
 from coreto.net.sockets import AddressError, connected_socket
 from coreto.roles.broker import BrokerRole
 from coreto.roles.role import Shared

@@ -3,9 +3,10 @@
 import zmq
 
 from coreto.core.settings import DEFAULTS
-from coreto.net.security import ZapHandler, make_key
+from coreto.net.security import make_key
 from coreto.net.sockets import inner_socket
 from coreto.net.worker import Worker
+from coreto.net.zap_handler import ZapHandler
 from coreto.roles.server_sockets import ServerAddresses, ServerSockets
 from tests.support.ports import free_base_port
 from tests.support.sockets import ending_context

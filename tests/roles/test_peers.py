@@ -3,7 +3,7 @@
 import pytest
 import zmq
 
-from coreto.net.security import OwnerSecret
+from coreto.net.owner_secret import OwnerSecret
 from coreto.net.sockets import has_message, receive_all
 from coreto.net.worker import Worker
 from coreto.roles.peers import EARLY_MESSAGES_MAX, PEERS_MAX, Peers

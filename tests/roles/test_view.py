@@ -9,7 +9,7 @@ import zmq
 from coreto.journal.events import Announced, Event
 from coreto.journal.sink import nowhere
 from coreto.net.sockets import AddressError
-from coreto.roles.proxy import ProxyRole
+from coreto.roles.libzmq_proxy import ProxyRole
 from coreto.roles.view import ViewRole
 from coreto.wire.dialect import Dialect, Publications
 from coreto.wire.publication import Publication, write_announcement, write_publication

@@ -146,7 +146,7 @@ def test_truncated_log_does_not_count_as_damage(make, cut, end):
     disk = make(3, 1, 4)
     disk.log.write((cut,))
     assert disk.log.damages() == ()
-    assert disk.log._recorded_end().first == end + 1
+    assert disk.log._recorded_end().next_index == end + 1
 
 
 def test_last_rows_are_verified_without_the_others(make):

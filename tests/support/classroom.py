@@ -11,7 +11,7 @@ from playwright.sync_api import expect
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.admin.requests import ShowPage
 from coreto.launcher.config.addresses import Addresses
-from coreto.net.security import OwnerSecret
+from coreto.net.owner_secret import OwnerSecret
 from coreto.page.hosting.live_page import LivePage
 from tests.support.browser import WAIT_MS
 from tests.support.pages import ShownCluster

@@ -4,8 +4,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from coreto.net.security import ClusterKey, ZapHandler, make_key
+from coreto.net.security import ClusterKey, make_key
 from coreto.net.sockets import Context
+from coreto.net.zap_handler import ZapHandler
 
 __all__ = ["guarded", "key"]
 

@@ -22,7 +22,7 @@ from coreto.faults.roles import Kill
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.data.key_file import own_key, own_secret
-from coreto.net.security import OWNER_ID_PREFIX
+from coreto.net.owner_secret import OWNER_ID_PREFIX
 from coreto.net.sockets import end_context, make_context
 from coreto.wire.limits import FRAME_BYTES_CLIENT
 from tests.support.cluster import Cluster

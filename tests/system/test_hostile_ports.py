@@ -14,7 +14,7 @@ import msgpack
 import pytest
 import zmq
 
-from coreto.net.security import OwnerSecret
+from coreto.net.owner_secret import OwnerSecret
 from coreto.wire.log import Epoch
 from coreto.wire.peer import JoinRefused, StaleEpoch, write_peer
 from tests.support import attacks

@@ -29,7 +29,7 @@ from coreto.page.web.routes import Part
 from coreto.prompt.commands import BY_NAME
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.name_codes import hash_of, new_code
-from coreto.wire.services import READERS
+from coreto.wire.request_readers import READERS
 from tests.compatibility.released_files import ran
 from tests.support.classroom import taught_cluster
 from tests.support.pages import headers_of

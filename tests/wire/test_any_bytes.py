@@ -14,7 +14,7 @@ from coreto.wire.envelope import read, read_reply
 from coreto.wire.message_head import service_of, stamp_of
 from coreto.wire.peer import read_peer
 from coreto.wire.publication import read_announcement, read_publication
-from coreto.wire.services import READERS
+from coreto.wire.request_readers import READERS
 
 KEYS = ["user", "src", "dst", "channel", "message", "name", "address", "replica", "coordinator", "id", "peer", "after"]
 BROKEN = [b"\xff", b"a\x80", b"\xed\xa0\x80", b"\xc3", b"\xf5\x80\x80\x80", b"ana"]

@@ -10,7 +10,8 @@ from hypothesis import strategies as st
 from coreto.texts import SENTENCES
 from coreto.wire.codec import Encoding, UndecodableError, encode
 from coreto.wire.envelope import read, read_reply, write, write_request
-from coreto.wire.services import READERS, WRITES, Incoming, Login, Refused, Request, Shape, Users
+from coreto.wire.request_readers import READERS
+from coreto.wire.services import WRITES, Incoming, Login, Refused, Request, Shape, Users
 
 leaves = st.none() | st.booleans() | st.integers(-(2**63), 2**63 - 1) | st.floats() | st.text() | st.binary()
 keys = st.sampled_from(["user", "channel", "message", "src", "dst", "limit", "after", "id", "level", "clock"]) | leaves

@@ -10,8 +10,9 @@ from jsonschema import Draft202012Validator
 from coreto.wire import broker_messages, peer
 from coreto.wire.codec import encode
 from coreto.wire.envelope import read
+from coreto.wire.request_readers import READERS
 from coreto.wire.schema import schema
-from coreto.wire.services import READERS, AnyRequest
+from coreto.wire.services import AnyRequest
 
 
 def test_schema_is_json():

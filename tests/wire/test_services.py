@@ -8,8 +8,8 @@ import pytest
 from coreto.wire.envelope import read, write_request
 from coreto.wire.limits import HISTORY_ROWS_DEFAULT, HISTORY_ROWS_MAX, LIST_ROWS_MAX
 from coreto.wire.refusal import RefusalError
+from coreto.wire.request_readers import READERS
 from coreto.wire.services import (
-    READERS,
     ChangeChannel,
     Channels,
     Clock,

@@ -43,7 +43,8 @@ from coreto.wire.codec import UndecodableError
 from coreto.wire.envelope import names_in
 from coreto.wire.name_codes import NAME_CODE, new_code
 from coreto.wire.publication import Publication, read_history_row
-from coreto.wire.services import USER_FIELDS, WRITES, read_index
+from coreto.wire.request_readers import read_index
+from coreto.wire.services import USER_FIELDS, WRITES
 from coreto.wire.timestamps import TimestampKind
 
 CONNECT_SECONDS = 3.0

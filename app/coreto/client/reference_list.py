@@ -11,7 +11,7 @@ from coreto.client.direct_requests import Answer, ask_direct
 from coreto.client.errors import ClientError, RefusedError
 from coreto.net.sockets import Context
 from coreto.texts import _
-from coreto.wire.services import read_address
+from coreto.wire.request_readers import read_address
 from coreto.wire.timestamps import TimestampKind
 
 PARALLEL_REQUESTS_MAX = 16

@@ -27,7 +27,7 @@ from coreto.launcher.config.description import ClusterDescription
 from coreto.launcher.data.folder_contents import read_contents
 from coreto.launcher.data.key_file import SECRET_BYTES
 from coreto.net.own_address import LOOPBACK
-from coreto.net.security import OwnerSecret
+from coreto.net.owner_secret import OwnerSecret
 from coreto.net.sockets import AddressError
 from coreto.net.threads import CHECK_SECONDS, ThreadGroup
 from coreto.texts import ExplainedError, _, language

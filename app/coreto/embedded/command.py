@@ -10,7 +10,7 @@ from coreto.client.directory import Directory
 from coreto.client.errors import RefusedError
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.cluster import Cluster
-from coreto.net.security import OwnerSecret
+from coreto.net.owner_secret import OwnerSecret
 from coreto.output.json_data import data_of
 from coreto.prompt.errors import ChatError, NobodyError
 from coreto.prompt.interpreter.execute import execute

@@ -32,7 +32,8 @@ from coreto.wire.peer import (
     TimeoutNow,
 )
 from coreto.wire.publication import SERVERS_TOPIC, Announcement, read_announcement
-from coreto.wire.services import WRITES, Heartbeat, ListServers, Request, read_index
+from coreto.wire.request_readers import read_index
+from coreto.wire.services import WRITES, Heartbeat, ListServers, Request
 from coreto.wire.timestamps import as_clock
 
 LINKS_MAX = 256

@@ -12,9 +12,10 @@ from coreto.core.broker.dispatch import Dispatch
 from coreto.core.broker.external_servers import ExternalDispatch
 from coreto.core.effects import Effect, Probe, ReplyTo, Report, SendServer
 from coreto.journal.traffic_events import CLIENTS
+from coreto.net.owner_secret import BROKER, OwnerSecret
 from coreto.net.request_frames import UnframedError, split
 from coreto.net.role_commands import AnyCommand, RecordMessages
-from coreto.net.security import BROKER, ClusterKey, OwnerSecret
+from coreto.net.security import ClusterKey
 from coreto.net.sockets import Socket, bound_socket, inner_socket
 from coreto.recording.traffic import BrokerTraffic
 from coreto.roles.external_servers import ExternalServers

@@ -26,12 +26,13 @@ from nats.aio.msg import Msg
 from nats.errors import MaxPayloadError
 from nats.js import JetStreamContext
 
-from coreto.core.consensus.stream import STREAM_TIMEOUT, Bookmark
+from coreto.core.consensus.stream import Bookmark
 from coreto.net.sockets import Context, Socket
 from coreto.net.threads import ThreadGroup
 from coreto.net.worker import Worker
 from coreto.roles import nats_api as api
 from coreto.roles.nats_api import ANSWER_SECONDS, FETCHED_MAX, NATS_ERRORS, RETRY_SECONDS
+from coreto.roles.nats_problems import ProblemFilter
 from coreto.roles.role import DRAIN_MAX
 from coreto.texts import Sentence
 from coreto.wire.log import Batch
@@ -45,21 +46,6 @@ SHORT_PAUSE_SECONDS = 0.005
 """Pause before a missed message is fetched again, or while the server's queue is full."""
 STOP_SECONDS = 2.0
 """Maximum wait for the end of the thread."""
-REPORT_DELAYS = {
-    "stream_differs": 0.0,
-    "stream_refused": 0.0,
-    "stream_gap": 5.0,
-    "stream_unreachable": 5.0,
-    "stream_silent": STREAM_TIMEOUT,
-}
-"""How long a problem must last until it is reported. While NATS elects a leader it does not answer, and for a moment
-its new leader may lack the last messages."""
-DEFAULT_REPORT_DELAY = 2.0
-REFUSAL_SECONDS = 30.0
-"""A refusal is over when NATS stores a message as long as the refused one, or any message after this many seconds. A
-full account may still accept short messages."""
-_MINOR_PROBLEMS = ("stream_incomplete", "stream_absent")
-"""A refusal is reported in place of these."""
 _PROBLEM_REPORT = 0
 """Takes the place of a message's sequence number if a problem is reported. Messages are numbered from 1."""
 
@@ -305,49 +291,3 @@ async def _cancel_all_tasks(own_tasks: set[asyncio.Task[None]]) -> None:
         for task in remaining_tasks:
             task.cancel()
         await asyncio.wait(remaining_tasks, timeout=ANSWER_SECONDS + RETRY_SECONDS)
-
-
-class ProblemFilter:
-    """Decides which problem to report: one that has lasted, or else a recent refusal."""
-
-    def __init__(self) -> None:
-        self.suspected = ""
-        """The code of the problem that the latest check has found."""
-        self.reported: Sentence | None = None
-        self._suspected_since = 0.0
-        self._lasting_problem: Sentence | None = None
-        self._refusal: Sentence | None = None
-        self._refused_bytes = 0
-        self._refused_at = 0.0
-
-    def on_refused(self, reason: Sentence, size: int) -> None:
-        """NATS has refused to store a message of `size` bytes; 0 if the size is not the cause."""
-        self._refusal = reason
-        self._refused_at = time.monotonic()
-        self._refused_bytes = max(self._refused_bytes, size)
-
-    def on_stored(self, size: int) -> None:
-        """NATS has stored a message of `size` bytes, which may end a refusal."""
-        if self._refusal and (size >= self._refused_bytes or time.monotonic() > self._refused_at + REFUSAL_SECONDS):
-            self._refusal = None
-            self._refused_bytes = 0
-
-    def update(self, problem: Sentence | None, now: float) -> bool:
-        """Handle the result of a check; return whether `reported` has changed."""
-        code = _code_of(problem)
-        if code != self.suspected:
-            self.suspected = code
-            self._suspected_since = now
-        if problem is None or now >= self._suspected_since + REPORT_DELAYS.get(code, DEFAULT_REPORT_DELAY):
-            self._lasting_problem = problem
-        to_report = self._lasting_problem
-        if self._refusal and (to_report is None or to_report.code in _MINOR_PROBLEMS):
-            to_report = self._refusal
-        if _code_of(to_report) == _code_of(self.reported):
-            return False
-        self.reported = to_report
-        return True
-
-
-def _code_of(problem: Sentence | None) -> str:
-    return problem.code if problem else ""

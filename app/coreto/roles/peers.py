@@ -15,7 +15,8 @@ import msgspec
 import zmq
 
 from coreto.net.links import Link
-from coreto.net.security import ClusterKey, OwnerSecret, inner_address
+from coreto.net.owner_secret import OwnerSecret
+from coreto.net.security import ClusterKey, inner_address
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket, has_message, receive_all
 from coreto.net.worker import Worker
 from coreto.roles.role import DRAIN_MAX

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from coreto.net.own_address import LOOPBACK, has_address
-from coreto.net.security import OWNER_ID_PREFIX, OwnerSecret, is_open
+from coreto.net.owner_secret import OWNER_ID_PREFIX, OwnerSecret
+from coreto.net.security import is_open
 from coreto.net.sockets import Socket
 from coreto.net.worker import Worker
 from coreto.wire.services import TEACHER

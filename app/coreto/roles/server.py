@@ -26,7 +26,8 @@ from coreto.net.own_address import host_of, is_loopback
 from coreto.net.role_commands import AnyCommand, Follow, HoldClockRounds, HostChanged, RecordMessages, encode_command
 from coreto.net.sockets import Socket
 from coreto.roles.role import HaltError, Role, Shared
-from coreto.roles.server_phases import Founding, Joining, Repairing, Serving, WithoutCluster
+from coreto.roles.server_bootstrap import Founding, Joining, WithoutCluster
+from coreto.roles.server_phases import Repairing, Serving
 from coreto.roles.server_sockets import ServerAddresses, ServerSockets
 from coreto.roles.storage_faults import StorageFaults
 from coreto.store.database import DiskError

@@ -11,10 +11,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-import msgspec
-
-from coreto.core.chat.replies import error_data
-from coreto.core.consensus.bootstrap import BOOTSTRAP_TOPIC, ClusterBootstrap, ClusterDiscovery, MemberAnnouncement
 from coreto.core.consensus.repair import Repair
 from coreto.core.effects import (
     AppendStream,
@@ -32,11 +28,9 @@ from coreto.core.effects import (
     SendPeer,
 )
 from coreto.core.interfaces import DamageError
-from coreto.core.lamport import Lamport
 from coreto.core.server.node import Node
 from coreto.journal.recorder import Recorder
 from coreto.journal.wall_clock import wall_time
-from coreto.net.own_address import host_of
 from coreto.net.role_commands import Follow
 from coreto.net.sockets import Socket
 from coreto.recording.traffic import ServerTraffic
@@ -44,13 +38,10 @@ from coreto.roles.server_client_port import ServerClients
 from coreto.roles.server_ports import RoutedRequest
 from coreto.roles.server_sockets import ServerSockets
 from coreto.roles.storage_faults import StorageFaults
-from coreto.store.database import DiskError, StoreError
-from coreto.store.server import BootstrapRecord, ServerStore
-from coreto.texts import Catalogue, Sentence, _
-from coreto.wire.codec import MALFORMED
-from coreto.wire.envelope import read, write
+from coreto.store.database import DiskError
+from coreto.store.server import ServerStore
+from coreto.texts import Sentence
 from coreto.wire.peer import AnyPeerMessage, Leave, PeerMessage, write_peer
-from coreto.wire.services import ListServers
 
 if TYPE_CHECKING:
     from coreto.roles.nats_stream import StreamLink
@@ -61,152 +52,6 @@ SCRUB_SECONDS = 1.0
 """Minimum seconds between two steps of the scrub (see `StoredLog.scrub`)."""
 SCRUB_ROWS = 32
 """Rows of the log that one step verifies."""
-
-
-class WithoutCluster:
-    """The base of `Founding` and `Joining`. Both phases end when the server has an identity (`bootstrap_record`)."""
-
-    def __init__(self, name: str, replica: str, sockets: ServerSockets, catalogue: Catalogue) -> None:
-        self._name = name
-        self._replica = replica
-        self._sockets = sockets
-        self._catalogue = catalogue
-        self.lamport = Lamport()
-        """The Lamport clock of the server until the server runs as a `Node`."""
-        self.bootstrap_record: BootstrapRecord | None = None
-        self.addresses: tuple[str, ...] = ()
-        """Replica id and address of each peer, alternating."""
-
-    def status(self, _now: float) -> dict[str, Any]:
-        return {}
-
-    def _clock_and_timestamp(self) -> tuple[int, float]:
-        return self.lamport.send(), time.time()
-
-    def _refuse_requests(self) -> None:
-        for message in self._sockets.ports.from_peer_port():
-            if not isinstance(message, PeerMessage):
-                self._refuse(message)
-        for request in self._sockets.ports.from_client_port():
-            self._refuse(request)
-
-    def _refuse(self, request: RoutedRequest) -> None:
-        route, raw = request
-        incoming = read(raw)
-        data = error_data("no_coordinator", "no_coordinator", self._catalogue)
-        self._sockets.reply(route, write(incoming.shape, incoming.service, data, *self._clock_and_timestamp()))
-
-
-class Founding(WithoutCluster):
-    """Waits for the other servers of a new cluster (replication.md M0)."""
-
-    def __init__(self, name: str, replica: str, count: int, sockets: ServerSockets, catalogue: Catalogue) -> None:
-        """`count`: number of servers in the new cluster."""
-        super().__init__(name, replica, sockets, catalogue)
-        self._count = count
-        self._bootstrap = ClusterBootstrap(name, replica, count, sockets.address)
-
-    def status(self, _now: float) -> dict[str, Any]:
-        """Return the number of servers that have arrived, and how many are expected."""
-        return {"present": self._bootstrap.present, "genesis": self._count}
-
-    def deadline(self) -> float:
-        return self._bootstrap.deadline()
-
-    def turn(self, ready: set[Socket], now: float) -> None:
-        """Ask the reference which servers form the new cluster. Raise `StoreError` if this server is not one of
-        them."""
-        bootstrap = self._bootstrap
-        self._refuse_requests()
-        for data in self._sockets.from_reference():
-            bootstrap.on_answer(data)
-        if bootstrap.announces_via_proxy:
-            self._receive_introductions()
-        if bootstrap.is_excluded:
-            raise StoreError(
-                _(
-                    "A cluster without {name} is already running here: start {name} without --genesis to join it, or "
-                    "add --base-port to form a new cluster on other ports.",
-                    name=self._name,
-                )
-            )
-        if bootstrap.config is not None:
-            self.bootstrap_record = BootstrapRecord(
-                self._name, self._replica, bootstrap.cluster, bootstrap.config, bootstrap.rank
-            )
-            self.addresses = bootstrap.addresses
-            return
-        request = bootstrap.due_request(now)
-        if request is not None:
-            self._sockets.to_reference(request, *self._clock_and_timestamp())
-            if bootstrap.announces_via_proxy:
-                self._sockets.publish(BOOTSTRAP_TOPIC, msgspec.msgpack.encode(bootstrap.next_announcement()))
-
-    def _receive_introductions(self) -> None:
-        for raw in self._sockets.from_topic(BOOTSTRAP_TOPIC):
-            try:
-                self._bootstrap.on_announcement(msgspec.msgpack.decode(raw, type=MemberAnnouncement))
-            except MALFORMED:
-                continue
-
-
-class Joining(WithoutCluster):
-    """Searches for a running cluster to join (replication.md M1)."""
-
-    def __init__(self, name: str, replica: str, reference: str, sockets: ServerSockets, catalogue: Catalogue) -> None:
-        super().__init__(name, replica, sockets, catalogue)
-        self._reference = reference
-        self._newcomer = ClusterDiscovery(time.monotonic())
-        self._request_id = 0
-
-    def status(self, _now: float) -> dict[str, Any]:
-        """While the reference does not answer, return what `Founding` returns then."""
-        return {"present": 0} if self._newcomer.waits_for_reference else {}
-
-    def deadline(self) -> float:
-        return self._newcomer.deadline()
-
-    def turn(self, ready: set[Socket], now: float) -> None:
-        """Ask the servers on the reference's list for the id and the initial voters of their cluster. Raise
-        `StoreError` if no cluster is found, or if this server cannot join it."""
-        newcomer = self._newcomer
-        self._refuse_requests()
-        for data in self._sockets.from_reference():
-            if isinstance(data.get("list"), list):
-                newcomer.on_list(data["list"])
-        for _number, data in self._sockets.from_external_peers(ready):
-            newcomer.on_members(data)
-        if newcomer.initial_config is not None:
-            self.bootstrap_record = BootstrapRecord(
-                self._name, self._replica, newcomer.cluster, newcomer.initial_config, 0
-            )
-        elif newcomer.has_other_version:
-            raise StoreError(Sentence("other_version"))
-        elif newcomer.has_timed_out(now) and newcomer.server_requests():
-            raise StoreError(
-                _(
-                    "The reference answers, but this machine cannot reach the servers at {addresses}. If that is not "
-                    "the room's network (a VPN, for example), type /invite server {host} on the first machine. "
-                    "Otherwise check its firewall with `coreto doctor`.",
-                    addresses=", ".join(address for address, _request in newcomer.server_requests()),
-                    host=host_of(self._reference),
-                )
-            )
-        elif newcomer.has_timed_out(now):
-            raise StoreError(
-                _(
-                    "No cluster was found through the reference {address}. Check that the cluster is running, that "
-                    "this machine can connect to {connected}, and that the join code is from that cluster. "
-                    "Only the first servers of a new cluster need --genesis N.",
-                    address=self._reference,
-                    connected=self._sockets.reference_address,
-                )
-            )
-        elif newcomer.begin_round_if_due(now, reaches_broker=self._sockets.reaches_broker()):
-            self._sockets.to_reference(ListServers(), *self._clock_and_timestamp())
-            for address, request in newcomer.server_requests():
-                self._request_id += 1
-                self._sockets.to_member(address, self._request_id, request, *self._clock_and_timestamp())
 
 
 class Repairing:

@@ -15,10 +15,11 @@ import zmq
 from coreto.core.effects import Route
 from coreto.core.settings import Settings
 from coreto.net.own_address import host_of, with_host
+from coreto.net.owner_secret import OwnerSecret, has_proof
 from coreto.net.port_pair import bind_port_pair
 from coreto.net.request_frames import UnframedError, split
 from coreto.net.role_commands import WHOM_DO_YOU_FOLLOW
-from coreto.net.security import TEACHER_ID, ClusterKey, OwnerSecret, has_proof
+from coreto.net.security import TEACHER_ID, ClusterKey
 from coreto.net.sockets import ANSWERS_QUEUE, Context, Frames, Socket, bind_with_retries, inner_socket
 from coreto.net.worker import Worker
 from coreto.roles.request_sources import Sources

@@ -26,9 +26,10 @@ from coreto.core.effects import Route
 from coreto.core.settings import Settings
 from coreto.net.links import Link
 from coreto.net.own_address import host_of, with_host
+from coreto.net.owner_secret import BROKER, OwnerSecret
 from coreto.net.port_pair import NO_PEER_PORT
 from coreto.net.request_frames import DELIMITER
-from coreto.net.security import BROKER, PEER_PORT_STEP, ClusterKey, OwnerSecret, inner_address
+from coreto.net.security import PEER_PORT_STEP, ClusterKey, inner_address
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket
 from coreto.net.worker import Worker
 from coreto.roles.external_peers import ExternalPeers

@@ -29,7 +29,8 @@ from coreto.store.files import is_missing_or_empty
 from coreto.store.log import LOG_END, LOG_SCHEMA, StoredLog
 from coreto.store.meta import META_SCHEMA, StoredMeta, add_checksums
 from coreto.store.migrations import Migration, newest_format
-from coreto.store.tables import StoredTables, add_table_checksums, table_schema
+from coreto.store.table_migrations import TABLE_MIGRATIONS
+from coreto.store.tables import StoredTables, table_schema
 from coreto.store.wal import WAL_SUFFIX
 from coreto.texts import Sentence
 from coreto.wire.log import Batch, Config, Epoch, Voter
@@ -79,73 +80,7 @@ def _add_missing_values(connection: sqlite3.Connection) -> None:
 
 MIGRATIONS = (
     Migration(2, "all that a server rests on is guarded against damage", (LOG_END, add_checksums, _add_missing_values)),
-    Migration(
-        3,
-        "requests are known again by their id and what they ask for",
-        (
-            "CREATE TABLE requests (age, id, digest, code, rule, position, seq, start, n, "
-            "PRIMARY KEY (age, id, digest)) WITHOUT ROWID",
-        ),
-    ),
-    Migration(
-        4,
-        "the places of each user are stored",
-        ("CREATE TABLE places (user, place, read, joined, changed, PRIMARY KEY (user, place)) WITHOUT ROWID",),
-    ),
-    Migration(
-        5,
-        "channels have a creator and a topic",
-        ("CREATE TABLE channels (name, creator, about, key, PRIMARY KEY (name)) WITHOUT ROWID",),
-    ),
-    Migration(
-        6,
-        "the decisions of the teacher are stored",
-        ("CREATE TABLE moderation (what, name, value, PRIMARY KEY (what, name)) WITHOUT ROWID",),
-    ),
-    Migration(
-        7,
-        "channels have ids, users have machines, and messages can be searched",
-        (
-            "CREATE TABLE channel_ids (created, name, renamed, author, position, PRIMARY KEY (created)) WITHOUT ROWID",
-            "CREATE TABLE machines (user, address, PRIMARY KEY (user)) WITHOUT ROWID",
-            "CREATE TABLE search (first, last, words, heads, PRIMARY KEY (first))",
-            "CREATE TABLE postings (first, page, entries, PRIMARY KEY (first, page))",
-        ),
-    ),
-    # The index is built again from the log. Early files of format 7 have other columns in `search`, and no `postings`.
-    Migration(
-        8,
-        "the index of words has checksums",
-        (
-            "DROP TABLE search",
-            "DROP TABLE IF EXISTS postings",
-            "CREATE TABLE search (first, last, words, heads, checksum, PRIMARY KEY (first))",
-            "CREATE TABLE postings (first, page, entries, checksum, PRIMARY KEY (first, page))",
-        ),
-    ),
-    Migration(
-        9,
-        "names can be protected",
-        (
-            "CREATE TABLE owners (user, code_hash, since, machine, is_teacher, PRIMARY KEY (user)) WITHOUT ROWID",
-            "CREATE TABLE former_owners (user, code_hash, since, PRIMARY KEY (user)) WITHOUT ROWID",
-        ),
-    ),
-    Migration(
-        10,
-        "names can be asked for, and the teacher's topics are pinned",
-        (
-            "CREATE TABLE name_requests (user, code_hash, digits, time, machine, is_owner_here, "
-            "PRIMARY KEY (user, code_hash)) WITHOUT ROWID",
-            "CREATE TABLE earlier_owners (user, since, code_hash, machine, PRIMARY KEY (user, since)) WITHOUT ROWID",
-            "CREATE TABLE pinned_topics (created, position, PRIMARY KEY (created)) WITHOUT ROWID",
-        ),
-    ),
-    Migration(
-        11,
-        "the derived tables have checksums",
-        ("CREATE TABLE checksums (name, checksum, PRIMARY KEY (name))", add_table_checksums),
-    ),
+    *TABLE_MIGRATIONS,
 )
 FORMAT = newest_format(MIGRATIONS)
 

@@ -10,8 +10,9 @@ from coreto.wire.fast_requests import read_typed
 from coreto.wire.name_codes import NAME_CODE, hash_of
 from coreto.wire.names import printable
 from coreto.wire.refusal import RefusalError
+from coreto.wire.request_readers import READERS, Data, read_id, read_index
 from coreto.wire.server_list import SERVER_LIST_KEY
-from coreto.wire.services import READERS, Data, Incoming, Level, Refused, Shape, read_id, read_index
+from coreto.wire.services import Incoming, Level, Refused, Shape
 from coreto.wire.timestamps import TimestampKind, read_clock, timestamp_kind, write_timestamp
 
 _LEVELS: dict[object, Level] = {None: "session", "local": "local", "session": "session", "linear": "linear"}

@@ -12,7 +12,8 @@ from coreto.wire.codec import MALFORMED
 from coreto.wire.name_codes import hash_of
 from coreto.wire.names import clean_channel, clean_name, clean_text
 from coreto.wire.refusal import RefusalError
-from coreto.wire.services import AnyRequest, DirectText, Incoming, Level, PublishText, Shape, read_id, read_index
+from coreto.wire.request_readers import read_id, read_index
+from coreto.wire.services import AnyRequest, DirectText, Incoming, Level, PublishText, Shape
 from coreto.wire.timestamps import as_clock, timestamp_kind
 
 

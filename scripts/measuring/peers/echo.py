@@ -15,7 +15,7 @@ import msgpack
 import zmq
 
 from coreto.net.sockets import make_context
-from coreto.roles.proxy import ProxyRole
+from coreto.roles.libzmq_proxy import ProxyRole
 from coreto.wire.envelope import read, write
 from coreto.wire.publication import Publication, write_publication
 from coreto.wire.services import PublishText

@@ -4,7 +4,7 @@ import argparse
 import json
 
 from coreto.cli.about import selftest
-from coreto.net.security import ZapHandler
+from coreto.net.zap_handler import ZapHandler
 from tests.support.program import run
 
 SECONDS = 90.0

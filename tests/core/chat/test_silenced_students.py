@@ -9,7 +9,7 @@ from coreto.core.reference.registry import Registry
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import ClockSet
 from coreto.texts import Catalogue
-from coreto.wire.services import READERS
+from coreto.wire.request_readers import READERS
 from tests.core.chat.classes import ANAS, BIAS, MINE, OTHER, Room
 from tests.support.machines import ROUTE, request
 

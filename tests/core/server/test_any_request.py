@@ -10,7 +10,7 @@ import pytest
 from coreto.core.effects import ReplyTo
 from coreto.core.settings import DEFAULTS
 from coreto.wire.envelope import read
-from coreto.wire.services import READERS
+from coreto.wire.request_readers import READERS
 from tests.core.server.chatting import Town
 
 REQUESTS = 20_000

@@ -8,7 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from coreto.launcher.data.key_file import KEY_FILE, KeyFileError, keep_key, own_key, own_secret, read_key
-from coreto.net.security import OwnerSecret, make_key
+from coreto.net.owner_secret import OwnerSecret
+from coreto.net.security import make_key
 from tests.support.systems import needs_file_modes
 
 

@@ -14,9 +14,9 @@ from coreto.launcher.admin.requests import Events, InForce
 from coreto.launcher.lab import joined, reporting
 from coreto.launcher.lab.joined import JoinedServers
 from coreto.launcher.lab.reporting import MESSAGES_PER_REPORT, EventBatch, RemoteClock, Reporting
+from coreto.net.owner_secret import OwnerSecret
 from coreto.net.request_frames import DELIMITER
 from coreto.net.role_commands import PutFaults, decode_command, encode_command
-from coreto.net.security import OwnerSecret
 from coreto.net.sockets import connected_socket
 from coreto.net.worker import RESUME
 from tests.support.sockets import free_address

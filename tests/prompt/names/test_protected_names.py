@@ -12,7 +12,7 @@ from prompt_toolkit.input import create_pipe_input
 from coreto.client import RefusedError
 from coreto.client.chat import NetworkChat
 from coreto.launcher.admin.control_client import ControlClient
-from coreto.net.security import OwnerSecret
+from coreto.net.owner_secret import OwnerSecret
 from coreto.output.render import render
 from coreto.prompt.chat.saved_users import FileMemory
 from coreto.prompt.interpreter.execute import execute

@@ -11,7 +11,7 @@ from coreto.tools.check.dialects import name_keys, other_publications, outcome_o
 from coreto.tools.check.program_record import Act, Exchange, Message, body_of
 from coreto.wire.dialect import read_dialect
 from coreto.wire.publication import Publication
-from coreto.wire.services import READERS
+from coreto.wire.request_readers import READERS
 from tests.tools.check.recordings import asked, each, good
 
 

@@ -15,8 +15,9 @@ from coreto.cli.statuses import FAILED
 from coreto.cli.teaching.scenario import STATUSES, PromptRunner, report_data, report_lines
 from coreto.journal.sink import nowhere
 from coreto.net.own_address import LOOPBACK
-from coreto.net.security import ZapHandler, make_key
+from coreto.net.security import make_key
 from coreto.net.sockets import connected_socket, end_context, inner_socket, make_context
+from coreto.net.zap_handler import ZapHandler
 from coreto.output.control_characters import visible, write_lines
 from coreto.teaching.scenarios.reading import read
 from coreto.teaching.scenarios.run import RunOptions, run_scenario

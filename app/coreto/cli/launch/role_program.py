@@ -47,9 +47,10 @@ from coreto.net.own_address import (
     with_host,
 )
 from coreto.net.role_commands import HostChanged, decode_command, encode_command
-from coreto.net.security import PEER_PORT_STEP, ZapHandler
+from coreto.net.security import PEER_PORT_STEP
 from coreto.net.sockets import AddressError, end_context, make_context, mark_restarted, was_bound
 from coreto.net.worker import STOP, KilledError, Worker
+from coreto.net.zap_handler import ZapHandler
 from coreto.roles.role import HaltError
 from coreto.roles.server import ServerRole
 from coreto.texts import ExplainedError, _

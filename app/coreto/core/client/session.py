@@ -25,7 +25,8 @@ import msgspec
 from coreto.core.client.round_trips import RoundTrips
 from coreto.core.settings import Settings
 from coreto.wire.envelope import is_failure
-from coreto.wire.services import READS, WRITES, read_index
+from coreto.wire.request_readers import read_index
+from coreto.wire.services import READS, WRITES
 
 RETRY_PAUSE = 0.2
 """Seconds before a refused request is retried."""

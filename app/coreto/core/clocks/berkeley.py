@@ -37,7 +37,8 @@ from coreto.journal.events import ClockJumped, ClockReading, ClockRound, ClockSe
 from coreto.wire.log import Epoch
 from coreto.wire.names import printable
 from coreto.wire.peer import ClockAdjust, ClockReply, ClockRequest
-from coreto.wire.services import Clock, ListServers, read_address
+from coreto.wire.request_readers import read_address
+from coreto.wire.services import Clock, ListServers
 from coreto.wire.timestamps import as_clock, as_seconds
 
 EXTERNAL_CLOCKS_MAX = 16

@@ -22,7 +22,8 @@ from typing import Any
 import msgspec
 
 from coreto.wire.log import APPLY_VERSION, Config, Voter
-from coreto.wire.services import Members, RankRequest, Request, read_address
+from coreto.wire.request_readers import read_address
+from coreto.wire.services import Members, RankRequest, Request
 
 RETRY_INTERVAL = 0.3
 """Seconds between two rounds of requests. The pause between requests to servers doubles each time."""

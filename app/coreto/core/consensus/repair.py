@@ -35,7 +35,8 @@ from coreto.core.interfaces import DamagedRange, LogView
 from coreto.journal.events import LogDamaged, LogMended
 from coreto.wire.log import Batch, Epoch, Voter, is_intact
 from coreto.wire.peer import Join, PeerMessage, RepairReply, RepairRequest
-from coreto.wire.services import ListServers, read_address
+from coreto.wire.request_readers import read_address
+from coreto.wire.services import ListServers
 
 RETRY_INTERVAL = 0.2
 """Seconds between two requests to all peers."""

@@ -18,7 +18,8 @@ from coreto.core.consensus.replica import Replica, Role
 from coreto.core.effects import Connect
 from coreto.wire.broker_messages import Ready
 from coreto.wire.log import Config, Epoch, Voter
-from coreto.wire.services import Heartbeat, ListServers, RankRequest, read_address
+from coreto.wire.request_readers import read_address
+from coreto.wire.services import Heartbeat, ListServers, RankRequest
 
 LIST_RETRY_INTERVAL = 0.2
 """Seconds between two requests for the list of servers while the address of a voter is unknown."""

@@ -18,8 +18,9 @@ from coreto.core.settings import DEFAULTS, Settings
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.config.addresses import Addresses
 from coreto.net.own_address import EVERY_INTERFACE
+from coreto.net.owner_secret import OwnerSecret
 from coreto.net.role_commands import Follow
-from coreto.net.security import ClusterKey, OwnerSecret
+from coreto.net.security import ClusterKey
 from coreto.store.server import BootstrapRecord
 from coreto.wire.dialect import PLAIN, Format
 

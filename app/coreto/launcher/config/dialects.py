@@ -11,8 +11,9 @@ from msgspec.structs import replace
 from coreto.texts import _
 from coreto.wire.dialect import Dialect, DialectError, read_dialect
 from coreto.wire.publication import Publication, publication_maps
+from coreto.wire.request_readers import READERS
 from coreto.wire.schema import ALIASES
-from coreto.wire.services import READERS, AnyRequest
+from coreto.wire.services import AnyRequest
 
 if TYPE_CHECKING:
     from coreto.texts.toml_shape import Difference

@@ -14,8 +14,9 @@ from msgspec.structs import replace
 from coreto.core.settings import DEFAULTS, Settings
 from coreto.faults.fault import ControlRequest
 from coreto.net.own_address import host_of, with_host
+from coreto.net.owner_secret import OwnerSecret
 from coreto.net.role_commands import HostChanged, RecordMessages
-from coreto.net.security import ClusterKey, OwnerSecret
+from coreto.net.security import ClusterKey
 from coreto.roles.server import ServerAddresses
 from coreto.wire.dialect import Dialect
 

@@ -9,7 +9,8 @@ import stat
 from pathlib import Path
 
 from coreto.journal.new_file import keep_beside
-from coreto.net.security import ClusterKey, KeyCodeError, OwnerSecret, is_network_trusted, make_key, read_code
+from coreto.net.owner_secret import OwnerSecret
+from coreto.net.security import ClusterKey, KeyCodeError, is_network_trusted, make_key, read_code
 from coreto.store.files import has_modes, make_folder, make_private, move, sync_directory, write_whole
 from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import UnreadableError, read_file

@@ -25,10 +25,11 @@ from coreto.launcher.lab.reporting import KILL, START, EventBatch
 from coreto.launcher.supervision.child import ChildMarked, read_line
 from coreto.launcher.supervision.spawn import STOP_SECONDS
 from coreto.net.crash_log import log_crash
+from coreto.net.owner_secret import OwnerSecret
 from coreto.net.port_pair import bind_port_pair
 from coreto.net.request_frames import UnframedError, split
 from coreto.net.role_commands import ReportConfirmed, encode_command
-from coreto.net.security import ClusterKey, OwnerSecret
+from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context, Frames, Socket, inner_socket, send
 from coreto.net.worker import PAUSE, RESUME, STOP, Worker
 from coreto.wire.codec import MALFORMED

@@ -17,8 +17,8 @@ from coreto.launcher.data.key_file import TEACHER_KEY_FILE, own_key
 from coreto.launcher.data.lab_state import LabFile, LabState, read_lab_state
 from coreto.launcher.lab.first_machine import LabServerCaller, new_tie_break, roles_at, sealing_key
 from coreto.net.role_commands import Follow
-from coreto.net.security import ZapHandler
 from coreto.net.sockets import Context
+from coreto.net.zap_handler import ZapHandler
 
 
 class ClaimantDriver:

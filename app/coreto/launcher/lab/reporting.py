@@ -30,8 +30,9 @@ from coreto.journal.events import AnyEvent
 from coreto.journal.traffic_events import Traffic
 from coreto.launcher.supervision.child import ChildMarked
 from coreto.net.own_address import with_host
+from coreto.net.owner_secret import OwnerSecret
 from coreto.net.role_commands import PutFaults, ReportConfirmed, decode_command, encode_command
-from coreto.net.security import ClusterKey, OwnerSecret, inner_address
+from coreto.net.security import ClusterKey, inner_address
 from coreto.net.sockets import Context, Socket, connected_socket, send
 from coreto.net.worker import RESUME, Worker
 

@@ -29,7 +29,7 @@ from coreto.launcher.config.addresses import PAGE, Addresses
 from coreto.launcher.supervision.restarts import Restarts
 from coreto.launcher.supervision.spawn import STOP_SECONDS, ChildProcess
 from coreto.net.own_address import LOOPBACK
-from coreto.net.security import OwnerSecret
+from coreto.net.owner_secret import OwnerSecret
 from coreto.net.threads import ThreadError, ThreadGroup
 from coreto.page.hosting.process_pipes import STATE_EVENTS_MAX, EventQueue, Fetch, Setup, lend, listen
 from coreto.page.web.access_keys import KEY_HEADER, Keys

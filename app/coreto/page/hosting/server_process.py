@@ -21,7 +21,7 @@ from coreto.client.errors import ClientError
 from coreto.client.inbox import InboxWorker
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.supervision.spawn import write_line
-from coreto.net.security import OwnerSecret
+from coreto.net.owner_secret import OwnerSecret
 from coreto.net.sockets import Context, connected_socket, end_context, make_context, receive_all
 from coreto.net.threads import ThreadGroup
 from coreto.page.chat.routes import ChatDesk

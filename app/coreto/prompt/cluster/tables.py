@@ -14,7 +14,7 @@ from coreto.output.results import Column, Done, Fact, Rows
 from coreto.prompt.cluster.state import ABSENT, PARTS, STANDINGS, ClusterView, Standing
 from coreto.texts import N_, _
 from coreto.texts.quantities import write_shift
-from coreto.wire.services import read_address
+from coreto.wire.request_readers import read_address
 
 STATUS_LABELS = {
     "server": N_("answered by"),

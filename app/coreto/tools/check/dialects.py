@@ -24,7 +24,7 @@ from coreto.wire.codec import Encoding, encode
 from coreto.wire.dialect import PLAIN, Frames, Requests, read_dialect, write_in
 from coreto.wire.publication import SERVERS_TOPIC, Publication, publication_maps
 from coreto.wire.refusal import RefusalError
-from coreto.wire.services import READERS
+from coreto.wire.request_readers import READERS
 
 Values = dict[str, Any]
 """The content of a dialect file."""

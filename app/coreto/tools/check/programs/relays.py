@@ -25,7 +25,8 @@ from coreto.wire.codec import UndecodableError
 from coreto.wire.dialect import PLAIN, Dialect, write_in
 from coreto.wire.envelope import read, read_reply, write
 from coreto.wire.publication import read_publication
-from coreto.wire.services import READERS, Shape
+from coreto.wire.request_readers import READERS
+from coreto.wire.services import Shape
 
 REQUEST_SECONDS = 0.01
 """Pause after each request, so that a bot without pauses does not fill the record."""

@@ -13,7 +13,7 @@ from coreto.tools.check.rules.rule import Rule
 from coreto.tools.check.rules.screen_rules import C10, C11, C12, C13, C14, C15, COMPLAINT
 from coreto.wire.limits import CLOCK_MAX
 from coreto.wire.names import printable
-from coreto.wire.services import READERS
+from coreto.wire.request_readers import READERS
 
 ROUNDS_TO_ONE_MAX = 6
 """A bot that sends more rounds in a row to one channel does not choose. Among 8 channels, chance does that 4 times in a

@@ -1,0 +1,97 @@
+"""Applies injected network faults to one direction of a link: delays, drops, duplicates and reorders messages."""
+
+from __future__ import annotations
+
+import math
+import random
+from collections import deque
+from collections.abc import Callable
+from typing import NamedTuple
+
+from coreto.faults.links import Delivery, FaultTable
+from coreto.net.sockets import QUEUE_MESSAGES, Frames
+from coreto.wire.message_head import service_of
+
+SEED = "coreto"
+"""Seed of the random numbers, combined with the names of both roles."""
+DELAYED_MAX = QUEUE_MESSAGES
+"""Maximum delayed messages in a lane; further ones are dropped."""
+OVERTAKEN_SECONDS = 0.15
+"""Maximum seconds that a message waits for the next one to overtake it. This is longer than the time between two
+heartbeats."""
+
+
+class _DelayedMessage(NamedTuple):
+    due_at: float
+    frames: Frames
+
+
+class _ReorderedMessage(NamedTuple):
+    """A message that waits for the next one to overtake it."""
+
+    waits_until: float
+    delivery: Delivery
+    frames: Frames
+
+
+class Lane:
+    """Applies the faults to the messages from `source` to `target`.
+
+    A delayed message also delays those after it. Only the fault `reorder` changes their order. Times are monotonic
+    seconds.
+    """
+
+    def __init__(self, faults: FaultTable, source: str, target: str) -> None:
+        self._faults = faults
+        self._source = source
+        self._target = target
+        self._random = random.Random(f"{SEED} {source} {target}")
+        self._delayed: deque[_DelayedMessage] = deque()
+        self._reordered: _ReorderedMessage | None = None
+
+    @property
+    def is_clear(self) -> bool:
+        """Whether a new message would be delivered immediately."""
+        return (
+            not self._delayed and self._reordered is None and not self._faults.affects_link(self._source, self._target)
+        )
+
+    def add(self, frames: Frames, now: float) -> None:
+        """Add a message; its last frame is the body."""
+        delivery = self._faults.decide(self._source, self._target, _service_reader(frames), self._random)
+        if not delivery.delays or len(self._delayed) >= DELAYED_MAX:
+            return
+        if delivery.overtaken and self._reordered is None:
+            self._reordered = _ReorderedMessage(now + OVERTAKEN_SECONDS, delivery, frames)
+            return
+        self._delay(delivery, frames, now)
+        self._release_reordered(now)
+
+    def pop_due(self, now: float) -> list[Frames]:
+        """Return the messages that are due, in order of arrival."""
+        if self._reordered is not None and self._reordered.waits_until <= now:
+            self._release_reordered(now)
+        messages = []
+        while self._delayed and self._delayed[0].due_at <= now:
+            messages.append(self._delayed.popleft().frames)
+        return messages
+
+    def deadline(self) -> float:
+        """Return the time at which the next message is due, or infinity if there is none."""
+        deadline = self._delayed[0].due_at if self._delayed else math.inf
+        if self._reordered is not None:
+            deadline = min(deadline, self._reordered.waits_until)
+        return deadline
+
+    def _release_reordered(self, now: float) -> None:
+        if self._reordered is not None:
+            self._delay(self._reordered.delivery, self._reordered.frames, now)
+            self._reordered = None
+
+    def _delay(self, delivery: Delivery, frames: Frames, now: float) -> None:
+        for delay in delivery.delays:  # one for each copy of the message
+            self._delayed.append(_DelayedMessage(now + delay, frames))
+
+
+def _service_reader(frames: Frames) -> Callable[[], str]:
+    return lambda: service_of(frames[-1])

@@ -1,0 +1,83 @@
+"""Proves that a program belongs to the user who runs the cluster.
+
+On loopback a cluster has no key, and every user of the computer can reach its ports. So the programs of one user share
+a secret that only this user can read. A program proves the secret in the routing id of its connection, which contains a
+nonce and a keyed hash of it. Servers ignore messages from peers on any other connection.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import hmac
+import secrets
+from collections.abc import Iterable
+
+import msgspec
+
+BROKER = "broker"
+"""Stands for the address of the broker in `OwnerSecret.new_peer_id`."""
+_PEER_ID_PREFIX = b"peer"
+"""The prefix of the routing ids from `new_peer_id`."""
+_PART_BYTES = 16
+"""Length of each of the two parts after the prefix of a routing id: a nonce, and the proof."""
+OWNER_ID_PREFIX = b"mine"
+"""The prefix of the routing ids from `new_routing_id`."""
+
+
+class OwnerSecret(msgspec.Struct, frozen=True):
+    """A secret that the programs of one user share on this computer.
+
+    Programs such as `coreto up` use it to prove to the broker that they belong to the user who runs the cluster.
+    """
+
+    secret: bytes
+
+    def __repr__(self) -> str:
+        return "OwnerSecret()"
+
+    def new_peer_id(self, address: str) -> bytes:
+        """Return a routing id for a connection to `address`. The id proves that this program knows the secret of the
+        cluster's owner."""
+        nonce = secrets.token_bytes(_PART_BYTES)
+        return _PEER_ID_PREFIX + nonce + self._proof(nonce, address)
+
+    def is_valid_peer_id(self, routing_id: bytes, addresses: Iterable[str]) -> bool:
+        """Whether a program that knows the owner's secret has created this routing id for one of these addresses."""
+        if not has_proof(routing_id):
+            return False
+        payload = routing_id.removeprefix(_PEER_ID_PREFIX)
+        nonce = payload[:_PART_BYTES]
+        proof = payload[_PART_BYTES:]
+        return any(hmac.compare_digest(proof, self._proof(nonce, address)) for address in addresses)
+
+    def new_routing_id(self, machine: str = "") -> bytes:
+        """Return a routing id which proves that a program belongs to the owner of the cluster.
+
+        `machine`: the address of the computer for which the program forwards requests, or an empty string if the
+        program sends its own requests.
+        """
+        nonce = secrets.token_bytes(_PART_BYTES)
+        return OWNER_ID_PREFIX + nonce + self._proof(nonce, f"window {machine}") + machine.encode()
+
+    def machine_of(self, routing_id: bytes) -> str | None:
+        """Return the `machine` in a routing id from `new_routing_id`, or None for any other routing id."""
+        if not routing_id.startswith(OWNER_ID_PREFIX):
+            return None
+        payload = routing_id.removeprefix(OWNER_ID_PREFIX)
+        nonce = payload[:_PART_BYTES]
+        proof = payload[_PART_BYTES : 2 * _PART_BYTES]
+        machine = payload[2 * _PART_BYTES :].decode("ascii", "replace")
+        is_valid = hmac.compare_digest(proof, self._proof(nonce, f"window {machine}"))
+        return machine if is_valid else None
+
+    def _proof(self, nonce: bytes, address: str) -> bytes:
+        """Return a proof that we know the owner's secret. For a TCP address, the proof is valid only for its port."""
+        # Both ends know the port. On another port, a stolen proof is worthless.
+        scope = address.rpartition(":")[2] if address.startswith("tcp:") else address
+        return hashlib.blake2b(nonce + scope.encode(), key=self.secret, digest_size=_PART_BYTES).digest()
+
+
+def has_proof(routing_id: bytes) -> bool:
+    """Whether a routing id comes from `OwnerSecret.new_peer_id`, with the secret of any user. Those of the first
+    version of Coreto do not."""
+    return routing_id.startswith(_PEER_ID_PREFIX)

@@ -1,0 +1,180 @@
+"""The fast proxy, for servers that run in this process: libzmq forwards the publications, without Python.
+
+But libzmq's proxy cannot detect a message that never ends. So publishers on TCP connections use a separate socket, in a
+second thread (`TcpRelay`).
+"""
+
+from __future__ import annotations
+
+import contextlib
+import struct
+from collections.abc import Callable, Sequence
+
+import zmq
+
+from coreto.journal.sink import Sink, nowhere
+from coreto.net.connection_limiter import ConnectionLimiter, default_limits
+from coreto.net.role_commands import Mark, RecordHeartbeats, RecordMessages, decode_command
+from coreto.net.sockets import Context, Socket, bound_socket, connected_socket, inner_socket, send
+from coreto.net.worker import IDLE_SECONDS, PAUSE, RESUME, STOP, Worker
+from coreto.roles.publication_reporter import PublicationReporter
+from coreto.roles.role import DRAIN_MAX, Role
+
+_LIBZMQ_COMMANDS = {STOP: b"TERMINATE", PAUSE: b"PAUSE", RESUME: b"RESUME"}
+"""The worker's commands, as libzmq's steerable proxy expects them. The proxy stops if it receives any other message."""
+_STATISTICS_COMMAND = b"STATISTICS"
+"""Requests libzmq's counters. The reply has one frame for each."""
+_COUNTER = struct.Struct("=Q")
+_FRAMES_SENT_INDEX = 6
+"""The position of the counter for frames sent to subscribers."""
+FRAMES_PER_PUBLICATION = 2
+"""Frames of a publication: its topic and its body."""
+REPORT_SECONDS = 0.1
+"""Seconds between two reports of how many publications were sent, while there are some or somebody watches."""
+ANSWER_MS = 20
+"""Maximum wait for the counters, in milliseconds."""
+BYTE_COUNT_RESET_SECONDS = 3600.0
+"""Seconds after which the bytes from each subscriber are counted from 0 again. Until then, all subscriptions of one
+subscriber count as one message."""
+
+
+class TcpRelay(Role):
+    """A thread beside libzmq's proxy, for the jobs that this cannot do.
+
+    It receives publications over TCP and passes them on, and it reports how many publications were sent. It also closes
+    the connections of subscribers if there are too many, or if one sends an endless message.
+    """
+
+    def __init__(
+        self,
+        context: Context,
+        addresses: Sequence[str],
+        proxy_address: str,
+        subscribers: ConnectionLimiter,
+        reporter: PublicationReporter,
+        count_sent: Callable[[], int],
+    ) -> None:
+        """`proxy_address`: where the proxy receives publications. `count_sent` returns how many publications the proxy
+        has sent to subscribers."""
+        super().__init__("proxy-entrance", context)
+        self._addresses = addresses
+        self._proxy_address = proxy_address
+        self._subscribers = subscribers
+        self._reporter = reporter
+        self._count_sent = count_sent
+        self._reported_count = 0
+        self._next_reset = self._next_report = 0.0
+
+    def open(self) -> None:
+        """Bind the addresses for publishers, and subscribe to everything."""
+        publishers = inner_socket(self._context, zmq.SUB, self._addresses, "--xsub", None, guard=self.guard)
+        self._publishers = self.listen(publishers)
+        publishers.subscribe(b"")
+        self._proxy = self.close_on_stop(connected_socket(self._context, zmq.PUB, self._proxy_address))
+        self._selector.add(self._subscribers.monitor, reports_sends=True)
+
+    def turn(self, ready: set[Socket], now: float) -> None:
+        for frames in self.receive(self._publishers, DRAIN_MAX):
+            send(self._proxy, frames)
+        self._subscribers.read_events()
+        if self._subscribers.is_short_of_files:
+            self.on_files_scarce()
+        if now >= self._next_reset:
+            self._next_reset = now + BYTE_COUNT_RESET_SECONDS
+            self._subscribers.limits.suspects.clear()
+        if self._subscribers.may_measure(now):
+            self._subscribers.measure(now, is_empty=True)
+        if self.detailed and now >= self._next_report:
+            previous_count = self._reported_count
+            self._reported_count = max(previous_count, self._count_sent())
+            self._reporter.report_sent(self._reported_count - previous_count)
+            is_watched = self._reported_count > previous_count or self.heartbeats.records_sent
+            self._next_report = now + (REPORT_SECONDS if is_watched else IDLE_SECONDS)
+
+    def deadline(self, now: float) -> float:
+        """Return the time of the next check of the subscribers' connections or of the next report, whichever is
+        earlier."""
+        report = self._next_report if self.detailed else float("inf")
+        return min(super().deadline(now), self._subscribers.next_measurement_at, report)
+
+
+class ProxyRole(Worker):
+    """Runs `zmq_proxy_steerable` of libzmq."""
+
+    def __init__(self, context: Context, xsub: Sequence[str], xpub: Sequence[str], sink: Sink = nowhere) -> None:
+        super().__init__("proxy", context)
+        self._reporter = PublicationReporter(sink)
+        self._xsub_addresses = xsub
+        self._xpub_addresses = xpub
+        self._tcp_relay: TcpRelay | None = None
+        self._subscribers: ConnectionLimiter | None = None
+
+    def open(self) -> None:
+        """Bind the addresses for publishers and subscribers. Publishers connect over TCP through a `TcpRelay`, which
+        limits their connections."""
+        tcp_addresses = [address for address in self._xsub_addresses if address.startswith("tcp:")]
+        inproc_addresses = [address for address in self._xsub_addresses if address not in tcp_addresses]
+        self._xsub = self.close_on_stop(inner_socket(self._context, zmq.XSUB, inproc_addresses, "--xsub", None))
+        self._xpub = self.close_on_stop(
+            bound_socket(
+                self._context,
+                zmq.XPUB,
+                self._xpub_addresses,
+                "--xpub",
+                from_clients=True,
+                guard=self._guard_subscribers,
+            )
+        )
+        assert self._subscribers is not None
+        if tcp_addresses or any(address.startswith("tcp:") for address in self._xpub_addresses):
+            self._tcp_relay = TcpRelay(
+                self._context,
+                tcp_addresses,
+                inproc_addresses[0],
+                self._subscribers,
+                self._reporter,
+                self._count_sent_publications,
+            )
+            self._tcp_relay.detailed = self.detailed
+            self._tcp_relay.heartbeats = self.heartbeats
+            self._tcp_relay.on_files_scarce = self.on_files_scarce
+            self._tcp_relay.on_failure = self.fail
+            self._tcp_relay.start()
+
+    def send_command(self, message: bytes) -> None:
+        """Translate a command for libzmq's proxy and send it. Commands that the proxy does not support are not sent."""
+        if message in _LIBZMQ_COMMANDS:
+            super().send_command(_LIBZMQ_COMMANDS[message])
+        elif isinstance(command := decode_command(message), Mark):
+            self.on_mark(command.number)
+        elif isinstance(command, RecordMessages | RecordHeartbeats) and self._tcp_relay is not None:
+            self._tcp_relay.send_command(message)
+
+    def close(self) -> None:
+        # The relay's thread uses the limiter, so that thread must end first.
+        if self._tcp_relay is not None:
+            self._tcp_relay.stop()
+            self._tcp_relay.join()
+        if self._subscribers is not None:
+            self._subscribers.close()
+
+    def _count_sent_publications(self) -> int:
+        """Return how many publications libzmq's proxy has sent to subscribers, or 0 if the proxy does not reply."""
+        counters: list[bytes] = []
+        with self._control_lock, contextlib.suppress(zmq.Again):
+            if self._control is not None and self.is_alive():
+                self._control.send(_STATISTICS_COMMAND, zmq.DONTWAIT)
+                while self._control.poll(0 if counters else ANSWER_MS):  # an earlier reply may have come late
+                    counters = self._control.recv_multipart()
+        if not counters:
+            return 0
+        (frames_sent,) = _COUNTER.unpack(counters[_FRAMES_SENT_INDEX])
+        return int(frames_sent) // FRAMES_PER_PUBLICATION
+
+    def _guard_subscribers(self, socket: Socket, addresses: Sequence[str]) -> None:
+        self._subscribers = ConnectionLimiter(self._context, socket, default_limits(addresses))
+
+    def loop(self, control: zmq.Socket[bytes]) -> None:
+        zmq.proxy_steerable(self._xsub, self._xpub, None, control)
+        if self._killed.is_set():
+            self.abort()

@@ -1,0 +1,19 @@
+"""Records the work of a proxy in the journal."""
+
+from __future__ import annotations
+
+from coreto.journal.recorder import Recorder
+from coreto.journal.sink import Sink
+from coreto.journal.traffic_events import Sent
+
+
+class PublicationReporter:
+    """Records in the journal how many publications were sent to subscribers."""
+
+    def __init__(self, sink: Sink) -> None:
+        self._recorder = Recorder("proxy", sink)
+
+    def report_sent(self, count: int) -> None:
+        """Record how many publications were sent since the last report."""
+        if count > 0:
+            self._recorder.note(Sent(role="proxy", peer="clients", kind="publication", count=count))
