@@ -144,7 +144,7 @@ def survey_servers(offline: OfflineFolder) -> tuple[list[FileSummary], dict[str,
 
     def stream_position(server: FileSummary) -> int:
         bookmark = bookmarks.get(server.folder.name)
-        return 0 if bookmark is None else bookmark.place
+        return 0 if bookmark is None else bookmark.stream_seq
 
     servers.sort(key=lambda server: (stream_position(server), server.last), reverse=True)
     return servers, problems
