@@ -1,4 +1,4 @@
-"""A doorkeeper closes connections above the limits, without an effect on the others."""
+"""A limiter closes connections above the limits, without an effect on the others."""
 
 import socket
 import sys
@@ -40,10 +40,10 @@ class Echo(Worker):
         )
 
     def _limit(self, socket, addresses):
-        door = self.guard(socket, addresses)
-        assert door is not None
-        self.doorkeeper = door
-        self.doorkeeper.limits = ConnectionLimits(MOST, MOST)
+        limiter = self.guard(socket, addresses)
+        assert limiter is not None
+        self.limiter = limiter
+        self.limiter.limits = ConnectionLimits(MOST, MOST)
 
     def turn(self, ready, now):
         for frames in self.receive(self._router, 10):
@@ -93,7 +93,7 @@ def is_answered(client):
 @closes_connections
 def test_connection_above_the_limit_is_closed_and_the_others_stay_open(come, echo):
     stay = [come() for _ in range(MOST)]
-    wait_until(lambda: len(echo.doorkeeper.limits) == MOST, "all are noted")
+    wait_until(lambda: len(echo.limiter.limits) == MOST, "all are noted")
     assert is_ended(come())
     for one in stay:
         one.settimeout(0.1)
@@ -108,7 +108,7 @@ def test_closed_connection_makes_room_for_another(context, come, address):
     with context.socket(zmq.DEALER) as client:
         client.connect(address)
         stay.pop().close()
-        wait_until(lambda: is_answered(client), "who waited at the door is served", SECONDS)
+        wait_until(lambda: is_answered(client), "the waiting client is served", SECONDS)
 
 
 def test_client_is_served_after_too_many_connections(context, come, address):
@@ -155,7 +155,7 @@ def test_one_machine_cannot_use_up_all_connections():
 def test_thousands_of_new_connections_do_not_block_other_sockets(context, address):
     """With a bounded queue of events, ZeroMQ's only I/O thread would block."""
     with bound_socket(context, zmq.ROUTER, (), "--bind") as router:
-        keeper = ConnectionLimiter(context, router, ConnectionLimits())
+        limiter = ConnectionLimiter(context, router, ConnectionLimits())
         bind(router, address, "--bind")
         host, port = address.removeprefix("tcp://").split(":")
         done = threading.Event()
@@ -166,7 +166,7 @@ def test_thousands_of_new_connections_do_not_block_other_sockets(context, addres
             client.send(b"does anybody carry?")
             assert other.poll(SECONDS * 1000)
             done.set()
-        keeper.close()
+        limiter.close()
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux reports the received bytes")
@@ -176,13 +176,13 @@ def test_thousands_of_new_connections_do_not_block_other_sockets(context, addres
 def test_flood_is_measured_again_at_once_and_only_for_a_while(context, monkeypatch, sent, pause):
     monkeypatch.setattr("coreto.net.connection_limiter._bytes_received", lambda _descriptor: sent)
     with bound_socket(context, zmq.ROUTER, (), "--bind") as router:
-        keeper = ConnectionLimiter(context, router, ConnectionLimits())
-        keeper.limits.add(1000, "a")
+        limiter = ConnectionLimiter(context, router, ConnectionLimits())
+        limiter.limits.add(1000, "a")
         for now, expected in ((1.0, pause), (1.05, pause), (2.0, MEASURE_SECONDS)):
-            keeper.measure(now, is_empty=True)
-            assert not keeper.may_measure(now + expected / 2)
-            assert keeper.may_measure(now + expected + 0.001)
-        keeper.close()
+            limiter.measure(now, is_empty=True)
+            assert not limiter.may_measure(now + expected / 2)
+            assert limiter.may_measure(now + expected + 0.001)
+        limiter.close()
 
 
 @pytest.mark.skipif(not hasattr(socket, "AF_UNIX"), reason="the system has only TCP sockets")

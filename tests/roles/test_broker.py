@@ -79,11 +79,11 @@ def test_journal_omits_servers_started_by_another_system_user(context, launch, e
     who: dict[str, Any] = {"name": "s2", "replica": "id-s2", "cluster": "cluster", "incarnation": 1, "role": "follower"}
     ready = Ready(**who, epoch=EPOCH_ZERO, commit=0, applied=0, proof=owner.new_peer_id(BROKER))
     with (
-        FakeServer(context, address, "s1") as stranger,
+        FakeServer(context, address, "s1") as unproven_server,
         connected_socket(context, zmq.DEALER, address, queue_until_connected=True) as server,
     ):
-        stranger.ready()
-        assert not stranger.has_work()
+        unproven_server.ready()
+        assert not unproven_server.has_work()
         server.send(write_backend(ready))
         while not isinstance(event := events.get(timeout=SECONDS), Received):
             pass

@@ -18,8 +18,10 @@ from tests.support.waiting import wait_until
 
 def alone(context, addresses, settings=DEFAULTS):
     """A broker without servers of ours."""
-    fronts, foreign = [addresses[0]], [addresses[1]]
-    return BrokerRole(Shared(context, Catalogue("en"), settings=settings), fronts, [], external_backends=foreign)
+    fronts, external_backends = [addresses[0]], [addresses[1]]
+    return BrokerRole(
+        Shared(context, Catalogue("en"), settings=settings), fronts, [], external_backends=external_backends
+    )
 
 
 @pytest.fixture

@@ -154,16 +154,16 @@ def test_wrong_clock_of_the_coordinator_is_corrected(watch):
 
 def test_clock_of_an_external_server_is_set_to_an_absolute_time(watch, context, connect):
     watch.start({"s1": 0.0, "s2": 0.0})
-    with ForeignClock(context, 90.0) as foreign:
+    with ForeignClock(context, 90.0) as external:
         reference = connect(REFERENCE)
 
         def is_set():
-            reference.ask("heartbeat", user="node", address=foreign.address)
-            return abs(foreign.ahead) < 1.0
+            reference.ask("heartbeat", user="node", address=external.address)
+            return abs(external.ahead) < 1.0
 
-        wait_until(is_set, "the foreign clock is right", 30.0)
-        assert any("time" in data for data in foreign.asked)
-        assert all("adjust" not in data and data.get("time", 1.0) is not None for data in foreign.asked)
+        wait_until(is_set, "the external clock is right", 30.0)
+        assert any("time" in data for data in external.asked)
+        assert all("adjust" not in data and data.get("time", 1.0) is not None for data in external.asked)
         rows = [row for found in watch.complete() for row in found.clocks if row.name == "node"]
         assert any(row.left_out == "foreign" and round(row.offset or 0.0) == 90 for row in rows)
         assert watch.apart() <= watch.allowed("s1", "s2")
@@ -171,12 +171,12 @@ def test_clock_of_an_external_server_is_set_to_an_absolute_time(watch, context, 
 
 def test_unresponsive_external_server_does_not_delay_clock_synchronization(watch, context, connect):
     watch.start({"s1": 0.0, "s2": 5.0})
-    with ForeignClock(context, 90.0) as foreign:
-        foreign.silent = True
+    with ForeignClock(context, 90.0) as external:
+        external.silent = True
         reference = connect(REFERENCE)
 
         def was_left_out():
-            reference.ask("heartbeat", user="node", address=foreign.address)
+            reference.ask("heartbeat", user="node", address=external.address)
             watch.read_events()
             found = [row for found in watch.rounds for row in found.clocks if row.name == "node"]
             return len(found) >= 2 and {row.left_out for row in found} == {"no_answer"}

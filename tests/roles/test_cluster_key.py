@@ -103,10 +103,10 @@ def publisher(guarded, proxy, reader, key):
 @pytest.mark.parametrize("kind", INTRUDERS)
 def test_publication_without_the_cluster_key_is_refused(guarded, proxy, reader, publisher, key, kind):
     moment = threading.Event()
-    with intruder(guarded, zmq.PUB, proxy[0], kind, key) as stranger:
+    with intruder(guarded, zmq.PUB, proxy[0], kind, key) as external:
         for _ in range(ATTEMPTS):  # even an accepted publisher needs a moment until it knows the subscriber
             moment.wait(WAIT_MS / 1000 / ATTEMPTS)
-            stranger.send_multipart((b"geral", b"forged"))
+            external.send_multipart((b"geral", b"forged"))
             publisher.send_multipart((b"geral", b"from inside"))
             assert reader.poll(ARRIVE_MS)
             assert reader.recv_multipart() == [b"geral", b"from inside"]
@@ -141,18 +141,18 @@ def listed(guarded, reference, key):
 
 @pytest.mark.parametrize("kind", INTRUDERS)
 def test_reference_port_for_servers_refuses_programs_without_the_cluster_key(guarded, reference, listed, key, kind):
-    with intruder(guarded, zmq.DEALER, inner_address(reference, key), kind, key) as stranger:
-        told(stranger, "rank", user="s2", address="tcp://evil:1")
-        assert not stranger.poll(WAIT_MS)
+    with intruder(guarded, zmq.DEALER, inner_address(reference, key), kind, key) as external:
+        told(external, "rank", user="s2", address="tcp://evil:1")
+        assert not external.poll(WAIT_MS)
     with PlainClient(guarded, reference) as anybody:
         assert [row["name"] for row in anybody.ask("list")["list"]] == ["s1"]
 
 
 def test_server_without_the_cluster_key_is_listed_but_cannot_change_members(guarded, reference, listed):
-    with PlainClient(guarded, reference) as stranger:
-        assert "--join" in stranger.ask("heartbeat", user="s1", address="tcp://evil:1")["description"]
-        assert stranger.ask("rank", user="foreign", address="tcp://f:1")["rank"] == 2
-        rows = stranger.ask("list")["list"]
+    with PlainClient(guarded, reference) as external:
+        assert "--join" in external.ask("heartbeat", user="s1", address="tcp://evil:1")["description"]
+        assert external.ask("rank", user="foreign", address="tcp://f:1")["rank"] == 2
+        rows = external.ask("list")["list"]
     assert [(row["name"], row["address"]) for row in rows] == [("s1", "h:1"), ("foreign", "f:1")]
 
 
@@ -199,9 +199,9 @@ def test_peer_messages_without_the_cluster_key_are_refused(guarded, server, aske
 
 
 def test_peer_message_on_the_open_port_is_refused_as_malformed(guarded, server, asker):
-    with RawClient(guarded, server.address) as stranger:
+    with RawClient(guarded, server.address) as external:
         for frame in forged():
-            assert read_reply(stranger.exchange(frame)[-1])[1]["status"] == "erro"
+            assert read_reply(external.exchange(frame)[-1])[1]["status"] == "erro"
     status = asker.ask("status")
     assert (status["role"], status["promised"]) == ("coordinator", 1)
 

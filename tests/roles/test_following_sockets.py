@@ -32,11 +32,11 @@ def test_server_that_publishes_nothing_closes_its_connection_to_the_former_proxy
     key, base = make_key(), free_base_port()
     own, proxy, unused = (f"tcp://127.0.0.1:{base + offset}" for offset in range(3))
     with ending_context() as context:
-        gatekeeper, server = ZapHandler(context, key), IdleServer("s1", context)
+        zap_handler, server = ZapHandler(context, key), IdleServer("s1", context)
         server.addresses = ServerAddresses(
             bind=[own], advertise=own, reference=unused, broker="", proxy=proxy, proxy_sub="", peers={}, key=key
         )
-        gatekeeper.start()
+        zap_handler.start()
         with (
             inner_socket(context, zmq.XSUB, [proxy], "", key) as former,
             former.get_monitor_socket(zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_DISCONNECTED) as events,
@@ -52,4 +52,4 @@ def test_server_that_publishes_nothing_closes_its_connection_to_the_former_proxy
                 former.disable_monitor()
                 server.stop()
                 server.join()
-                gatekeeper.stop()
+                zap_handler.stop()

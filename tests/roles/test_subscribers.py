@@ -107,8 +107,8 @@ def test_topic_limit_applies_to_subscribers_that_connect_while_others_subscribe(
     with contextlib.ExitStack() as stack, subscriber(context, address, b"geral"):
         for held in worker.held:
             stack.enter_context(held)
-        for door in worker._limiters.values():
-            stack.callback(door.close)
+        for limiter in worker._limiters.values():
+            stack.callback(limiter.close)
         assert listeners.socket.poll(ARRIVE_MS)
         turn = listeners.changes()
         assert next(turn) == b"\x01geral"

@@ -11,7 +11,7 @@ from coreto.wire.dialect import Publications, write_announcement_in
 from coreto.wire.publication import Announcement, read_announcement, write_announcement
 
 OURS = Announcement("s3", 3, 7, 1.7e9, 9, "c1")
-FOREIGN = {"coordinator": "s3", "timestamp": 1.7e9, "clock": 9}
+EXTERNAL = {"coordinator": "s3", "timestamp": 1.7e9, "clock": 9}
 
 
 def pack(value):
@@ -37,12 +37,12 @@ def test_own_announcement_can_be_read_back(frames):
 @pytest.mark.parametrize(
     "fields",
     [
-        {"service": "election", **FOREIGN},
-        {"service": "election", "data": FOREIGN},
-        FOREIGN,
-        {"data": FOREIGN},
-        {"data": {**FOREIGN, "clock": "9", "timestamp": 1.7e12}},
-        {**FOREIGN, "rank": "first", "epoch": -1},
+        {"service": "election", **EXTERNAL},
+        {"service": "election", "data": EXTERNAL},
+        EXTERNAL,
+        {"data": EXTERNAL},
+        {"data": {**EXTERNAL, "clock": "9", "timestamp": 1.7e12}},
+        {**EXTERNAL, "rank": "first", "epoch": -1},
     ],
     ids=lambda fields: str(sorted(fields)),
 )
@@ -74,14 +74,14 @@ def test_impossible_clock_in_an_announcement_is_ignored(clock):
         (b"servers",),
         (b"servers ",),
         (b"servers s3",),
-        (b"serversX", pack(FOREIGN)),
-        (b"geral", pack(FOREIGN)),
-        (b"servers", pack(FOREIGN), b""),
-        (b"servers", pack({"service": "publish", **FOREIGN})),
+        (b"serversX", pack(EXTERNAL)),
+        (b"geral", pack(EXTERNAL)),
+        (b"servers", pack(EXTERNAL), b""),
+        (b"servers", pack({"service": "publish", **EXTERNAL})),
         (b"servers", pack({"service": "election"})),
-        (b"servers", pack({**FOREIGN, "coordinator": ""})),
-        (b"servers", pack({**FOREIGN, "coordinator": "a\nb"})),
-        (b"servers", pack({**FOREIGN, "coordinator": 3})),
+        (b"servers", pack({**EXTERNAL, "coordinator": ""})),
+        (b"servers", pack({**EXTERNAL, "coordinator": "a\nb"})),
+        (b"servers", pack({**EXTERNAL, "coordinator": 3})),
         (b"servers", pack(["s3"])),
         (b"servers", b"\xc1"),
     ],

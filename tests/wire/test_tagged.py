@@ -13,7 +13,7 @@ class Come(msgspec.Struct, tag="come"):
     pass
 
 
-class Stranger(msgspec.Struct, tag="stranger"):
+class OfOtherFamily(msgspec.Struct, tag="stranger"):
     pass
 
 
@@ -30,7 +30,7 @@ def test_encoded_message_is_tagged_with_its_service():
 
 
 def test_message_from_a_different_protocol_is_not_decoded():
-    assert CODEC.read(CODEC.write(Stranger())) is None
+    assert CODEC.read(CODEC.write(OfOtherFamily())) is None
 
 
 def test_unknown_keys_are_ignored():

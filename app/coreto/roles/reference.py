@@ -63,10 +63,12 @@ class ReferenceRole(Role):
         clock = MachineClock()
         try:
             ranks = self._store.ranks()
-            genesis = self._store.initial_voters()
+            initial_voters = self._store.initial_voters()
         except DiskError as error:
             self._halt(error)
-        self._registry = Registry(ranks, genesis, clock, self._shared.settings, self._shared.catalogue, self._cluster)
+        self._registry = Registry(
+            ranks, initial_voters, clock, self._shared.settings, self._shared.catalogue, self._cluster
+        )
         self._bind()
 
     def _bind(self) -> None:

@@ -63,15 +63,17 @@ class WithoutCluster:
 class Founding(WithoutCluster):
     """Waits for the other servers of a new cluster (replication.md M0)."""
 
-    def __init__(self, name: str, replica: str, count: int, sockets: ServerSockets, catalogue: Catalogue) -> None:
-        """`count`: number of servers in the new cluster."""
+    def __init__(
+        self, name: str, replica: str, cluster_size: int, sockets: ServerSockets, catalogue: Catalogue
+    ) -> None:
+        """`cluster_size`: number of servers in the new cluster."""
         super().__init__(name, replica, sockets, catalogue)
-        self._count = count
-        self._bootstrap = ClusterBootstrap(name, replica, count, sockets.address)
+        self._cluster_size = cluster_size
+        self._bootstrap = ClusterBootstrap(name, replica, cluster_size, sockets.address)
 
     def status(self, _now: float) -> dict[str, Any]:
         """Return the number of servers that have arrived, and how many are expected."""
-        return {"present": self._bootstrap.present, "genesis": self._count}
+        return {"present": self._bootstrap.present, "genesis": self._cluster_size}
 
     def deadline(self) -> float:
         return self._bootstrap.deadline()
@@ -84,7 +86,7 @@ class Founding(WithoutCluster):
         for data in self._sockets.from_reference():
             bootstrap.on_answer(data)
         if bootstrap.announces_via_proxy:
-            self._receive_introductions()
+            self._receive_announcements()
         if bootstrap.is_excluded:
             raise StoreError(
                 _(
@@ -105,7 +107,7 @@ class Founding(WithoutCluster):
             if bootstrap.announces_via_proxy:
                 self._sockets.publish(BOOTSTRAP_TOPIC, msgspec.msgpack.encode(bootstrap.next_announcement()))
 
-    def _receive_introductions(self) -> None:
+    def _receive_announcements(self) -> None:
         for raw in self._sockets.from_topic(BOOTSTRAP_TOPIC):
             try:
                 self._bootstrap.on_announcement(msgspec.msgpack.decode(raw, type=MemberAnnouncement))
@@ -119,43 +121,43 @@ class Joining(WithoutCluster):
     def __init__(self, name: str, replica: str, reference: str, sockets: ServerSockets, catalogue: Catalogue) -> None:
         super().__init__(name, replica, sockets, catalogue)
         self._reference = reference
-        self._newcomer = ClusterDiscovery(time.monotonic())
+        self._discovery = ClusterDiscovery(time.monotonic())
         self._request_id = 0
 
     def status(self, _now: float) -> dict[str, Any]:
         """While the reference does not answer, return what `Founding` returns then."""
-        return {"present": 0} if self._newcomer.waits_for_reference else {}
+        return {"present": 0} if self._discovery.waits_for_reference else {}
 
     def deadline(self) -> float:
-        return self._newcomer.deadline()
+        return self._discovery.deadline()
 
     def turn(self, ready: set[Socket], now: float) -> None:
         """Ask the servers on the reference's list for the id and the initial voters of their cluster. Raise
         `StoreError` if no cluster is found, or if this server cannot join it."""
-        newcomer = self._newcomer
+        discovery = self._discovery
         self._refuse_requests()
         for data in self._sockets.from_reference():
             if isinstance(data.get("list"), list):
-                newcomer.on_list(data["list"])
-        for _number, data in self._sockets.from_external_peers(ready):
-            newcomer.on_members(data)
-        if newcomer.initial_config is not None:
+                discovery.on_list(data["list"])
+        for _request_id, data in self._sockets.from_external_peers(ready):
+            discovery.on_members(data)
+        if discovery.initial_config is not None:
             self.bootstrap_record = BootstrapRecord(
-                self._name, self._replica, newcomer.cluster, newcomer.initial_config, 0
+                self._name, self._replica, discovery.cluster, discovery.initial_config, 0
             )
-        elif newcomer.has_other_version:
+        elif discovery.has_other_version:
             raise StoreError(Sentence("other_version"))
-        elif newcomer.has_timed_out(now) and newcomer.server_requests():
+        elif discovery.has_timed_out(now) and discovery.server_requests():
             raise StoreError(
                 _(
                     "The reference answers, but this machine cannot reach the servers at {addresses}. If that is not "
                     "the room's network (a VPN, for example), type /invite server {host} on the first machine. "
                     "Otherwise check its firewall with `coreto doctor`.",
-                    addresses=", ".join(address for address, _request in newcomer.server_requests()),
+                    addresses=", ".join(address for address, _request in discovery.server_requests()),
                     host=host_of(self._reference),
                 )
             )
-        elif newcomer.has_timed_out(now):
+        elif discovery.has_timed_out(now):
             raise StoreError(
                 _(
                     "No cluster was found through the reference {address}. Check that the cluster is running, that "
@@ -165,8 +167,8 @@ class Joining(WithoutCluster):
                     connected=self._sockets.reference_address,
                 )
             )
-        elif newcomer.begin_round_if_due(now, reaches_broker=self._sockets.reaches_broker()):
+        elif discovery.begin_round_if_due(now, reaches_broker=self._sockets.reaches_broker()):
             self._sockets.to_reference(ListServers(), *self._clock_and_timestamp())
-            for address, request in newcomer.server_requests():
+            for address, request in discovery.server_requests():
                 self._request_id += 1
                 self._sockets.to_member(address, self._request_id, request, *self._clock_and_timestamp())

@@ -203,15 +203,15 @@ class Serving:
                     self._store.persist(effect)
 
     def _receive_frequent(self, messages: list[AnyPeerMessage | RoutedRequest], now: float) -> None:
-        for item in messages:
-            if isinstance(item, PeerMessage):
-                taken = self.node.on_peer(item, now)
+        for message_or_request in messages:
+            if isinstance(message_or_request, PeerMessage):
+                taken = self.node.on_peer(message_or_request, now)
                 if self._traffic:
-                    self._traffic.from_peer(item, taken=taken)
+                    self._traffic.from_peer(message_or_request, taken=taken)
             else:
-                self._clients.on_request(item, now)
+                self._clients.on_request(message_or_request, now)
                 if self._traffic:
-                    _route, raw = item
+                    _route, raw = message_or_request
                     self._traffic.from_anybody(raw)
         for message in self._sockets.from_broker():
             self.node.on_backend(message, now)

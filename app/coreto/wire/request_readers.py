@@ -260,8 +260,8 @@ def _require_code(data: Data) -> None:
 
 def _read_places(data: Data) -> Places:
     ignored = data.get("ignored")
-    listed = ignored[:IGNORED_MAX] if isinstance(ignored, list) else []
-    names = tuple(name for name in listed if isinstance(name, str) and len(name) <= NAME_CHARACTERS)
+    first_ignored = ignored[:IGNORED_MAX] if isinstance(ignored, list) else []
+    names = tuple(name for name in first_ignored if isinstance(name, str) and len(name) <= NAME_CHARACTERS)
     return Places(_name(data, *_USER_KEYS), _natural_number(data, "after", 0) or 0, names)
 
 
