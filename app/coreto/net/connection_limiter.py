@@ -65,7 +65,7 @@ class ConnectionLimiter:
         """Messages read from the socket since the last measurement."""
         self.is_short_of_files = False
         """Whether a connection was refused because this process has too many open files."""
-        address = f"inproc://doorkeeper/{next(_monitor_numbers)}"
+        address = f"inproc://limiter/{next(_monitor_numbers)}"
         watched.monitor(address, zmq.EVENT_ACCEPTED | zmq.EVENT_DISCONNECTED)
         self.monitor = context.socket(zmq.PAIR)
         # Without a limit: a full queue would block the thread that serves all sockets of this process.

@@ -66,6 +66,7 @@ class GuardedProxyRole(Role):
         if self._view:
             self._translate(self._view)
             return
+        # Publications flow from the publishers to the subscribers, and subscriptions the other way.
         publications = self.receive_publications()
         for frames in publications:
             send(self._subscriptions.socket, frames)

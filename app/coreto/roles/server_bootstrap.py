@@ -125,7 +125,7 @@ class Joining(WithoutCluster):
         self._request_id = 0
 
     def status(self, _now: float) -> dict[str, Any]:
-        """While the reference does not answer, return what `Founding` returns then."""
+        """While the reference does not answer, report that no server is present, as `Founding` does."""
         return {"present": 0} if self._discovery.waits_for_reference else {}
 
     def deadline(self) -> float:
