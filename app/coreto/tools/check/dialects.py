@@ -104,8 +104,8 @@ def listed_names(reply: Content) -> list[str] | None:
 
 def with_synonyms(data: Mapping[str, object]) -> dict[str, object]:
     """Return the fields of a request, each also under the names that other programs use."""
-    others = {theirs: value for ours, value in data.items() for theirs in _REQUEST_SYNONYMS.get(ours, ())}
-    return {"user": "ana", **others, **data}
+    synonym_fields = {synonym: value for field, value in data.items() for synonym in _REQUEST_SYNONYMS.get(field, ())}
+    return {"user": "ana", **synonym_fields, **data}
 
 
 def server_name(data: Mapping[Any, Any]) -> str:
@@ -131,22 +131,22 @@ def coreto_service(word: str) -> str:
     """Return Coreto's name for a program's service; return an ambiguous or unknown name unchanged."""
     if word in READERS or says("further service", word):
         return word
-    return next((ours for ours, concepts in _SERVICES.items() if _fits(concepts, word)), word)
+    return next((service for service, concepts in _SERVICES.items() if _fits(concepts, word)), word)
 
 
-def learn(words: Requests, asked: Content) -> Requests:
-    """Return `words`, plus the service and field names in this request that differ from Coreto's."""
-    service = coreto_service(asked.service)
-    if service in WRITES and service != asked.service and len(asked.data.keys() - {"timestamp", "clock"}) < 2:
-        return words  # such as `get_messages`
-    if service != asked.service:
-        words = msgspec.structs.replace(words, services={**words.services, asked.service: service})
-    if service not in FIELDS or _is_understood(service, asked.data):
-        return words
-    missing = [field for field in FIELDS[service] if field not in asked.data]
-    others = [key for key in asked.data if isinstance(key, str) and key not in (*FIELDS[service], "timestamp", "clock")]
-    found = {key: field for field in missing for key in others if _fits(_FIELDS[field], key)}
-    return msgspec.structs.replace(words, keys={**found, **words.keys})
+def learn(dialect: Requests, request: Content) -> Requests:
+    """Return `dialect`, plus the service and field names in this request that differ from Coreto's."""
+    service = coreto_service(request.service)
+    if service in WRITES and service != request.service and len(request.data.keys() - {"timestamp", "clock"}) < 2:
+        return dialect  # such as `get_messages`
+    if service != request.service:
+        dialect = msgspec.structs.replace(dialect, services={**dialect.services, request.service: service})
+    if service not in FIELDS or _is_understood(service, request.data):
+        return dialect
+    missing_fields = [field for field in FIELDS[service] if field not in request.data]
+    other_keys = [key for key in request.data if isinstance(key, str) and key not in (*FIELDS[service], "timestamp", "clock")]
+    guessed_keys = {key: field for field in missing_fields for key in other_keys if _fits(_FIELDS[field], key)}
+    return msgspec.structs.replace(dialect, keys={**guessed_keys, **dialect.keys})
 
 
 def _is_understood(service: str, data: Mapping[Any, Any]) -> bool:
@@ -160,32 +160,32 @@ def _is_understood(service: str, data: Mapping[Any, Any]) -> bool:
 # Publications that a client may understand.
 
 
-def other_publications(item: Publication) -> Iterator[tuple[Values, Frames]]:
+def other_publications(publication: Publication) -> Iterator[tuple[Values, Frames]]:
     """Yield this publication in the formats of several other programs, each with the dialect for that format.
 
     Some publications contain every synonym of Coreto's keys, each with a different value. The client's output then
     shows which key the client reads (see `name_keys`).
     """
-    flat = publication_maps(item)[1]
-    for ours, synonyms in SYNONYMS.items():
-        flat |= {theirs: f"{flat[ours]}-{theirs}" for theirs in synonyms}
-    known = [values for values in map(find_dialect, dialect_names()) if "publications" in values]
+    fields = publication_maps(publication)[1]
+    for key, synonyms in SYNONYMS.items():
+        fields |= {synonym: f"{fields[key]}-{synonym}" for synonym in synonyms}
+    known_dialects = [values for values in map(find_dialect, dialect_names()) if "publications" in values]
     encodings: tuple[Encoding, ...] = ("msgpack", "json")
     for encoding in encodings:
-        frames = item.topic.encode(), encode({**flat, "data": flat}, encoding)
+        frames = publication.topic.encode(), encode({**fields, "data": fields}, encoding)
         yield {"publications": {"format": encoding}}, frames
-        for values in known:
-            wanted = {"publications": values["publications"] | {"format": encoding}}
-            yield wanted, write_in(read_dialect([wanted]).publications, item, None)
-    text: Values = {"publications": {"format": "text"}}
-    yield text, write_in(read_dialect([text]).publications, item, None)
+        for values in known_dialects:
+            candidate = {"publications": values["publications"] | {"format": encoding}}
+            yield candidate, write_in(read_dialect([candidate]).publications, publication, None)
+    text_dialect: Values = {"publications": {"format": "text"}}
+    yield text_dialect, write_in(read_dialect([text_dialect]).publications, publication, None)
 
 
-def name_keys(values: Values, item: Publication, printed: str) -> Values:
+def name_keys(values: Values, publication: Publication, output: str) -> Values:
     """Find out from a client's output which keys the client reads; return the dialect with these keys."""
-    shown = {"message": item.message, "user": item.user}
-    found = {ours: re.search(re.escape(value) + r"-(\w+)", printed) for ours, value in shown.items()}
-    keys = {ours: match[1] for ours, match in found.items() if match}
+    sent_values = {"message": publication.message, "user": publication.user}
+    matches = {key: re.search(re.escape(value) + r"-(\w+)", output) for key, value in sent_values.items()}
+    keys = {key: match[1] for key, match in matches.items() if match}
     return {**values, "publications": {**values["publications"], "keys": keys}} if keys else values
 
 
@@ -193,42 +193,42 @@ def name_keys(values: Values, item: Publication, printed: str) -> Values:
 
 
 def _reply_words(exchange: Exchange) -> Values:
-    status, keys, top, success = dict[str, str](), dict[str, str](), set[str](), ""
+    status, keys, top_level_keys, success = dict[str, str](), dict[str, str](), set[str](), ""
     for call in exchange.calls("broker", asked_by_program=False):
         service, data = body_of(call.asked).service, body_of(call.answer).data if call.answer else {}
-        theirs = data.get("status")
-        if call.answer and isinstance(theirs, str) and service in STATUSES and theirs not in STATUSES[service]:
-            status[STATUSES[service][0] if outcome_of(body_of(call.answer)) else "erro"] = theirs
+        sent_status = data.get("status")
+        if call.answer and isinstance(sent_status, str) and service in STATUSES and sent_status not in STATUSES[service]:
+            status[STATUSES[service][0] if outcome_of(body_of(call.answer)) else "erro"] = sent_status
         if service in ("users", "channels") and service not in data:
             keys.update((service, key) for key, value in data.items() if isinstance(value, list))
         fields = body_of(call.answer).fields if call.answer else {}
-        top |= {key for key in ("users", "channels", "status") if key in fields and key not in data}
+        top_level_keys |= {key for key in ("users", "channels", "status") if key in fields and key not in data}
         success = "success" if "success" in {**fields, **data} else success
-    return {"status": status, "keys": keys, "top": sorted(top), "success": success}
+    return {"status": status, "keys": keys, "top": sorted(top_level_keys), "success": success}
 
 
 def _wanted_keys(exchange: Exchange) -> Values:
     """Return the names of fields that a server's errors mention."""
     keys: dict[str, str] = {}
-    for act in exchange.acts("manner"):
-        for ours in FIELDS.get(act.words["service"], ()):
-            keys |= {key: ours for key in _REQUEST_SYNONYMS[ours] if f"'{key}'" in act.words["said"] and key != "user"}
+    for action in exchange.acts("manner"):
+        for field in FIELDS.get(action.words["service"], ()):
+            keys |= {key: field for key in _REQUEST_SYNONYMS[field] if f"'{key}'" in action.words["said"] and key != "user"}
     return {"keys": keys}
 
 
 def _publication_words(exchange: Exchange) -> Values:
-    words: Values = {"keys": {}, "services": {}}
-    for act in exchange.acts("published"):
-        found = exchange.publications(act.words["token"])
-        for content in (body_of(message) for message in found if topic_of(message) == act.words["topic"]):
+    dialect: Values = {"keys": {}, "services": {}}
+    for action in exchange.acts("published"):
+        publications = exchange.publications(action.words["token"])
+        for content in (body_of(message) for message in publications if topic_of(message) == action.words["topic"]):
             fields = content.data | {key: value for key, value in content.fields.items() if key != "data"}
-            text = next((key for key, value in fields.items() if act.words["token"] in str(value)), "")
-            if text:
-                words["format"] = content.encoding
-                words["keys"] |= {"message": text} if text != "message" else {}
-                if content.service not in ("", act.words["service"]):
-                    words["services"][act.words["service"]] = content.service
-    return words
+            text_key = next((key for key, value in fields.items() if action.words["token"] in str(value)), "")
+            if text_key:
+                dialect["format"] = content.encoding
+                dialect["keys"] |= {"message": text_key} if text_key != "message" else {}
+                if content.service not in ("", action.words["service"]):
+                    dialect["services"][action.words["service"]] = content.service
+    return dialect
 
 
 # The proposal.
@@ -237,22 +237,22 @@ def _publication_words(exchange: Exchange) -> Values:
 def propose(exchange: Exchange) -> str:
     """Return the content of a dialect file for the program, or an empty string if Coreto understands the program
     without one."""
-    asked = Requests()
+    request_dialect = Requests()
     for message in exchange.messages("broker", sent=True, program="client"):
-        asked = learn(asked, body_of(message))
+        request_dialect = learn(request_dialect, body_of(message))
     values: list[Values] = [json.loads(act.words["dialect"]) for act in exchange.happenings
                             if isinstance(act, Act) and "dialect" in act.words]  # fmt: skip
-    values.append({"requests": msgspec.to_builtins(asked)})
+    values.append({"requests": msgspec.to_builtins(request_dialect)})
     if exchange.acts("copy"):
         values.append({"requests": _wanted_keys(exchange)})
         values.append({"replies": _reply_words(exchange), "publications": _publication_words(exchange)})
-    found = msgspec.to_builtins(read_dialect(values))
-    usual = msgspec.to_builtins(PLAIN)
+    proposed = msgspec.to_builtins(read_dialect(values))
+    defaults = msgspec.to_builtins(PLAIN)
     lines: list[str] = []
     for table in ("requests", "replies", "publications"):
-        changed = {key: value for key, value in found[table].items() if value != usual[table][key]}
-        if changed:
-            lines += [f"[{table}]", *(f"{key} = {_toml(value)}" for key, value in changed.items())]
+        changed_values = {key: value for key, value in proposed[table].items() if value != defaults[table][key]}
+        if changed_values:
+            lines += [f"[{table}]", *(f"{key} = {_toml(value)}" for key, value in changed_values.items())]
     return "".join(f"{line}\n" for line in lines)
 
 

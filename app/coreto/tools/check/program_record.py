@@ -134,8 +134,8 @@ def meaning_of(message: Message) -> Content:
     """Return the content of a request, with the assignment's names for services and fields."""
     content = content_of(message.meant) if message.meant else body_of(message)
     data = content.data
-    others = {ours: data[key] for ours, keys in ALIASES.items() for key in keys if key in data and ours not in data}
-    return Content(content.encoding, content.fields, data | others) if others else content
+    aliased_fields = {field: data[key] for field, keys in ALIASES.items() for key in keys if key in data and field not in data}
+    return Content(content.encoding, content.fields, data | aliased_fields) if aliased_fields else content
 
 
 def topic_of(message: Message) -> str:
@@ -165,65 +165,65 @@ class Exchange(msgspec.Struct, frozen=True):
         """Return the messages that programs sent to the role `hop`, for example to the broker. If `sent` is false,
         return the messages that the programs received from this role."""
         return [
-            happening
-            for happening in self.happenings
-            if isinstance(happening, Message)
-            and (happening.hop, happening.sent) == (hop, sent)
-            and program in ("", happening.program)
+            entry
+            for entry in self.happenings
+            if isinstance(entry, Message)
+            and (entry.hop, entry.sent) == (hop, sent)
+            and program in ("", entry.program)
         ]
 
     def calls(self, hop: Hop, *, asked_by_program: bool = True) -> list[Call]:
         """Return the requests that programs sent to the role `hop`, for example to the broker, each with its reply. If
         `asked_by_program` is false, return the requests that the programs received from this role."""
-        found: list[Call] = []
-        waiting: dict[tuple[str, str], list[int]] = {}
+        calls: list[Call] = []
+        unanswered_by_connection: dict[tuple[str, str], list[int]] = {}
         for message in self.happenings:
             if not isinstance(message, Message) or message.hop != hop or message.excused:
                 continue
-            line = waiting.setdefault((message.program, message.connection), [])
+            unanswered = unanswered_by_connection.setdefault((message.program, message.connection), [])
             if message.sent == asked_by_program:
-                line.append(len(found))
-                found.append(Call(message, None))
-            elif line:
-                place = line.pop(0)  # the oldest request without a reply
-                found[place] = Call(found[place].asked, message)
-        return found
+                unanswered.append(len(calls))
+                calls.append(Call(message, None))
+            elif unanswered:
+                index = unanswered.pop(0)  # the oldest request without a reply
+                calls[index] = Call(calls[index].asked, message)
+        return calls
 
     def acts(self, name: str) -> list[Act]:
         """Return the checker's actions with this name."""
-        return [happening for happening in self.happenings if isinstance(happening, Act) and happening.name == name]
+        return [entry for entry in self.happenings if isinstance(entry, Act) and entry.name == name]
 
     @property
     def started(self) -> float:
         """The time of the latest start of the client."""
-        return max((act.time for act in self.acts("started")), default=0.0)
+        return max((action.time for action in self.acts("started")), default=0.0)
 
     def topics(self) -> list[str]:
         """Return every prefix that the client has subscribed to since its latest start."""
         since = self.started
-        return [one.topic for one in self.happenings if isinstance(one, Subscribed) and one.on and one.time >= since]
+        return [entry.topic for entry in self.happenings if isinstance(entry, Subscribed) and entry.on and entry.time >= since]
 
     def typed(self) -> list[str]:
-        return [happening.text for happening in self.happenings if isinstance(happening, Typed)]
+        return [entry.text for entry in self.happenings if isinstance(entry, Typed)]
 
     def publications(self, token: str) -> list[Message]:
         """Return the publications that contain a word."""
-        heard = (one for one in self.happenings if isinstance(one, Message) and one.hop == "proxy")
-        return [message for message in heard if any(token.encode() in frame for frame in message.frames)]
+        publications = (entry for entry in self.happenings if isinstance(entry, Message) and entry.hop == "proxy")
+        return [message for message in publications if any(token.encode() in frame for frame in message.frames)]
 
     def printed(self, since: float = 0.0, until: float = float("inf")) -> str:
         """Return the text that the client printed between the given times."""
         return "".join(
-            happening.text
-            for happening in self.happenings
-            if isinstance(happening, Printed) and happening.program == "client" and since <= happening.time <= until
+            entry.text
+            for entry in self.happenings
+            if isinstance(entry, Printed) and entry.program == "client" and since <= entry.time <= until
         )
 
     def ends(self, since: float = 0.0, until: float = float("inf")) -> Iterator[Ended]:
         """Yield each unexpected exit of a program between the given times."""
-        for happening in self.happenings:
-            if isinstance(happening, Ended) and happening.reason and since <= happening.time <= until:
-                yield happening
+        for entry in self.happenings:
+            if isinstance(entry, Ended) and entry.reason and since <= entry.time <= until:
+                yield entry
 
 
 def is_covered(topic: str, prefixes: Sequence[str]) -> bool:

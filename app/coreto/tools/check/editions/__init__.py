@@ -101,8 +101,8 @@ class Edition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         """Return a demand in the reader's language, with the edition's numbers in it."""
         numbers = msgspec.structs.asdict(self.numbers)
 
-        def fill(found: re.Match[str]) -> str:
-            return found[0] if numbers.get(found[1]) is None else f"{numbers[found[1]]:g}"
+        def fill(placeholder: re.Match[str]) -> str:
+            return placeholder[0] if numbers.get(placeholder[1]) is None else f"{numbers[placeholder[1]]:g}"
 
         return _PLACEHOLDER.sub(fill, _in_language(self.demands[demand].text))
 
@@ -119,9 +119,9 @@ def read_edition(name: str, part: int | None = None) -> Edition:
     path = Path(name).expanduser()
     try:
         if not path.is_file():
-            known = ", ".join(BUILT_IN)
+            built_in_names = ", ".join(BUILT_IN)
             raise EditionError(
-                _("There is no edition {name}. Choose {known}, or give the path of a file.", name=name, known=known)
+                _("There is no edition {name}. Choose {known}, or give the path of a file.", name=name, known=built_in_names)
             )
         edition = _own(read_toml_file(path, BYTES_MAX), path.stem)
     except TomlError as error:
@@ -159,35 +159,35 @@ def _built_in(name: str) -> dict[str, Any]:
 
 def _own(file: TomlFile, name: str) -> Edition:
     """Return a teacher's file on top of the edition that it is based on."""
-    own = file.values
-    base = {key: own[key] for key in _Base.__struct_fields__ if key in own}
-    file.refuse(differences(base, _Base))
-    based_on, without = base.get("based_on"), base.get("without", ())
+    file_values = file.values
+    base_settings = {key: file_values[key] for key in _Base.__struct_fields__ if key in file_values}
+    file.refuse(differences(base_settings, _Base))
+    based_on, without = base_settings.get("based_on"), base_settings.get("without", ())
     if based_on is not None and str(based_on) not in BUILT_IN:
         file.refuse([(("based_on",), _("based_on must be one of: {known}", known=", ".join(BUILT_IN)))])
-    file.refuse(_unknown((("without", place), demand) for place, demand in enumerate(without)))
+    file.refuse(_unknown((("without", index), demand) for index, demand in enumerate(without)))
     data = {} if based_on is None else _built_in(str(based_on))
     for demand in without:
         data.get("demands", {}).pop(demand, None)
-    data = _overlaid(data, own | {"name": str(own.get("name", "")).strip() or name})
+    data = _overlaid(data, file_values | {"name": str(file_values.get("name", "")).strip() or name})
     if not data.get("demands"):
         file.refuse([((), _("it has no demands. Begin it with this line: {line}", line='based_on = "2026"'))])
     file.refuse(differences(data, _Written))
     file.refuse(_mistakes(data))
-    return msgspec.convert({key: data[key] for key in data if key not in base}, Edition, str_keys=True)
+    return msgspec.convert({key: data[key] for key in data if key not in base_settings}, Edition, str_keys=True)
 
 
 def _overlaid(base: dict[str, Any], changes: dict[str, Any]) -> dict[str, Any]:
-    both = {key for key in changes if isinstance(changes[key], dict) and isinstance(base.get(key), dict)}
-    return base | changes | {key: _overlaid(base[key], changes[key]) for key in both}
+    shared_tables = {key for key in changes if isinstance(changes[key], dict) and isinstance(base.get(key), dict)}
+    return base | changes | {key: _overlaid(base[key], changes[key]) for key in shared_tables}
 
 
 def _unknown(demands: Iterable[tuple[Key, str]]) -> Iterator[Difference]:
-    known = sorted({demand for name in BUILT_IN for demand in _built_in(name)["demands"]})
+    known_demands = sorted({demand for name in BUILT_IN for demand in _built_in(name)["demands"]})
     for key, demand in demands:
-        if demand not in known:
+        if demand not in known_demands:
             yield key, _("Coreto cannot check a demand named {name}. It knows: {known}", name=printable(demand),
-                         known=", ".join(known))  # fmt: skip
+                         known=", ".join(known_demands))  # fmt: skip
 
 
 def _mistakes(data: dict[str, Any]) -> Iterator[Difference]:
@@ -196,16 +196,16 @@ def _mistakes(data: dict[str, Any]) -> Iterator[Difference]:
     yield from _unknown((("demands", name), name) for name in demands)
     if data.get("formats") == []:
         yield ("formats",), _("formats is empty")
-    numbers = [str(number) for number in range(1, PARTS_MAX + 1)]
+    valid_parts = [str(number) for number in range(1, PARTS_MAX + 1)]
     for part in parts:
-        if part not in numbers:
+        if part not in valid_parts:
             yield ("parts", part), _("the key of a part is a number from 1 to {limit}", limit=PARTS_MAX)
     texts: dict[Key, Text] = {("parts", part): text for part, text in parts.items()}
     for name, demand in demands.items():
         texts["demands", name, "text"] = demand["text"]
         if str(part := demand["part"]) not in parts:
-            what = _("the demand {name} is in part {part}, which [parts] lacks", name=printable(name), part=part)
-            yield ("demands", name, "part"), what
+            problem = _("the demand {name} is in part {part}, which [parts] lacks", name=printable(name), part=part)
+            yield ("demands", name, "part"), problem
     for key, text in texts.items():
         if isinstance(text, dict) and (not text or set(text) - set(LANGUAGES)):
             yield key, _("a text must be a string, or a table with the keys en and pt")

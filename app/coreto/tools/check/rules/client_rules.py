@@ -21,10 +21,10 @@ million."""
 
 
 def _requests(exchange: Exchange) -> list[Message]:
-    found = exchange.messages("broker", sent=True)
-    if not found:
+    requests = exchange.messages("broker", sent=True)
+    if not requests:
         raise NotSeenError
-    return found
+    return requests
 
 
 # What each request looks like.
@@ -57,11 +57,11 @@ C1 = Rule(
 
 def _names_fields(exchange: Exchange) -> Iterator[Finding]:
     requests = _requests(exchange)
-    used = {body_of(message).service for message in requests}
+    used_services = {body_of(message).service for message in requests}
     for message in requests:
-        service, meant = body_of(message).service, _service(message)
-        if meant in FIELDS and meant not in used:
-            sentence = _("The assignment calls this service '{right}', not '{service}'.", right=meant,
+        service, intended_service = body_of(message).service, _service(message)
+        if intended_service in FIELDS and intended_service not in used_services:
+            sentence = _("The assignment calls this service '{right}', not '{service}'.", right=intended_service,
                          service=printable(service))  # fmt: skip
             yield Finding(sentence, (message,), "service")
         elif service not in READERS:
@@ -75,9 +75,9 @@ def _field_problems(message: Message) -> Iterator[Finding]:
     service, data = body_of(message).service, body_of(message).data
     for field in FIELDS.get(service, ()):
         if field not in data:
-            there = ", ".join(f"'{printable(key)}'" for key in data) or _("none")
+            sent_fields = ", ".join(f"'{printable(key)}'" for key in data) or _("none")
             sentence = _("'{service}' needs the field '{field}'. Fields that you sent: {there}.", service=service,
-                         field=field, there=there)  # fmt: skip
+                         field=field, there=sent_fields)  # fmt: skip
             yield Finding(sentence, (message,), "data")
         elif not isinstance(data[field], str):
             sentence = _("The field '{field}' of '{service}' must be text, but it is {kind}.", field=field,
@@ -165,9 +165,9 @@ def _rises(exchange: Exchange) -> Iterator[Finding]:
             yield Finding(sentence, (before, after), "clock", "differs" if is_repeated else None)
     # Only the first reply is certainly far ahead. Later, a client that ignores replies may hit their value by chance.
     for earlier, later in list(_next_on_connection(calls))[:1]:
-        sent = number_at(body_of(later.asked))
-        if earlier.answer and sent is not None and sent == number_at(body_of(earlier.answer)):
-            sentence = _("A reply had the clock value {value}, and so had your next request.", value=sent)
+        request_clock = number_at(body_of(later.asked))
+        if earlier.answer and request_clock is not None and request_clock == number_at(body_of(earlier.answer)):
+            sentence = _("A reply had the clock value {value}, and so had your next request.", value=request_clock)
             yield Finding(sentence, (earlier.answer, later.asked), "clock")
 
 
@@ -193,24 +193,24 @@ C5 = Rule(
 
 def _follows_replies(exchange: Exchange) -> Iterator[Finding]:
     calls = exchange.calls("broker")
-    seen = False
+    has_compared = False
     for before, after in _next_on_connection(calls):
         assert before.answer is not None
-        got, sent = number_at(body_of(before.answer)), number_at(body_of(after.asked))
-        if got is None or sent is None or got <= (number_at(body_of(before.asked)) or 0):
+        reply_clock, request_clock = number_at(body_of(before.answer)), number_at(body_of(after.asked))
+        if reply_clock is None or request_clock is None or reply_clock <= (number_at(body_of(before.asked)) or 0):
             continue
-        seen = True
-        if sent <= got:
+        has_compared = True
+        if request_clock <= reply_clock:
             sentence = _(
                 "The clock value was {got} in the reply to {service}, and {sent} in your next request. "
                 "In the request it must be at least {least}.",
                 service=body_of(before.asked).service,
-                got=got,
-                sent=sent,
-                least=got + 1,
+                got=reply_clock,
+                sent=request_clock,
+                least=reply_clock + 1,
             )
             yield Finding(sentence, (before.answer, after.asked), "clock")
-    if not seen:
+    if not has_compared:
         raise NotSeenError
 
 
@@ -219,14 +219,14 @@ def _next_on_connection(calls: list[Call]) -> Iterator[tuple[Call, Call]]:
 
     That is so on one connection. It is also so for a client that opens a new connection for each request.
     """
-    is_one_each = len({call.asked.connection for call in calls}) == len(calls)
-    last: dict[str, Call] = {}
+    has_connection_per_request = len({call.asked.connection for call in calls}) == len(calls)
+    last_calls: dict[str, Call] = {}
     for call in calls:
-        line = call.asked.connection.partition(":")[0] if is_one_each else call.asked.connection
-        before = last.get(line)
-        if before is not None and before.answer is not None and before.answer.time < call.asked.time:
-            yield before, call
-        last[line] = call
+        sender = call.asked.connection.partition(":")[0] if has_connection_per_request else call.asked.connection
+        previous_call = last_calls.get(sender)
+        if previous_call is not None and previous_call.answer is not None and previous_call.answer.time < call.asked.time:
+            yield previous_call, call
+        last_calls[sender] = call
 
 
 _FOLLOW = N_("on receipt  clock = max(clock, received);  before sending  clock = clock + 1")
@@ -247,22 +247,22 @@ C6 = Rule(
 def _follows_publications(exchange: Exchange) -> Iterator[Finding]:
     if exchange.acts("bot") and not exchange.acts("lead shown"):
         raise NotDueError  # a bot need not read publications
-    for act in exchange.acts("lead shown"):
-        said = exchange.publications(act.words["token"])[:1]
-        later = [one for one in _requests(exchange) if float(act.words["since"]) <= one.time <= act.time]
-        got = number_at(body_of(said[0])) if said else None
-        if got is None:
+    for action in exchange.acts("lead shown"):
+        publications = exchange.publications(action.words["token"])[:1]
+        later_requests = [request for request in _requests(exchange) if float(action.words["since"]) <= request.time <= action.time]
+        publication_clock = number_at(body_of(publications[0])) if publications else None
+        if publication_clock is None:
             raise NotDueError  # the client reads a format in which the place of the clock is unknown
-        sent = max((number_at(body_of(one)) or 0 for one in later), default=0)
-        if later and sent <= got:
+        request_clock = max((number_at(body_of(request)) or 0 for request in later_requests), default=0)
+        if later_requests and request_clock <= publication_clock:
             sentence = _(
                 "The clock value was {got} in a publication that you received, and {sent} in your next "
                 "request. In the request it must be at least {least}.",
-                got=got,
-                sent=sent,
-                least=got + 1,
+                got=publication_clock,
+                sent=request_clock,
+                least=publication_clock + 1,
             )
-            yield Finding(sentence, (said[0], later[-1]), "clock")
+            yield Finding(sentence, (publications[0], later_requests[-1]), "clock")
         return
     raise NotSeenError
 
@@ -295,7 +295,7 @@ def _logs_in(exchange: Exchange) -> Iterator[Finding]:
             sentence = _("The client sent '{service}' before 'login'.", service=content.service)
             yield Finding(sentence, (message,), "service")
         elif content.service in WRITES and isinstance(name, str) and "None" not in names:
-            if name.casefold() in {known.casefold() for known in (*names, *exchange.typed(), "")}:
+            if name.casefold() in {known_name.casefold() for known_name in (*names, *exchange.typed(), "")}:
                 continue  # the checker may have typed another name than the program asked for
             sentence = _(
                 "You logged in as {names}, but wrote as {writer}.", names=_listed(names), writer=printable(name)
@@ -323,24 +323,24 @@ C8 = Rule(
 
 
 def _subscribes(exchange: Exchange) -> Iterator[Finding]:
-    logins = [one for one in _requests(exchange) if _service(one) == "login" and one.time >= exchange.started]
+    logins = [request for request in _requests(exchange) if _service(request) == "login" and request.time >= exchange.started]
     name = meaning_of(logins[-1]).data.get("user") if logins else None
     if not isinstance(name, str):
         raise NotSeenError
     topics, working = exchange.topics(), exchange.acts("working")[0]
     if not is_covered(name, topics):
-        if said := COMPLAINT.search(exchange.printed(logins[-1].time, working.time)):
-            line = said.string[said.start() :].partition("\n")[0]
+        if complaint := COMPLAINT.search(exchange.printed(logins[-1].time, working.time)):
+            line = complaint.string[complaint.start() :].partition("\n")[0]
             raise NotSeenError(_("The client reported an error after its login: {line}", line=printable(line, 100)))
-        there = ", ".join(map(repr, topics)) or _("nothing")
-        yield Finding(_("You logged in as '{user}', but subscribed to: {there}.", user=printable(name), there=there))
-    for act in exchange.acts("joined")[-1:]:
-        is_other = set(topics) - {name, "servers"}
-        if not is_other and not is_covered(act.words["channel"], topics) and not COMPLAINT.search(act.words["printed"]):
+        topic_list = ", ".join(map(repr, topics)) or _("nothing")
+        yield Finding(_("You logged in as '{user}', but subscribed to: {there}.", user=printable(name), there=topic_list))
+    for action in exchange.acts("joined")[-1:]:
+        other_topics = set(topics) - {name, "servers"}
+        if not other_topics and not is_covered(action.words["channel"], topics) and not COMPLAINT.search(action.words["printed"]):
             yield Finding(_("The client joined a channel, but did not subscribe to it."))
-    for act in exchange.acts("joins by creating"):
+    for action in exchange.acts("joins by creating"):
         sentence = _("The client joins a channel with 'channel', and gives up if the channel exists already.")
-        yield Finding(sentence, act.evidence, result="differs")
+        yield Finding(sentence, action.evidence, result="differs")
 
 
 def _service(message: Message) -> str:
@@ -364,30 +364,30 @@ C9 = Rule(
 
 def bot_rounds(exchange: Exchange) -> list[list[Message]]:
     """Group the messages of the bot that was watched: each group holds consecutive messages to the same channel."""
-    watched = exchange.acts("bot watched")
-    since, until = (float(watched[0].words["since"]), watched[0].time) if watched else (exchange.started, float("inf"))
-    sent = (one for one in _requests(exchange) if _service(one) == "publish" and since <= one.time <= until)
-    return [list(row) for _channel, row in groupby(sent, lambda one: meaning_of(one).data.get("channel"))]
+    observations = exchange.acts("bot watched")
+    since, until = (float(observations[0].words["since"]), observations[0].time) if observations else (exchange.started, float("inf"))
+    posts = (request for request in _requests(exchange) if _service(request) == "publish" and since <= request.time <= until)
+    return [list(burst) for _channel, burst in groupby(posts, lambda request: meaning_of(request).data.get("channel"))]
 
 
 def _goes_round(exchange: Exchange) -> Iterator[Finding]:
-    rounds, bot, watched = bot_rounds(exchange), exchange.acts("bot")[0], exchange.acts("bot watched")[0]
+    rounds, bot, observation = bot_rounds(exchange), exchange.acts("bot")[0], exchange.acts("bot watched")[0]
     burst = int(bot.words["burst"])
-    there = {*bot.words["channels"].split(",")}
-    there |= {str(meaning_of(one).data.get("channel")) for one in _requests(exchange) if _service(one) == "channel"}
-    for row, after in zip(rounds, [*rounds[1:], None], strict=False):
-        name = meaning_of(row[0]).data.get("channel")
-        words = {"channel": printable(name), "count": len(row)}
-        if isinstance(name, str) and name not in there:
-            yield Finding(_("The bot wrote to '{channel}', which does not exist.", **words), (row[0],))
-        if after and burst and len(row) % burst:
-            sentence = _("The bot sent {count} messages to '{channel}' and then chose another channel.", **words)
-            yield Finding(sentence, (row[-1], after[0]), "channel")
-        if isinstance(name, str) and burst and len(row) > ROUNDS_TO_ONE_MAX * burst:
-            sentence = _("The bot sent {count} messages to '{channel}' and never chose another channel.", **words)
-            yield Finding(sentence, (row[-1],), "channel")
-    if watched.words["ended"]:
-        yield Finding(_("The bot must go on for ever. {reason}", reason=watched.words["ended"]), watched.evidence)
+    existing_channels = {*bot.words["channels"].split(",")}
+    existing_channels |= {str(meaning_of(request).data.get("channel")) for request in _requests(exchange) if _service(request) == "channel"}
+    for this_round, next_round in zip(rounds, [*rounds[1:], None], strict=False):
+        name = meaning_of(this_round[0]).data.get("channel")
+        placeholders = {"channel": printable(name), "count": len(this_round)}
+        if isinstance(name, str) and name not in existing_channels:
+            yield Finding(_("The bot wrote to '{channel}', which does not exist.", **placeholders), (this_round[0],))
+        if next_round and burst and len(this_round) % burst:
+            sentence = _("The bot sent {count} messages to '{channel}' and then chose another channel.", **placeholders)
+            yield Finding(sentence, (this_round[-1], next_round[0]), "channel")
+        if isinstance(name, str) and burst and len(this_round) > ROUNDS_TO_ONE_MAX * burst:
+            sentence = _("The bot sent {count} messages to '{channel}' and never chose another channel.", **placeholders)
+            yield Finding(sentence, (this_round[-1],), "channel")
+    if observation.words["ended"]:
+        yield Finding(_("The bot must go on for ever. {reason}", reason=observation.words["ended"]), observation.evidence)
     if len(rounds) < 2:
         raise NotSeenError
 
@@ -409,15 +409,15 @@ C16 = Rule(
 
 
 def _reads_replies(exchange: Exchange) -> Iterator[Finding]:
-    for act in exchange.acts("other replies"):
+    for action in exchange.acts("other replies"):
         sentence = _("The client does not understand the reply to '{service}'. It works with replies in other words.",
-                     service=printable(_service(act.evidence[0])))  # fmt: skip
-        yield Finding(sentence, act.evidence, "status", blocks=False)
-    for act in exchange.acts("exited on reply") if not exchange.acts("joins by creating") else ():
-        if outcome_of(body_of(act.evidence[-1])) is not False:
+                     service=printable(_service(action.evidence[0])))  # fmt: skip
+        yield Finding(sentence, action.evidence, "status", blocks=False)
+    for action in exchange.acts("exited on reply") if not exchange.acts("joins by creating") else ():
+        if outcome_of(body_of(action.evidence[-1])) is not False:
             sentence = _("The client stopped after a correct reply to '{service}'. {reason}",
-                         service=printable(_service(act.evidence[0])), reason=act.words["why"])  # fmt: skip
-            yield Finding(sentence, act.evidence, blocks=not exchange.acts("working"))
+                         service=printable(_service(action.evidence[0])), reason=action.words["why"])  # fmt: skip
+            yield Finding(sentence, action.evidence, blocks=not exchange.acts("working"))
     if not exchange.acts("working"):
         raise NotSeenError
 

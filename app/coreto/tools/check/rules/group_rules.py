@@ -17,34 +17,34 @@ CHANGES_MAX = 4
 """The servers have not agreed if the announced coordinator changes more often than this after one crash."""
 
 
-def _require_certainty(act: Act) -> None:
+def _require_certainty(action: Act) -> None:
     """Raise `NotSeenError` if the environment of the check may be the reason why something did not happen."""
-    if act.words["doubt"]:
-        raise NotSeenError(act.words["doubt"])
+    if action.words["doubt"]:
+        raise NotSeenError(action.words["doubt"])
 
 
 def _together(exchange: Exchange, name: str) -> list[Act]:
     """Return the acts with this name; raise `NotSeenError` if there are none, or only one copy could run."""
-    for act in exchange.acts("alone"):
-        raise NotSeenError(act.words["why"])
+    for action in exchange.acts("alone"):
+        raise NotSeenError(action.words["why"])
     if not exchange.acts(name):
         raise NotSeenError
     return exchange.acts(name)
 
 
 def _reports(exchange: Exchange) -> Iterator[Finding]:
-    act, asked = exchange.acts("listened")[0], exchange.messages("reference", sent=True)
-    beats = [server_name(body_of(one).data) for one in asked if body_of(one).service == "heartbeat"]
-    ranks = [one for one in asked if body_of(one).service == "rank"]
-    if not asked:
-        _require_certainty(act)
+    action, requests = exchange.acts("listened")[0], exchange.messages("reference", sent=True)
+    heartbeat_names = [server_name(body_of(request).data) for request in requests if body_of(request).service == "heartbeat"]
+    rank_requests = [request for request in requests if body_of(request).service == "rank"]
+    if not requests:
+        _require_certainty(action)
         yield Finding(_("The server never sent anything to the reference."))
-    elif not ranks:
-        yield Finding(_("The server never asked the reference for its 'rank'."), tuple(asked[:1]), "service")
-    elif len(set(beats)) == len(beats):
-        sentence = _("No copy of the server sent two heartbeats in {seconds} s.", **act.words)
-        yield Finding(sentence, tuple(asked[-1:]), "service", demand="heartbeat", blocks=False)
-    for message in (one for one in asked if body_of(one).service in ("rank", "heartbeat")):
+    elif not rank_requests:
+        yield Finding(_("The server never asked the reference for its 'rank'."), tuple(requests[:1]), "service")
+    elif len(set(heartbeat_names)) == len(heartbeat_names):
+        sentence = _("No copy of the server sent two heartbeats in {seconds} s.", **action.words)
+        yield Finding(sentence, tuple(requests[-1:]), "service", demand="heartbeat", blocks=False)
+    for message in (request for request in requests if body_of(request).service in ("rank", "heartbeat")):
         content = body_of(message)
         for field, demand in (("user", "envelope"), ("clock", "clock-field")):
             if field not in content.data:
@@ -72,20 +72,20 @@ S7 = Rule(
 
 
 def _corrects_clock(exchange: Exchange) -> Iterator[Finding]:
-    for act in exchange.acts("clock"):
-        if abs(float(act.words["after"])) > CLOCK_RIGHT:
+    for action in exchange.acts("clock"):
+        if abs(float(action.words["after"])) > CLOCK_RIGHT:
             yield Finding(_("The server's clock was {before} s off, and many messages later still {after} s.",
-                            **act.words))  # fmt: skip
+                            **action.words))  # fmt: skip
         return
-    watched = _together(exchange, "time exchanged")
-    if watched[0].words["how"] == "other":
+    observations = _together(exchange, "time exchanged")
+    if observations[0].words["how"] == "other":
         sentence = _("The servers exchange messages about the time, but not the request 'clock' of the assignment.")
         yield Finding(sentence, result="differs")
-    elif not watched[0].words["how"]:
-        _require_certainty(watched[0])
-        asked = [one for one in exchange.messages("reference", sent=True) if body_of(one).service == "clock"]
-        if asked:
-            yield Finding(_("The server asks the reference for the time, and never the coordinator."), (asked[0],))
+    elif not observations[0].words["how"]:
+        _require_certainty(observations[0])
+        requests = [request for request in exchange.messages("reference", sent=True) if body_of(request).service == "clock"]
+        if requests:
+            yield Finding(_("The server asks the reference for the time, and never the coordinator."), (requests[0],))
         else:
             count = len(exchange.calls("broker", asked_by_program=False))
             yield Finding(_("The copies answered {count} requests, and none asked another for the time.", count=count))
@@ -110,20 +110,20 @@ S8 = Rule(
 
 
 def _elects(exchange: Exchange) -> Iterator[Finding]:
-    act = _together(exchange, "election")[0]
-    names = [coordinator_in(message) for message in act.evidence]
+    action = _together(exchange, "election")[0]
+    names = [coordinator_in(message) for message in action.evidence]
     if not names:
-        _require_certainty(act)
+        _require_certainty(action)
         yield Finding(_("The checker killed {killed}. In {seconds} s, no other coordinator was announced on 'servers'.",
-                        **act.words))  # fmt: skip
+                        **action.words))  # fmt: skip
     elif not names[0]:
         sentence = _("The new coordinator was announced without the field 'coordinator'.")
-        yield Finding(sentence, act.evidence, demand="envelope")
+        yield Finding(sentence, action.evidence, demand="envelope")
     elif sum(before != after for before, after in pairwise(names)) > CHANGES_MAX:
         sentence = _(
             "The servers do not agree: they keep announcing {names} in turn.", names=", ".join(sorted({*names}))
         )
-        yield Finding(sentence, act.evidence[-4:], "coordinator")
+        yield Finding(sentence, action.evidence[-4:], "coordinator")
 
 
 S9 = Rule(
@@ -145,14 +145,14 @@ S9 = Rule(
 
 
 def _replicates(exchange: Exchange) -> Iterator[Finding]:
-    act = _together(exchange, "spread")[0]
+    action = _together(exchange, "spread")[0]
     if exchange.acts("shares files"):
         sentence = _("The copies have the same data only if they share one folder. If that disk fails, all is lost.")
         yield Finding(sentence, demand="own-files")
         yield Finding(sentence, result="fragile")
-    elif act.words["missing"]:
-        _require_certainty(act)
-        yield Finding(_(_MISSING[act.words["missing"]], **act.words))
+    elif action.words["missing"]:
+        _require_certainty(action)
+        yield Finding(_(_MISSING[action.words["missing"]], **action.words))
     for missed in exchange.acts("missed"):
         if missed.words["missing"]:
             sentence = _(

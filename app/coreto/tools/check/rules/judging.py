@@ -54,37 +54,37 @@ def judge(
     """Return the verdict of every rule that applies to this program. If `only` is not empty, return only the verdicts
     of the rules with these numbers. A rule must come after the rules that it needs."""
     kinds = {"", "bot" if exchange.acts("bot") else "person", "copies" if exchange.acts("several") else ""}
-    found: list[ProgramVerdict] = []
-    failed: set[str] = set()
+    verdicts: list[ProgramVerdict] = []
+    failed_rules: set[str] = set()
     for rule in (rule for rule in due_rules(rules, edition) if rule.only in kinds):
         with contextlib.suppress(NotDueError):
-            verdict, blocks = _verdict(rule, exchange, edition, failed)
-            found.append(verdict)
-            failed |= {rule.number} if blocks else set()
-    chosen = (verdict for verdict in found if not only or verdict.rule in only)
-    return tuple(sorted(chosen, key=lambda verdict: int(verdict.rule[1:])))
+            verdict, blocks = _verdict(rule, exchange, edition, failed_rules)
+            verdicts.append(verdict)
+            failed_rules |= {rule.number} if blocks else set()
+    chosen_verdicts = (verdict for verdict in verdicts if not only or verdict.rule in only)
+    return tuple(sorted(chosen_verdicts, key=lambda verdict: int(verdict.rule[1:])))
 
 
-def _verdict(rule: ProgramRule, exchange: Exchange, edition: Edition, failed: set[str]) -> tuple[ProgramVerdict, bool]:
+def _verdict(rule: ProgramRule, exchange: Exchange, edition: Edition, failed_rules: set[str]) -> tuple[ProgramVerdict, bool]:
     """Return the verdict, and whether it keeps other rules from being judged."""
-    blank: ProgramVerdict = Verdict(
+    ok_verdict: ProgramVerdict = Verdict(
         rule=rule.number, result="ok", title=_(rule.title), part=parts_of(rule.demands, edition)
     )
-    if needs := tuple(need for need in rule.needs if need in failed):
+    if needs := tuple(need for need in rule.needs if need in failed_rules):
         cause = _("This rule depends on {rules}.", rules=", ".join(needs))
-        return replace(blank, result="not reached", cause=cause, needs=needs), True
+        return replace(ok_verdict, result="not reached", cause=cause, needs=needs), True
     try:
         if rule.after and not exchange.acts(rule.after):
             raise NotSeenError
         finding = _worst(rule, exchange, edition)
-        if finding is None and any(rule.number in act.words["rules"].split(",") for act in exchange.acts("untried")):
-            return replace(blank, result="no verdict", cause=_why_not_seen(exchange)), False
+        if finding is None and any(rule.number in action.words["rules"].split(",") for action in exchange.acts("untried")):
+            return replace(ok_verdict, result="no verdict", cause=_why_not_seen(exchange)), False
     except NotSeenError as error:
-        return replace(blank, result="no verdict", cause=str(error) or _why_not_seen(exchange) or _(rule.unseen)), True
+        return replace(ok_verdict, result="no verdict", cause=str(error) or _why_not_seen(exchange) or _(rule.unseen)), True
     if finding is None:
-        return blank, False
+        return ok_verdict, False
     verdict = replace(
-        blank,
+        ok_verdict,
         result=finding.result or rule.result,
         cause=finding.sentence,
         time=round(finding.evidence[-1].time, 1) if finding.evidence else None,

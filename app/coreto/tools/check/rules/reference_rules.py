@@ -17,20 +17,20 @@ from coreto.wire.names import printable
 def _ranks(exchange: Exchange) -> Iterator[Finding]:
     yield from manner_findings(exchange)
     ranks: dict[str, tuple[int, Message]] = {}
-    for act in exchange.acts("ranked"):
-        name, answer = act.words["name"], act.evidence[-1]
+    for action in exchange.acts("ranked"):
+        name, answer = action.words["name"], action.evidence[-1]
         rank = number_at(body_of(answer), "rank")
         if rank is None:
             sentence = _("The rank of '{name}' is missing, or is not a whole number.", name=name)
             yield Finding(sentence, (answer,), "rank")
             return
-        former = ranks.get(name)
-        if former is not None and former[0] != rank:
-            sentence = _("'{name}' had rank {former}, and later {rank}.", name=name, former=former[0], rank=rank)
-            yield Finding(sentence, (former[1], answer), "rank")
-        for other, (taken, message) in ranks.items():
-            if taken == rank and other != name:
-                sentence = _("'{name}' and '{other}' both got rank {rank}.", name=name, other=other, rank=rank)
+        earlier_ranking = ranks.get(name)
+        if earlier_ranking is not None and earlier_ranking[0] != rank:
+            sentence = _("'{name}' had rank {former}, and later {rank}.", name=name, former=earlier_ranking[0], rank=rank)
+            yield Finding(sentence, (earlier_ranking[1], answer), "rank")
+        for other_name, (other_rank, message) in ranks.items():
+            if other_rank == rank and other_name != name:
+                sentence = _("'{name}' and '{other}' both got rank {rank}.", name=name, other=other_name, rank=rank)
                 yield Finding(sentence, (message, answer), "rank")
         ranks[name] = rank, answer
     if not ranks:
@@ -53,10 +53,10 @@ def rows_of(reply: Content) -> list[list[object]] | None:
     """Return the values of each server in a reply to `list`, or None if it has no list. The assignment says only that
     an entry has a name and a rank."""
     fields = {**reply.fields, **reply.data}
-    found = fields.get("list", next((value for value in fields.values() if isinstance(value, list)), None))
-    if isinstance(found, dict):
-        found = [[name, *_values(row)] for name, row in found.items()]
-    return [_values(row) for row in found] if isinstance(found, list) else None
+    entries = fields.get("list", next((value for value in fields.values() if isinstance(value, list)), None))
+    if isinstance(entries, dict):
+        entries = [[name, *_values(row)] for name, row in entries.items()]
+    return [_values(row) for row in entries] if isinstance(entries, list) else None
 
 
 def _values(row: object) -> list[object]:
@@ -65,30 +65,30 @@ def _values(row: object) -> list[object]:
 
 
 def _lists(exchange: Exchange) -> Iterator[Finding]:
-    for act in exchange.acts("list"):
-        reply = body_of(act.evidence[0])
-        rows, found = rows_of(reply), reply.data.get("list")
+    for action in exchange.acts("list"):
+        reply = body_of(action.evidence[0])
+        rows, entries = rows_of(reply), reply.data.get("list")
         if rows is None or not all(any(isinstance(value, int | float) for value in row) for row in rows):
             sentence = _(
-                "'list' must give the name and the rank of each server; it was {found}.", found=printable(found)
+                "'list' must give the name and the rank of each server; it was {found}.", found=printable(entries)
             )
-            yield Finding(sentence, act.evidence, "list")
+            yield Finding(sentence, action.evidence, "list")
             return
-        for name in act.words["there"].split(","):
+        for name in action.words["there"].split(","):
             count = sum(name in row for row in rows)
             if count == 0:
                 sentence = _("'{name}' is alive, but the reference does not list it.", name=name)
-                yield Finding(sentence, act.evidence, "list")
+                yield Finding(sentence, action.evidence, "list")
             if count > 1:
-                yield Finding(_("'{name}' is in the list {count} times.", name=name, count=count), act.evidence, "list")
-        if found is None:
-            yield Finding(_("The reply to 'list' has no field 'list' in 'data'."), act.evidence, demand="envelope")
-        elif not all(isinstance(row, dict) and {"name", "rank"} <= set(row) for row in found):
+                yield Finding(_("'{name}' is in the list {count} times.", name=name, count=count), action.evidence, "list")
+        if entries is None:
+            yield Finding(_("The reply to 'list' has no field 'list' in 'data'."), action.evidence, demand="envelope")
+        elif not all(isinstance(row, dict) and {"name", "rank"} <= set(row) for row in entries):
             sentence = _("Other references give each server as a map with 'name' and 'rank'.")
-            yield Finding(sentence, act.evidence, "list", "differs")
-    for act in exchange.acts("never removed"):
-        sentence = _("'{name}' has sent no heartbeat for {seconds} s, but the reference still lists it.", **act.words)
-        yield Finding(sentence, act.evidence, "list")
+            yield Finding(sentence, action.evidence, "list", "differs")
+    for action in exchange.acts("never removed"):
+        sentence = _("'{name}' has sent no heartbeat for {seconds} s, but the reference still lists it.", **action.words)
+        yield Finding(sentence, action.evidence, "list")
 
 
 R2 = Rule(

@@ -126,12 +126,12 @@ class Verdict(msgspec.Struct, Generic[M], frozen=True, kw_only=True):
 
 def due_rules(rules: Iterable[Rule[J_co]], edition: Edition) -> list[Rule[J_co]]:
     """Return the rules that have a demand in this edition, and the advice that belongs to them."""
-    due: dict[str, Rule[J_co]] = {}
+    applicable: dict[str, Rule[J_co]] = {}
     for rule in rules:
-        is_advice = not rule.demands and due.keys() >= set(rule.needs) and rule.advice_for in ("", *edition.demands)
+        is_advice = not rule.demands and applicable.keys() >= set(rule.needs) and rule.advice_for in ("", *edition.demands)
         if (is_advice or edition.demands.keys() & set(rule.demands)) and rule.unless not in edition.demands:
-            due[rule.number] = rule
-    return list(due.values())
+            applicable[rule.number] = rule
+    return list(applicable.values())
 
 
 def parts_of(demands: Iterable[str], edition: Edition) -> str:

@@ -18,32 +18,32 @@ _RAW = re.compile(r"\ufffd|\\x[89a-f][0-9a-f]|<Buffer |\[B@")
 """Matches bytes that were printed without being decoded, in Python, Node.js, Java or C."""
 
 
-def is_raw(printed: str) -> bool:
-    return _RAW.search(printed) is not None and ("timestamp" in printed or "<Buffer " in printed or "[B@" in printed)
+def is_raw(output: str) -> bool:
+    return _RAW.search(output) is not None and ("timestamp" in output or "<Buffer " in output or "[B@" in output)
 
 
-def is_shown(printed: str, act: Act) -> bool:
+def is_shown(output: str, action: Act) -> bool:
     """Whether the output has the sender and the unique word of a test message, and is not just its bytes."""
-    return act.words["token"] in printed and act.words["user"] in printed and not is_raw(printed)
+    return action.words["token"] in output and action.words["user"] in output and not is_raw(output)
 
 
 # What the user sees.
 
 
 def _shows(exchange: Exchange) -> Iterator[Finding]:
-    said = exchange.acts("said")
-    first, last = said[0], said[-1]
-    if shown := [act for act in said if is_shown(_printed_after(exchange, act), act)]:
-        printed, text = _printed_after(exchange, shown[0]), shown[0].words["text"]
-        if missing := [word for word in text.split() if word not in printed]:
-            sentence = _("The message appeared without '{missing}'.", missing=missing[0])
-            yield Finding(sentence, _about(exchange, shown[0]), result="fragile")
+    test_messages = exchange.acts("said")
+    first, last = test_messages[0], test_messages[-1]
+    if shown_messages := [action for action in test_messages if is_shown(_printed_after(exchange, action), action)]:
+        output, text = _printed_after(exchange, shown_messages[0]), shown_messages[0].words["text"]
+        if missing_words := [word for word in text.split() if word not in output]:
+            sentence = _("The message appeared without '{missing}'.", missing=missing_words[0])
+            yield Finding(sentence, _about(exchange, shown_messages[0]), result="fragile")
         return
-    printed, evidence = _printed_after(exchange, first), _about(exchange, first)
-    for act in exchange.acts("understood"):
-        if act.words["format"] != "msgpack":
+    output, evidence = _printed_after(exchange, first), _about(exchange, first)
+    for action in exchange.acts("understood"):
+        if action.words["format"] != "msgpack":
             sentence = _("The client cannot read a publication in MessagePack. It shows one in this format: {format}.",
-                         format=act.words["format"])  # fmt: skip
+                         format=action.words["format"])  # fmt: skip
             yield Finding(sentence, evidence, demand="format", blocks=False)
         else:
             yield Finding(
@@ -52,7 +52,7 @@ def _shows(exchange: Exchange) -> Iterator[Finding]:
         return
     user, token = last.words["user"], last.words["token"]
     line = next((line for line in _printed_after(exchange, last).splitlines() if token in line), "")
-    if is_raw(printed):
+    if is_raw(output):
         yield Finding(_("The client printed the bytes of a publication without decoding them."), evidence)
     elif line and not _NOTHING.search(line.partition(token)[0]):
         yield Finding(_("The message appeared without the name of its sender, {user}.", user=user), evidence)
@@ -64,24 +64,24 @@ def _shows(exchange: Exchange) -> Iterator[Finding]:
                              "assignment leaves that format open: try the client with its own server."))  # fmt: skip
 
 
-def _printed_after(exchange: Exchange, act: Act) -> str:
+def _printed_after(exchange: Exchange, action: Act) -> str:
     """Return what the client printed after an act, until it was started again or other formats were tried."""
-    later = [
-        one.time
+    end_times = [
+        later_action.time
         for name in ("started", "tried", "said aside", "garbage")
-        for one in exchange.acts(name)
-        if one.time > act.time
+        for later_action in exchange.acts(name)
+        if later_action.time > action.time
     ]
-    return exchange.printed(act.time, min(later, default=float("inf")))
+    return exchange.printed(action.time, min(end_times, default=float("inf")))
 
 
 def _one_line(text: str) -> str:
     return " ".join(text.split())
 
 
-def _about(exchange: Exchange, act: Act) -> tuple[Message, ...]:
+def _about(exchange: Exchange, action: Act) -> tuple[Message, ...]:
     """Return the publication that an action of the checker caused."""
-    return tuple(exchange.publications(act.words["token"])[:1])
+    return tuple(exchange.publications(action.words["token"])[:1])
 
 
 C10 = Rule(
@@ -100,15 +100,15 @@ C10 = Rule(
 
 
 def _compares_topics(exchange: Exchange) -> Iterator[Finding]:
-    act = exchange.acts("said aside")[-1]
-    if act.words["token"] in exchange.printed(act.time):
+    action = exchange.acts("said aside")[-1]
+    if action.words["token"] in exchange.printed(action.time):
         sentence = _(
             "You subscribed only to '{topic}', but a message for '{other}' appeared.",
-            other=act.words["other"],
-            topic=act.words["topic"],
+            other=action.words["other"],
+            topic=action.words["topic"],
         )
-        yield Finding(sentence, _about(exchange, act))
-    if not any(said.words["token"] in exchange.printed(act.time) for said in exchange.acts("after aside")):
+        yield Finding(sentence, _about(exchange, action))
+    if not any(next_message.words["token"] in exchange.printed(action.time) for next_message in exchange.acts("after aside")):
         raise NotSeenError  # until the next message for the user appears, this one may still arrive
 
 
@@ -131,13 +131,13 @@ C11 = Rule(
 
 
 def _tells_errors(exchange: Exchange) -> Iterator[Finding]:
-    act = exchange.acts("refused")[-1]
-    said = exchange.printed(act.evidence[0].time, act.time).replace(act.words["text"], "")
-    if not COMPLAINT.search(said) and not any(word in said for word in act.words["reason"].split() if len(word) > 6):
-        yield Finding(_("The server refused a message, and the user was not told."), act.evidence, "status")
-    if act.words["ended"]:
-        sentence = _("The client stopped after the reply 'erro'. {reason}", reason=act.words["ended"])
-        yield Finding(sentence, act.evidence, result="fragile")
+    action = exchange.acts("refused")[-1]
+    output = exchange.printed(action.evidence[0].time, action.time).replace(action.words["text"], "")
+    if not COMPLAINT.search(output) and not any(word in output for word in action.words["reason"].split() if len(word) > 6):
+        yield Finding(_("The server refused a message, and the user was not told."), action.evidence, "status")
+    if action.words["ended"]:
+        sentence = _("The client stopped after the reply 'erro'. {reason}", reason=action.words["ended"])
+        yield Finding(sentence, action.evidence, result="fragile")
 
 
 C12 = Rule(
@@ -171,10 +171,10 @@ def _survives_missing_reply(exchange: Exchange) -> Iterator[Finding]:
 
 def _after_unanswered(exchange: Exchange) -> list[Message]:
     """Find the first request that the checker left unanswered, and return the requests after it."""
-    until = min((act.time for act in exchange.acts("silence")), default=0.0)
+    until = min((action.time for action in exchange.acts("silence")), default=0.0)
     requests = [message for message in exchange.messages("broker", sent=True) if message.time <= until]
-    lost = next((message for message in requests if message.withheld), None)
-    return [message for message in requests if lost is not None and message.time > lost.time]
+    withheld_request = next((message for message in requests if message.withheld), None)
+    return [message for message in requests if withheld_request is not None and message.time > withheld_request.time]
 
 
 C13 = Rule(
@@ -193,21 +193,21 @@ C13 = Rule(
 
 
 def _does_things_once(exchange: Exchange) -> Iterator[Finding]:
-    again = _after_unanswered(exchange)
-    lost = next((message for message in exchange.messages("broker", sent=True) if message.withheld), None)
-    if again and lost is not None:
-        first, second = body_of(lost), body_of(again[0])
+    later_requests = _after_unanswered(exchange)
+    withheld_request = next((message for message in exchange.messages("broker", sent=True) if message.withheld), None)
+    if later_requests and withheld_request is not None:
+        first, second = body_of(withheld_request), body_of(later_requests[0])
         is_same = first.service == second.service and first.data.get("message") == second.data.get("message")
         if is_same and (first.data.get("id") is None or first.data.get("id") != second.data.get("id")):
             sentence = _(
                 "The client sent the same message again, but not with the same 'id': the message may be stored twice."
             )
-            yield Finding(sentence, (lost, again[0]), "id")
-    for act in exchange.acts("repeated"):
-        if exchange.printed(act.time).count(act.words["token"]) > 1:
-            yield Finding(_("A publication that arrived twice was shown twice."), _about(exchange, act), "seq")
-    for act in exchange.acts("dropped"):
-        if act.words["token"] not in exchange.printed(act.time):
+            yield Finding(sentence, (withheld_request, later_requests[0]), "id")
+    for action in exchange.acts("repeated"):
+        if exchange.printed(action.time).count(action.words["token"]) > 1:
+            yield Finding(_("A publication that arrived twice was shown twice."), _about(exchange, action), "seq")
+    for action in exchange.acts("dropped"):
+        if action.words["token"] not in exchange.printed(action.time):
             sentence = _("A publication was lost. Your client received the next one, but never fetched the lost one.")
             yield Finding(sentence, _about(exchange, exchange.acts("after drop")[0]), "seq")
 
@@ -235,12 +235,12 @@ C14 = Rule(
 
 def _survives_garbage(exchange: Exchange) -> Iterator[Finding]:
     garbage = exchange.acts("garbage")[0]
-    if ended := exchange.acts("garbage over")[0].words["ended"]:
-        yield Finding(_("The program received bytes that are not a message. {reason}", reason=ended))
-    if not any(act.words["token"] in exchange.printed(act.time) for act in exchange.acts("after garbage")):
-        heard = [message for message in exchange.messages("proxy", sent=False) if message.time >= garbage.time]
+    if exit_reason := exchange.acts("garbage over")[0].words["ended"]:
+        yield Finding(_("The program received bytes that are not a message. {reason}", reason=exit_reason))
+    if not any(action.words["token"] in exchange.printed(action.time) for action in exchange.acts("after garbage")):
+        publications = [message for message in exchange.messages("proxy", sent=False) if message.time >= garbage.time]
         yield Finding(
-            _("The program received bytes that are not a message, and showed nothing more."), tuple(heard[:1])
+            _("The program received bytes that are not a message, and showed nothing more."), tuple(publications[:1])
         )
 
 

@@ -22,32 +22,32 @@ BURST = 50
 
 def _answered(exchange: Exchange) -> list[tuple[Call, Content]]:
     calls = [call for hop in ASKERS for call in exchange.calls(hop, asked_by_program=False)]
-    found = [(call, body_of(call.answer)) for call in calls if call.answer is not None]
-    if not found:
+    replies = [(call, body_of(call.answer)) for call in calls if call.answer is not None]
+    if not replies:
         raise NotSeenError
-    return found
+    return replies
 
 
 def _answers_everything(exchange: Exchange) -> Iterator[Finding]:
-    for act in exchange.acts("unanswered"):
-        sentence = _("There was no reply to the request '{service}'.", service=act.words["service"])
-        demand = act.words["service"] if act.words["service"] in ("rank", "list", "heartbeat") else ""
-        yield Finding(_with_end(sentence, act), act.evidence, demand=demand, blocks=not exchange.acts("working"))
-    for act in exchange.acts("no reply to nonsense"):
-        service = body_of(act.evidence[0]).service
+    for action in exchange.acts("unanswered"):
+        sentence = _("There was no reply to the request '{service}'.", service=action.words["service"])
+        demand = action.words["service"] if action.words["service"] in ("rank", "list", "heartbeat") else ""
+        yield Finding(_with_end(sentence, action), action.evidence, demand=demand, blocks=not exchange.acts("working"))
+    for action in exchange.acts("no reply to nonsense"):
+        service = body_of(action.evidence[0]).service
         sentence = (
             _("There was no reply to bytes that are not a request.")
             if not service
             else _("There was no reply to '{service}' without its fields, or to an unknown service.", service=service)
         )
-        yield Finding(_with_end(sentence, act), act.evidence, result="fragile")
+        yield Finding(_with_end(sentence, action), action.evidence, result="fragile")
     if not exchange.acts("disturbed") and not exchange.acts("rejected"):
         _answered(exchange)
 
 
-def _with_end(sentence: str, act: Act) -> str:
-    ended = act.words["ended"]
-    return f"{sentence} " + _("The program exited: {reason}", reason=ended) if ended else sentence
+def _with_end(sentence: str, action: Act) -> str:
+    exit_reason = action.words["ended"]
+    return f"{sentence} " + _("The program exited: {reason}", reason=exit_reason) if exit_reason else sentence
 
 
 S1 = Rule(
@@ -67,14 +67,14 @@ S1 = Rule(
 
 def manner_findings(exchange: Exchange) -> Iterator[Finding]:
     """Yield the findings on valid requests that a program refused, or accepted only in other words."""
-    for act in exchange.acts("rejected"):
-        sentence = _("The program refused a correct '{service}': {said}", **act.words)
-        yield Finding(sentence, act.evidence, "status", blocks=act.words["service"] != "message")
-    for act in exchange.acts("manner"):
-        if act.words["names"]:
+    for action in exchange.acts("rejected"):
+        sentence = _("The program refused a correct '{service}': {said}", **action.words)
+        yield Finding(sentence, action.evidence, "status", blocks=action.words["service"] != "message")
+    for action in exchange.acts("manner"):
+        if action.words["names"]:
             sentence = _("The program accepts '{service}' only with fields that the assignment does not have: {said}",
-                         **act.words)  # fmt: skip
-            yield Finding(sentence, act.evidence, demand="envelope", blocks=False)
+                         **action.words)  # fmt: skip
+            yield Finding(sentence, action.evidence, demand="envelope", blocks=False)
     for call, reply in _answered(exchange):
         if reply.encoding == "json":
             yield Finding(_("A reply was in JSON, not in MessagePack."), call.evidence, demand="format", blocks=False)
@@ -87,19 +87,19 @@ def manner_findings(exchange: Exchange) -> Iterator[Finding]:
 
 def _uses_statuses(exchange: Exchange) -> Iterator[Finding]:
     yield from manner_findings(exchange)
-    for act in exchange.acts("listed"):
-        service, reply = act.words["service"], body_of(act.evidence[-1])
+    for action in exchange.acts("listed"):
+        service, reply = action.words["service"], body_of(action.evidence[-1])
         names = next((reply.data[key] for key in (service, "users") if key in reply.data), None)
-        if act.words["name"] not in (listed_names(reply) or ()):
-            sentence = _("'{name}' was accepted, but is missing from the reply to '{service}'.", **act.words)
-            yield Finding(sentence, act.evidence, service, demand=service)
+        if action.words["name"] not in (listed_names(reply) or ()):
+            sentence = _("'{name}' was accepted, but is missing from the reply to '{service}'.", **action.words)
+            yield Finding(sentence, action.evidence, service, demand=service)
         elif names is None:
             sentence = _("The reply to '{service}' has its list under another name.", service=service)
-            yield Finding(sentence, act.evidence, "data", blocks=False)
+            yield Finding(sentence, action.evidence, "data", blocks=False)
         elif not isinstance(names, list) or not all(isinstance(name, str) for name in names):
             sentence = _("Other servers answer '{service}' with a list of names; this one returned {found}.",
                          service=service, found=printable(names))  # fmt: skip
-            yield Finding(sentence, act.evidence, service, "differs")
+            yield Finding(sentence, action.evidence, service, "differs")
     for call, reply in _answered(exchange):
         service, status = body_of(call.asked).service, reply.data.get("status")
         if service in STATUSES and status not in STATUSES[service]:
@@ -125,18 +125,18 @@ S2 = Rule(
 
 def _stamps_replies(exchange: Exchange) -> Iterator[Finding]:
     for call, reply in _answered(exchange):
-        asked, got, evidence = number_at(body_of(call.asked)), number_at(reply), call.evidence
+        request_clock, reply_clock, evidence = number_at(body_of(call.asked)), number_at(reply), call.evidence
         if "timestamp" not in {**reply.fields, **reply.data}:
             yield Finding(_("A reply had no 'timestamp'."), evidence, "timestamp", demand="timestamp")
-        if got is None:
+        if reply_clock is None:
             sentence = _("In a reply, 'clock' was missing or was not a whole number.")
             yield Finding(sentence, evidence, "clock", demand="clock-field")
-        elif asked is not None and got <= asked:
+        elif request_clock is not None and reply_clock <= request_clock:
             sentence = _("The clock value was {asked} in the request and {got} in the reply. In the reply it must be "
-                         "at least {least}.", asked=asked, got=got, least=asked + 1)  # fmt: skip
-            yield Finding(sentence, evidence, "clock", demand="clock-send" if got == asked else "clock-receive")
-    for act in exchange.acts("published"):
-        for message in _delivered(exchange, act, act.words["token"]):
+                         "at least {least}.", asked=request_clock, got=reply_clock, least=request_clock + 1)  # fmt: skip
+            yield Finding(sentence, evidence, "clock", demand="clock-send" if reply_clock == request_clock else "clock-receive")
+    for action in exchange.acts("published"):
+        for message in _delivered(exchange, action, action.words["token"]):
             if body_of(message).fields and b"clock" not in message.frames[-1]:
                 yield Finding(_("A publication had no 'clock'."), (message,), demand="clock-field")
 
@@ -154,11 +154,11 @@ S3 = Rule(
 
 
 def _refuses(exchange: Exchange) -> Iterator[Finding]:
-    for act in exchange.acts("impossible"):
-        if outcome_of(body_of(act.evidence[-1])):
-            sentence = _("{what}: the reply reported success.", what=act.words["what"])
-            is_open = act.words["demand"] == "channels"
-            yield Finding(sentence, act.evidence, "status", "differs" if is_open else None, act.words["demand"])
+    for action in exchange.acts("impossible"):
+        if outcome_of(body_of(action.evidence[-1])):
+            sentence = _("{what}: the reply reported success.", what=action.words["what"])
+            is_open = action.words["demand"] == "channels"
+            yield Finding(sentence, action.evidence, "status", "differs" if is_open else None, action.words["demand"])
 
 
 S4 = Rule(
@@ -178,29 +178,29 @@ S4 = Rule(
 )
 
 
-def _delivered(exchange: Exchange, act: Act, token: str) -> list[Message]:
+def _delivered(exchange: Exchange, action: Act, token: str) -> list[Message]:
     """Return the publications of a message that reach the subscribers of its topic."""
-    return [one for one in exchange.publications(token) if matches(act.words["topic"].encode(), one.frames[0])]
+    return [publication for publication in exchange.publications(token) if matches(action.words["topic"].encode(), publication.frames[0])]
 
 
 def _publishes(exchange: Exchange) -> Iterator[Finding]:
-    for act in exchange.acts("published"):
-        topic, user, tokens = act.words["topic"], act.words["user"], act.words["tokens"].split(",")
-        demand = "direct" if act.words["service"] == "message" else "publish"
-        right = [found[0] for token in tokens if (found := _delivered(exchange, act, token))]
-        astray = [one for one in exchange.publications(tokens[-1]) if topic in topic_of(one)]
-        if not right and astray:
+    for action in exchange.acts("published"):
+        topic, user, tokens = action.words["topic"], action.words["user"], action.words["tokens"].split(",")
+        demand = "direct" if action.words["service"] == "message" else "publish"
+        delivered = [publications[0] for token in tokens if (publications := _delivered(exchange, action, token))]
+        misrouted = [publication for publication in exchange.publications(tokens[-1]) if topic in topic_of(publication)]
+        if not delivered and misrouted:
             sentence = _("A message to '{topic}' was published on the topic '{found}'.", topic=topic,
-                         found=printable(topic_of(astray[0])))  # fmt: skip
-            yield Finding(sentence, (astray[0],), demand=demand, blocks=demand == "publish")
-        elif len(right) <= len(tokens) / 2:
+                         found=printable(topic_of(misrouted[0])))  # fmt: skip
+            yield Finding(sentence, (misrouted[0],), demand=demand, blocks=demand == "publish")
+        elif len(delivered) <= len(tokens) / 2:
             sentence = _("Messages to '{topic}' were accepted, but not published on that topic.", topic=topic)
             yield Finding(sentence, demand=demand, blocks=demand == "publish")
-        elif user.encode() not in b"".join(right[0].frames):
+        elif user.encode() not in b"".join(delivered[0].frames):
             sentence = _("The publication does not say that '{user}' wrote it.", user=user)
-            yield Finding(sentence, (right[0],), "user", demand="display", blocks=False)
-        elif body_of(right[0]).encoding != "msgpack":
-            yield Finding(_("A publication was not in MessagePack."), (right[0],), demand="format", blocks=False)
+            yield Finding(sentence, (delivered[0],), "user", demand="display", blocks=False)
+        elif body_of(delivered[0]).encoding != "msgpack":
+            yield Finding(_("A publication was not in MessagePack."), (delivered[0],), demand="format", blocks=False)
 
 
 S5 = Rule(
@@ -220,12 +220,12 @@ S5 = Rule(
 
 
 def _publishes_all(exchange: Exchange) -> Iterator[Finding]:
-    act = exchange.acts("published")[0]
-    tokens = act.words["tokens"].split(",")
-    missing = [number for number, token in enumerate(tokens, 1) if not _delivered(exchange, act, token)]
-    if missing:
+    action = exchange.acts("published")[0]
+    tokens = action.words["tokens"].split(",")
+    lost_numbers = [number for number, token in enumerate(tokens, 1) if not _delivered(exchange, action, token)]
+    if lost_numbers:
         yield Finding(_("{lost} of {count} messages that were answered with 'OK' were never published. The first one "
-                        "is number {number}.", lost=len(missing), count=len(tokens), number=missing[0]))  # fmt: skip
+                        "is number {number}.", lost=len(lost_numbers), count=len(tokens), number=lost_numbers[0]))  # fmt: skip
 
 
 S6 = Rule(
@@ -246,19 +246,19 @@ S6 = Rule(
 
 
 def _remembers(exchange: Exchange) -> Iterator[Finding]:
-    act = exchange.acts("restarted")[0]
-    lost = act.words["lost"]
-    if lost and act.words["doubt"]:
-        reason = act.words["doubt"]
+    action = exchange.acts("restarted")[0]
+    lost_kind = action.words["lost"]
+    if lost_kind and action.words["doubt"]:
+        reason = action.words["doubt"]
         raise NotSeenError(_("The program lacks something that it has in its container: {reason}", reason=reason))
-    if lost == "messages":
+    if lost_kind == "messages":
         sentence = _("The server was stopped and started again. After that, the messages were neither in 'history' nor "
                      "in its files.")  # fmt: skip
         yield Finding(sentence, demand="message-storage")
-    elif lost:
+    elif lost_kind:
         sentence = _("The server was stopped and started again. After that, '{name}' was missing from '{service}'.",
-                     name=act.words["user" if lost == "users" else "channel"], service=lost)  # fmt: skip
-        yield Finding(sentence, act.evidence[1:], lost)
+                     name=action.words["user" if lost_kind == "users" else "channel"], service=lost_kind)  # fmt: skip
+        yield Finding(sentence, action.evidence[1:], lost_kind)
 
 
 S10 = Rule(
@@ -279,11 +279,11 @@ S10 = Rule(
 
 
 def _keeps_private(exchange: Exchange) -> Iterator[Finding]:
-    acts = [act for act in exchange.acts("published") if act.words["service"] == "message"]
-    if not acts:
+    actions = [action for action in exchange.acts("published") if action.words["service"] == "message"]
+    if not actions:
         raise NotDueError
-    topic = acts[0].words["topic"]
-    for message in exchange.publications(acts[0].words["token"]):
+    topic = actions[0].words["topic"]
+    for message in exchange.publications(actions[0].words["token"]):
         if topic not in topic_of(message):
             sentence = _("A direct message for '{topic}' was also published on '{found}'.", topic=topic,
                          found=printable(topic_of(message)))  # fmt: skip
@@ -305,15 +305,15 @@ S12 = Rule(
 
 
 def _resists(exchange: Exchange) -> Iterator[Finding]:
-    for act in exchange.acts("reserved name"):
-        yield Finding(_("The server accepted a channel called 'servers'."), act.evidence, "status")
-    for act in exchange.acts("huge clock"):
-        clock = number_at(body_of(act.evidence[0]))
+    for action in exchange.acts("reserved name"):
+        yield Finding(_("The server accepted a channel called 'servers'."), action.evidence, "status")
+    for action in exchange.acts("huge clock"):
+        clock = number_at(body_of(action.evidence[0]))
         if clock is not None and clock > CLOCK_MAX:
             sentence = _(
                 "A request had the clock value 2^62, and now the server's own clock reads {clock}.", clock=clock
             )
-            yield Finding(sentence, act.evidence, "clock")
+            yield Finding(sentence, action.evidence, "clock")
 
 
 S13 = Rule(

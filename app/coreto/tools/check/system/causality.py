@@ -41,31 +41,31 @@ def _may_number_requests(facts: Facts) -> bool:
 def with_unclear_clock(facts: Facts) -> list[Message]:
     """Return the messages with numbers of which none is known to be the clock, if a program has sent many of them."""
     messages = [message for message in facts.clocked if message.is_transparent]
-    unclear = [one for one in messages if facts.clock_of(one) is None and may_have_clock(facts, one)]
-    totals = Counter((one.author, one.pattern) for one in messages)
-    counts = Counter((one.author, one.pattern) for one in unclear)
-    return unclear if any(count > max(2, totals[kind] / 10) for kind, count in counts.items()) else []
+    unclear_messages = [message for message in messages if facts.clock_of(message) is None and may_have_clock(facts, message)]
+    totals = Counter((message.author, message.pattern) for message in messages)
+    counts = Counter((message.author, message.pattern) for message in unclear_messages)
+    return unclear_messages if any(count > max(2, totals[kind] / 10) for kind, count in counts.items()) else []
 
 
 def jumps(facts: Facts) -> list[Pair]:
     """Return each received message that was ahead of its receiver's clock, with the next message of that receiver."""
     pairs = [pair for pair in _caused(facts) if have_clocks(facts, pair) and not _is_quoted(facts, pair)]
     pairs += [pair for bot in facts.bots for pair in after_publications(facts, bot)]
-    before = {second: first for first, second in in_sequence(facts) if have_clocks(facts, (first, second))}
+    previous_message = {second: first for first, second in in_sequence(facts) if have_clocks(facts, (first, second))}
     return [
-        (received, sent) for received, sent in pairs if sent not in before or not rises(facts, (received, before[sent]))
+        (received, sent) for received, sent in pairs if sent not in previous_message or not rises(facts, (received, previous_message[sent]))
     ]
 
 
 def may_have_clock(facts: Facts, message: Message) -> bool:
     """Whether anything in a message could be a logical clock, however it is written."""
     kind = facts.meaning.kind(message.wire)
-    plain = [
+    candidate_leaves = [
         leaf
         for leaf in message.leaves
         if not (leaf.is_listed or says("other number", leaf.key) or leaf in message.content.times)
     ]
-    numbers = [leaf for leaf in plain if is_counter(leaf.value) or str(leaf.value).isdigit()]
+    numbers = [leaf for leaf in candidate_leaves if is_counter(leaf.value) or str(leaf.value).isdigit()]
     has_number = len(numbers) > any(str(leaf.value) == kind for leaf in numbers)
     return has_number or any(
         says("logical clock", key) for leaf in message.leaves for key in leaf.path[-2:] if leaf.value and key != kind
@@ -80,33 +80,33 @@ def rises(facts: Facts, pair: Pair) -> bool:
     return (facts.clock_of(pair[0]) or 0) < (facts.clock_of(pair[1]) or 0)
 
 
-def after_publications(facts: Facts, name: str) -> Iterator[Pair]:
+def after_publications(facts: Facts, bot: str) -> Iterator[Pair]:
     """Yield a publication that is far ahead of a bot's last reply, and the bot's next request. A bot may read its
     subscriptions late, so a request that stays behind counts only if the bot had printed the publication."""
-    printed = {mark: entry.time for entry in reversed(facts.log(name)) for mark in MARK.findall(entry.text)}
-    sent = {call.mark for call in facts.calls_for("publish")}
-    got = [message for message in facts.deliveries if message.receiver == name and sent.intersection(marks_in(message))]
-    for one, other in pairwise(facts.bots[name]):
-        if (own := facts.clock_of(one.request)) is None or facts.clock_of(other.request) is None:
+    print_times = {mark: entry.time for entry in reversed(facts.log(bot)) for mark in MARK.findall(entry.text)}
+    sent_marks = {call.mark for call in facts.calls_for("publish")}
+    deliveries = [message for message in facts.deliveries if message.receiver == bot and sent_marks.intersection(marks_in(message))]
+    for earlier_call, next_call in pairwise(facts.bots[bot]):
+        if (request_clock := facts.clock_of(earlier_call.request)) is None or facts.clock_of(next_call.request) is None:
             continue
-        known = max(own, facts.clock_of(one.reply) or 0) + CLOCK_LEAD / 2
-        first, last = (bisect(got, call.request.number, key=lambda message: message.number) for call in (one, other))
-        for message in (message for message in got[first:last] if (facts.clock_of(message) or 0) > known):
-            shown = max(printed.get(mark, NEVER) for mark in sent.intersection(marks_in(message)))
-            if rises(facts, (message, other.request)) or shown + READ_SECONDS < other.time:
-                yield message, other.request
+        far_ahead = max(request_clock, facts.clock_of(earlier_call.reply) or 0) + CLOCK_LEAD / 2
+        first, last = (bisect(deliveries, call.request.number, key=lambda message: message.number) for call in (earlier_call, next_call))
+        for message in (message for message in deliveries[first:last] if (facts.clock_of(message) or 0) > far_ahead):
+            printed_at = max(print_times.get(mark, NEVER) for mark in sent_marks.intersection(marks_in(message)))
+            if rises(facts, (message, next_call.request)) or printed_at + READ_SECONDS < next_call.time:
+                yield message, next_call.request
                 break
 
 
 def echoed_clock(facts: Facts) -> Pair | None:
     """Return a request and its reply, if a program answers every request with the value that it got. A counter of its
     own could match by chance only while the values go up in steps of 1."""
-    answers: dict[str, list[Pair]] = defaultdict(list)
-    free = "" if facts.has_fixed_names else facts.reference
+    pairs_by_sender: dict[str, list[Pair]] = defaultdict(list)
+    exempt_sender = "" if facts.has_fixed_names else facts.reference
     for pair in _caused(facts):
-        if pair[1].wire.request and pair[1].sender != free and have_clocks(facts, pair):
-            answers[pair[1].sender].append(pair)
-    for pairs in answers.values():
+        if pair[1].wire.request and pair[1].sender != exempt_sender and have_clocks(facts, pair):
+            pairs_by_sender[pair[1].sender].append(pair)
+    for pairs in pairs_by_sender.values():
         values = [facts.clock_of(request) or 0 for request, _reply in pairs]
         is_echo = values == [facts.clock_of(reply) for _request, reply in pairs]
         if is_echo and sum(abs(after - before) > 1 for before, after in pairwise(values)) >= ECHOES_MIN:
@@ -122,21 +122,21 @@ def in_sequence(facts: Facts) -> Iterator[Pair]:
             connections[message.wire.connection, message.sender].append(message)
     for messages in connections.values():
         yield from (
-            (one, other) for one, other in pairwise(messages) if one.body != other.body or one.pattern == "reply"
+            (first, second) for first, second in pairwise(messages) if first.body != second.body or first.pattern == "reply"
         )
 
 
 def setbacks(facts: Facts) -> list[Pair]:
     """Return each two replies in a row from a REP socket between which the clock fell far. A reply that is sent again
     from a cache has its old value."""
-    copies = Counter((message.sender, message.body) for message in facts.clocked)
+    send_counts = Counter((message.sender, message.body) for message in facts.clocked)
     return [
-        (one, other)
-        for one, other in in_sequence(facts)
-        if other.wire.sender_socket == "REP"
-        and copies[other.sender, other.body] == 1
-        and have_clocks(facts, (one, other))
-        and (facts.clock_of(one) or 0) - (facts.clock_of(other) or 0) >= OVERTAKEN_MAX
+        (first, second)
+        for first, second in in_sequence(facts)
+        if second.wire.sender_socket == "REP"
+        and send_counts[second.sender, second.body] == 1
+        and have_clocks(facts, (first, second))
+        and (facts.clock_of(first) or 0) - (facts.clock_of(second) or 0) >= OVERTAKEN_MAX
     ]
 
 
@@ -144,50 +144,50 @@ def against_highest(facts: Facts, messages: list[Message]) -> list[Pair]:
     """Pair each message with the one that had its author's highest value until then. A restart begins a new count, and
     a message that goes to several servers, or is sent again, counts once."""
     starts = {name: facts.starts_of(name) for name in {message.sender for message in messages}}
-    highest: dict[tuple[str, int], Message] = {}
-    seen: set[tuple[str, bytes]] = set()
+    highest_by_incarnation: dict[tuple[str, int], Message] = {}
+    seen_bodies: set[tuple[str, bytes]] = set()
     pairs = []
     for message in sorted(messages, key=lambda message: message.number):
-        if facts.clock_of(message) is None or (message.sender, message.body) in seen:
+        if facts.clock_of(message) is None or (message.sender, message.body) in seen_bodies:
             continue
-        seen.add((message.sender, message.body))
-        life = message.sender, bisect(starts[message.sender], message.time)
-        if before := highest.get(life):
-            pairs.append((before, message))
-        if before is None or rises(facts, (before, message)):
-            highest[life] = message
+        seen_bodies.add((message.sender, message.body))
+        incarnation = message.sender, bisect(starts[message.sender], message.time)
+        if highest_so_far := highest_by_incarnation.get(incarnation):
+            pairs.append((highest_so_far, message))
+        if highest_so_far is None or rises(facts, (highest_so_far, message)):
+            highest_by_incarnation[incarnation] = message
     return pairs
 
 
 def in_turn(facts: Facts) -> Iterator[Pair]:
     """Yield each two replies in a row to different connections, if the second was asked for after the first had left.
     Many programs open a connection for each request."""
-    last: dict[tuple[str, int], Message] = {}
+    last_replies: dict[tuple[str, int], Message] = {}
     for message in facts.clocked:
         if message.sender == message.author and (request := message.wire.request) is not None:
-            before = last.get((message.sender, message.wire.port))
-            if before and before.wire.connection != message.wire.connection and before.number < request.number:
-                yield before, message
-            last[message.sender, message.wire.port] = message
+            previous_reply = last_replies.get((message.sender, message.wire.port))
+            if previous_reply and previous_reply.wire.connection != message.wire.connection and previous_reply.number < request.number:
+                yield previous_reply, message
+            last_replies[message.sender, message.wire.port] = message
 
 
 def asked_and_published(facts: Facts) -> Iterator[Pair]:
     for server in facts.servers:
-        for one in facts.answered(server):
+        for served_call in facts.answered(server):
             if (
-                one.call.mark
-                and one.call.purpose == "publish"
-                and (post := facts.post_of(one.call))
+                served_call.call.mark
+                and served_call.call.purpose == "publish"
+                and (post := facts.post_of(served_call.call))
                 and post.sender == server
             ):
-                yield one.request, post
+                yield served_call.request, post
 
 
 def posts_in_turn(facts: Facts) -> Iterator[Pair]:
     """Yield each two publications of a server, if the second was asked for after the first had left."""
-    for (_first, one), (request, other) in pairwise(asked_and_published(facts)):
-        if one.wire.connection == other.wire.connection and one.number < request.number:
-            yield one, other
+    for (_first_request, first_post), (second_request, second_post) in pairwise(asked_and_published(facts)):
+        if first_post.wire.connection == second_post.wire.connection and first_post.number < second_request.number:
+            yield first_post, second_post
 
 
 def published_and_answered(facts: Facts) -> Iterator[Pair]:
@@ -217,25 +217,25 @@ def _is_quoted(facts: Facts, pair: Pair) -> bool:
 
 def _caused(facts: Facts) -> Iterator[Pair]:
     """Yield each message that a program had certainly read before it made the second one."""
-    for served in facts.served.values():
-        yield from ((one.request, one.reply) for one in served if one.reply)
+    for served_calls in facts.served.values():
+        yield from ((served_call.request, served_call.reply) for served_call in served_calls if served_call.reply)
     for request in (*facts.peer_requests, *facts.reference_requests):
         yield from ((request, reply) for reply in facts.replies_to([request]))
     for server, requests in facts.to_reference.items():
-        served = facts.answered(server)
+        served_calls = facts.answered(server)
         for reply in facts.replies_to(requests):
-            later = next((one.reply for one in served if one.request.time > reply.time + READ_SECONDS), None)
-            if later and facts.next_fault(reply.time) > later.time:
-                yield reply, later
+            later_reply = next((served_call.reply for served_call in served_calls if served_call.request.time > reply.time + READ_SECONDS), None)
+            if later_reply and facts.next_fault(reply.time) > later_reply.time:
+                yield reply, later_reply
     for calls in facts.bots.values():
         yield from _in_lockstep(calls)
 
 
 def _in_lockstep(calls: list[Call]) -> Iterator[Pair]:
     """A DEALER socket need not wait for a reply, but a bot that never fails to do so does wait."""
-    pairs = [(one.request, one.reply, other.request) for one, other in pairwise(calls) if one.reply]
-    waits = all(reply.number < request.number for _earlier, reply, request in pairs)
-    for earlier, reply, request in pairs:
-        has_waited = reply.number < request.number and (waits or request.wire.sender_socket == "REQ")
-        if has_waited and reply.wire.connection == request.wire.connection and earlier.body != request.body:
+    pairs = [(call.request, call.reply, next_call.request) for call, next_call in pairwise(calls) if call.reply]
+    always_waits = all(reply.number < request.number for _earlier, reply, request in pairs)
+    for earlier_request, reply, request in pairs:
+        has_waited = reply.number < request.number and (always_waits or request.wire.sender_socket == "REQ")
+        if has_waited and reply.wire.connection == request.wire.connection and earlier_request.body != request.body:
             yield reply, request

@@ -55,13 +55,13 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
 def record_system(
     folder: Path,
     setup: Setup,
-    tell: Callable[[str], None],
+    report_progress: Callable[[str], None],
     stop: threading.Event,
-    teacher: Corrections = NO_CORRECTIONS,
+    teacher_corrections: Corrections = NO_CORRECTIONS,
 ) -> Record:
     """Build, start, use and break a project. Whatever prevents that is in the record's `trouble`. The steps follow
-    the `teacher`'s corrections too."""
-    record = Record(edition=setup.edition, teacher=teacher)
+    the `teacher_corrections`'s corrections too."""
+    record = Record(edition=setup.edition, teacher=teacher_corrections)
     limits = Limits(
         memory_mib=setup.memory_mib,
         build_seconds=setup.build_seconds,
@@ -69,47 +69,47 @@ def record_system(
         run_seconds=RUN_SECONDS,
     )
     listeners: list[Recording] = []
-    began, is_finished = time.monotonic(), False
+    started_at, is_finished = time.monotonic(), False
 
-    def note(event: object) -> None:
+    def forward_fault(event: object) -> None:
         for listener in listeners:
             listener.fault(event)
 
     try:
         file = Path(setup.file) if setup.file else None
-        with Run(Engine.find(), folder, limits=limits, sink=note, file=file, profiles=setup.profiles) as run:
+        with Run(Engine.find(), folder, limits=limits, sink=forward_fault, file=file, profiles=setup.profiles) as run:
             record.members = [_member(container) for container in run.containers.values()]
             record.protos = _protos(run.folder)
-            beside = (run.folder / setup.file).parent / CORRECTIONS_FILE
-            record.corrections = read_corrections(beside if setup.file and beside.is_file() else run.folder)
-            run.build(_reporter(tell, stop), tell)
-            record.build_seconds = time.monotonic() - began
+            corrections_file = (run.folder / setup.file).parent / CORRECTIONS_FILE
+            record.corrections = read_corrections(corrections_file if setup.file and corrections_file.is_file() else run.folder)
+            run.build(_reporter(report_progress, stop), report_progress)
+            record.build_seconds = time.monotonic() - started_at
             run.observer = recording = Recording(record)
             listeners.append(recording)
             run.start()
             with closing(_Stage(run, recording, stop)) as stage:
-                SystemSteps(stage, recording, tell).run()
+                SystemSteps(stage, recording, report_progress).run()
             run.finish()
             is_finished = True
     except ExplainedError as error:
         if is_finished:  # only the cleaning up failed, and the next run will do it
-            tell(str(error))
+            report_progress(str(error))
         else:
             record.trouble = str(error)
             record.trouble_lines = list(getattr(error, "lines", ()))
-    record.seconds = time.monotonic() - began - record.build_seconds
+    record.seconds = time.monotonic() - started_at - record.build_seconds
     return record
 
 
-def _reporter(tell: Callable[[str], None], stop: threading.Event) -> Callable[[Progress], None]:
-    told: set[tuple[str, ...]] = set()
+def _reporter(report_progress: Callable[[str], None], stop: threading.Event) -> Callable[[Progress], None]:
+    reported_services: set[tuple[str, ...]] = set()
 
     def report(progress: Progress) -> None:
         if stop.is_set():
             raise StoppedError
-        if (services := tuple(progress.services)) not in told:
-            told.add(services)
-            tell(_("building {names}", names=", ".join(services)))
+        if (services := tuple(progress.services)) not in reported_services:
+            reported_services.add(services)
+            report_progress(_("building {names}", names=", ".join(services)))
 
     return report
 
@@ -124,8 +124,8 @@ def _member(container: Container) -> Member:
 
 
 def _protos(folder: Path) -> dict[str, bytes]:
-    usable = [path for path in find_protos(folder) if path.stat().st_size <= PROTO_BYTES_MAX]
-    return {path.relative_to(folder).as_posix(): path.read_bytes() for path in usable[:PROTOS_MAX]}
+    proto_paths = [path for path in find_protos(folder) if path.stat().st_size <= PROTO_BYTES_MAX]
+    return {path.relative_to(folder).as_posix(): path.read_bytes() for path in proto_paths[:PROTOS_MAX]}
 
 
 class _Stage:
@@ -177,14 +177,14 @@ class _Stage:
         self._subscribers.append(self._connect(zmq.SUB, host, port))
         self._subscribers[-1].subscribe(b"")
 
-    def do(self, what: Deed, name: str, others: Sequence[str] = ()) -> bool:
-        if what not in ("restart", "heal") and self._run.state(name) != "running":
+    def do(self, kind: Deed, name: str, others: Sequence[str] = ()) -> bool:
+        if kind not in ("restart", "heal") and self._run.state(name) != "running":
             return False
-        match what:
+        match kind:
             case "kill":
                 self._run.kill(name)
             case "stop":
-                self._run.stop(name, *(one for one in others if one != name and self._run.state(one) == "running"))
+                self._run.stop(name, *(other_name for other_name in others if other_name != name and self._run.state(other_name) == "running"))
             case "restart":
                 self._run.restart(name)
             case "cut":
@@ -202,21 +202,21 @@ class _Stage:
 
     def files(self, name: str) -> tuple[Mapping[str, bytes], bool]:
         mounts = next(member.mounts for member in self._recording.record.members if member.name == name)
-        changed = self._run.changed_files(name)
-        paths = {path for path in changed if not LITTER.search(path) and path not in mounts}
+        changed_paths = self._run.changed_files(name)
+        paths = {path for path in changed_paths if not LITTER.search(path) and path not in mounts}
         if len(paths) > PATHS_MAX:
             paths = {posixpath.dirname(path) if path.count("/") > 1 else path for path in paths}
-        found: dict[str, bytes] = {}
-        is_whole = len(paths) <= PATHS_MAX and len(changed) < files.FILES_MAX
+        contents: dict[str, bytes] = {}
+        is_whole = len(paths) <= PATHS_MAX and len(changed_paths) < files.FILES_MAX
         for path in (*mounts, *sorted(paths)[:PATHS_MAX]):
-            read = self._run.read_files(name, path)
-            is_whole = is_whole and read.is_whole
-            found |= read.contents
-        return found, is_whole
+            result = self._run.read_files(name, path)
+            is_whole = is_whole and result.is_whole
+            contents |= result.contents
+        return contents, is_whole
 
-    def _connect(self, kind: int, host: str, port: int) -> zmq.Socket[bytes]:
+    def _connect(self, socket_type: int, host: str, port: int) -> zmq.Socket[bytes]:
         if (host, port) not in self._addresses:
             self._addresses[host, port] = self._run.forward(host, port)
-        socket = self._context.socket(kind)
+        socket = self._context.socket(socket_type)
         socket.connect(self._addresses[host, port])
         return socket

@@ -52,8 +52,8 @@ def hubs_of(exchanges: Sequence[Message]) -> set[str]:
 def chains_in(exchanges: Sequence[Message]) -> list[Chain]:
     """Return the servers that are asked for the time by one server, and ask another. A coordinator that reads the
     others' clocks also asks those who ask it, and is no such middle."""
-    last = {(message.sender, message.receiver): message for message in exchanges}
-    one_way = [message for (sender, receiver), message in last.items() if (receiver, sender) not in last]
+    last_by_direction = {(message.sender, message.receiver): message for message in exchanges}
+    one_way = [message for (sender, receiver), message in last_by_direction.items() if (receiver, sender) not in last_by_direction]
     return [Chain(first, second) for first in one_way for second in one_way if first.receiver == second.sender]
 
 
@@ -69,23 +69,23 @@ class Facts(Requests):
     @cached_property
     def to_reference(self) -> dict[str, list[Message]]:
         """The messages of each server to the reference."""
-        found: dict[str, list[Message]] = {server: [] for server in self.servers}
+        messages_by_server: dict[str, list[Message]] = {server: [] for server in self.servers}
         references = self.having("reference")
         for message in self.direct:
-            if message.receiver in references and message.sender in found:
-                found[message.sender].append(message)
-        return found
+            if message.receiver in references and message.sender in messages_by_server:
+                messages_by_server[message.sender].append(message)
+        return messages_by_server
 
     @cached_property
     def reference_requests(self) -> list[Message]:
-        return [request for own in self.to_reference.values() for request in own]
+        return [request for requests in self.to_reference.values() for request in requests]
 
     def heartbeats(self, server: str) -> list[Message]:
         """The first request after a start registers the server, in whatever words."""
         requests = self.to_reference[server]
-        starts = [0.0, *(outage.until for outage in self.outages if outage.name == server)]
-        firsts = {next((message for message in requests if message.time >= start), None) for start in starts}
-        return [message for message in requests if self.purpose(message) == "heartbeat" and message not in firsts]
+        start_times = [0.0, *(outage.until for outage in self.outages if outage.name == server)]
+        registrations = {next((message for message in requests if message.time >= start), None) for start in start_times}
+        return [message for message in requests if self.purpose(message) == "heartbeat" and message not in registrations]
 
     @cached_property
     def listings(self) -> list[tuple[Message, Message]]:
@@ -95,13 +95,13 @@ class Facts(Requests):
             for message in self.direct
             if message.receiver == self.reference and message.number in self.replies
         ]
-        least, meaning = min(2, len(self.servers)), self.meaning
+        servers_min, meaning = min(2, len(self.servers)), self.meaning
         shapes = {
             meaning.shape(request.wire)
             for request, reply in pairs
-            if len(named := meaning.servers_in(reply.wire)) >= least > 1
-            or (named and any(leaf.is_listed for leaf in reply.leaves))
-            or (named and self.purpose(request) == "servers")
+            if len(named_servers := meaning.servers_in(reply.wire)) >= servers_min > 1
+            or (named_servers and any(leaf.is_listed for leaf in reply.leaves))
+            or (named_servers and self.purpose(request) == "servers")
         }
         return [(request, reply) for request, reply in pairs if meaning.shape(request.wire) in shapes]
 
@@ -112,35 +112,35 @@ class Facts(Requests):
             for message in self.to_reference.get(outage.name, ())[:3]
         )
         for _request, reply in self.listings:
-            listed = self.meaning.servers_in(reply.wire)
-            was_listed = was_listed or outage.name in listed
-            if was_listed and outage.since < reply.time < outage.until and listed and outage.name not in listed:
+            listed_servers = self.meaning.servers_in(reply.wire)
+            was_listed = was_listed or outage.name in listed_servers
+            if was_listed and outage.since < reply.time < outage.until and listed_servers and outage.name not in listed_servers:
                 return reply
         return None
 
     @cached_property
     def ranks(self) -> dict[str, int]:
         """The first rank of each server that got one."""
-        found = {}
+        rank_by_server = {}
         for server, requests in self.to_reference.items():
-            asked = sorted(requests[:5], key=lambda message: self.purpose(message) != "rank")
-            ranks = (self.meaning.rank(reply.wire) for reply in self.replies_to(asked))
+            likely_rank_requests = sorted(requests[:5], key=lambda message: self.purpose(message) != "rank")
+            ranks = (self.meaning.rank(reply.wire) for reply in self.replies_to(likely_rank_requests))
             if (rank := next((rank for rank in ranks if rank is not None), None)) is not None:
-                found[server] = rank
-        return {} if self._counts_servers(found) else found
+                rank_by_server[server] = rank
+        return {} if self._counts_servers(rank_by_server) else rank_by_server
 
     def _counts_servers(self, ranks: dict[str, int]) -> bool:
         """Whether a number that no key calls a rank is the number of servers: in the end, each is sent that number."""
-        firsts = self.replies_to(own[0] for own in self.to_reference.values() if own)
-        if len(ranks) < 2 or any(says("rank", leaf.key) for reply in firsts for leaf in reply.leaves):
+        first_replies = self.replies_to(requests[0] for requests in self.to_reference.values() if requests)
+        if len(ranks) < 2 or any(says("rank", leaf.key) for reply in first_replies for leaf in reply.leaves):
             return False
-        shapes = {self.meaning.shape(reply.wire) for reply in firsts}
-        last = {
+        shapes = {self.meaning.shape(reply.wire) for reply in first_replies}
+        last_rank_by_server = {
             reply.receiver: self.meaning.rank(reply.wire)
-            for reply in (*firsts, *self.after_rerun)
+            for reply in (*first_replies, *self.after_rerun)
             if reply.sender == self.reference and self.meaning.shape(reply.wire) in shapes
         }
-        return set(last.values()) == {len(self.servers)}
+        return set(last_rank_by_server.values()) == {len(self.servers)}
 
     # Between servers.
 
@@ -149,17 +149,17 @@ class Facts(Requests):
         """What servers sent to other servers, or published, except replies and posts. A request through the broker is
         here with its last hop."""
         servers, channels = set(self.servers), {call.channel for call in self.calls}
-        direct = [
+        direct_messages = [
             hop for one in self.direct if one.sender in servers for hop in self.hops(one) if hop.receiver in servers
         ]
-        published = [one for one in self.publications if one.sender in servers and one.wire.topic not in channels]
-        return sorted((*direct, *published), key=lambda message: message.number)
+        publications = [message for message in self.publications if message.sender in servers and message.wire.topic not in channels]
+        return sorted((*direct_messages, *publications), key=lambda message: message.number)
 
     @cached_property
     def peer_messages(self) -> list[Message]:
         """The servers' messages that carry no data of clients."""
         return [
-            one for one in self.server_messages if self.purpose(one) not in ("copy", "post") and not self.has_mark(one)
+            message for message in self.server_messages if self.purpose(message) not in ("copy", "post") and not self.has_mark(message)
         ]
 
     def has_mark(self, message: Message) -> bool:
@@ -199,18 +199,18 @@ class Facts(Requests):
     def specified(self) -> list[Message]:
         """The messages whose form the assignment clearly fixes: those between clients and servers, those with the
         reference, and those by which servers coordinate. `message_scope` sorts the others."""
-        of_bots = [call.request for calls in self.bots.values() for call in calls]
-        of_servers = [*self.peer_requests, *self.reference_requests]
-        replies = [one.reply for served in self.served.values() for one in served if one.reply]
-        announced = [naming.message for naming in self.announcements]
-        found = {*of_bots, *replies, *of_servers, *self.replies_to(of_servers), *announced, *self.posts}
-        return sorted(found, key=lambda message: message.number)
+        bot_requests = [call.request for calls in self.bots.values() for call in calls]
+        server_requests = [*self.peer_requests, *self.reference_requests]
+        replies = [served_call.reply for served_calls in self.served.values() for served_call in served_calls if served_call.reply]
+        announcements = [naming.message for naming in self.announcements]
+        messages = {*bot_requests, *replies, *server_requests, *self.replies_to(server_requests), *announcements, *self.posts}
+        return sorted(messages, key=lambda message: message.number)
 
     @cached_property
     def clocked(self) -> list[Message]:
         """The messages that owe a logical clock. Only the edition with fixed names demands one of the reference."""
-        free = [] if self.has_fixed_names else self.having("reference")
-        return [one for one in self.specified if one.sender not in free or one.pattern != "reply"]
+        exempt_senders = [] if self.has_fixed_names else self.having("reference")
+        return [message for message in self.specified if message.sender not in exempt_senders or message.pattern != "reply"]
 
     @cached_property
     def tap_misread_the_clock(self) -> bool:
@@ -233,12 +233,12 @@ class Facts(Requests):
     @cached_property
     def announcements(self) -> list[Naming]:
         """A server whose name in messages is not known is taken to announce itself, as the assignment asks."""
-        topic = [
+        topic_messages = [
             message
             for message in self.publications
             if self.meaning.lane(message.wire) == "topic" and self.purpose(message) and not self.has_mark(message)
         ]
-        found = ((message, self.meaning.announcement(message.wire)) for message in topic)
+        found = ((message, self.meaning.announcement(message.wire)) for message in topic_messages)
         return [
             Naming(message, one.name if one.name in self.servers else message.sender) for message, one in found if one
         ]
@@ -247,13 +247,13 @@ class Facts(Requests):
     def namings(self) -> list[Naming]:
         """The announcements, and what else servers and the reference say about the coordinator, except to clients."""
         requests = [*self.peer_messages, *self.reference_requests]
-        others = [*requests, *self.replies_to(requests)]
-        keyed = [
+        messages = [*requests, *self.replies_to(requests)]
+        field_namings = [
             Naming(message, server)
-            for message in others
+            for message in messages
             if (server := self._named_coordinator(message)) in self.servers
         ]
-        return sorted({*keyed, *self.announcements}, key=lambda naming: naming.message.number)
+        return sorted({*field_namings, *self.announcements}, key=lambda naming: naming.message.number)
 
     @property
     def knows_a_coordinator(self) -> bool:
@@ -262,14 +262,14 @@ class Facts(Requests):
 
     def time_exchanges(self, since: float, until: float) -> list[Message]:
         """Return the requests for the time that went straight to a server, and were answered."""
-        direct = (
+        direct_requests = (
             message
             for message in self.time_requests
             if since < message.time < until and message.sender == message.author
         )
         return [
             message
-            for message in direct
+            for message in direct_requests
             if message.number in self.replies and not self.meaning.is_refusal(self.replies[message.number].wire)
         ]
 
@@ -282,33 +282,33 @@ class Facts(Requests):
     def coordinator(self, at: float = NEVER) -> str:
         """Return the server that acts as the coordinator at a time, or an empty string if the messages do not show it.
         Whom the others ask counts for more than what was announced."""
-        announced = [naming for naming in self.announcements if naming.message.time < at][-1:]
-        returned = max(since for since, _until in self.fault_free_spans if since < at)
-        since = max([returned, *(naming.message.time for naming in announced)])
-        last = self.time_exchanges(since, at)[-2 * len(self.servers) :]
-        hubs = hubs_of(last)
-        named = announced or [naming for naming in self.namings if naming.message.time < at][-3:]
-        named_servers = {naming.server for naming in named}
+        last_announcement = [naming for naming in self.announcements if naming.message.time < at][-1:]
+        last_restart_time = max(since for since, _until in self.fault_free_spans if since < at)
+        since = max([last_restart_time, *(naming.message.time for naming in last_announcement)])
+        recent_exchanges = self.time_exchanges(since, at)[-2 * len(self.servers) :]
+        hubs = hubs_of(recent_exchanges)
+        recent_namings = last_announcement or [naming for naming in self.namings if naming.message.time < at][-3:]
+        named_servers = {naming.server for naming in recent_namings}
         if len(hubs) == 1:
             return hubs.pop()
         if len(named_servers) == 1 and (named_servers <= hubs or not hubs):
             return named_servers.pop()
         # The assignment lets a server ask the coordinator; a coordinator that polls its only follower looks the same.
-        return last[-1].receiver if hubs and len({message.receiver for message in last}) == 1 else ""
+        return recent_exchanges[-1].receiver if hubs and len({message.receiver for message in recent_exchanges}) == 1 else ""
 
     def is_coordinated(self, at: float = NEVER) -> bool:
         """Whether a coordinator was at work. An announcement alone may have reached nobody, and a server that has
         announced itself may have missed that it was overruled."""
-        returned = max(since for since, _until in self.fault_free_spans if since < at)
+        last_restart_time = max(since for since, _until in self.fault_free_spans if since < at)
         coordinator = self.coordinator(at)
-        since = max([returned, *(message.time for server, message in self.rivals(at).items() if server != coordinator)])
+        since = max([last_restart_time, *(message.time for server, message in self.rivals(at).items() if server != coordinator)])
         return any(coordinator in (message.sender, message.receiver) for message in self.time_exchanges(since, at))
 
     def rivals(self, at: float) -> dict[str, Message]:
         """Return the servers whose own last announcement names themselves, if there are several."""
-        last = {naming.message.sender: naming for naming in self.announcements if naming.message.time < at}
-        own = {server: naming.message for server, naming in last.items() if naming.server == server}
-        return own if len(own) > 1 else {}
+        last_announcements = {naming.message.sender: naming for naming in self.announcements if naming.message.time < at}
+        self_announcements = {server: naming.message for server, naming in last_announcements.items() if naming.server == server}
+        return self_announcements if len(self_announcements) > 1 else {}
 
     def hit_coordinator(self, outage: Outage) -> bool:
         """Whether the check killed a server that the others took for the coordinator."""
@@ -320,34 +320,34 @@ class Facts(Requests):
     def successor(self, outage: Outage) -> Naming | None:
         """Return the first sign that a survivor has become the coordinator."""
         survivors = self.survivors_of(outage)
-        during = [naming for naming in self.namings if outage.since < naming.message.time < outage.until]
-        named_servers = [naming for naming in self.announcements if naming in during] or during
-        if named_servers and named_servers[-1].server in survivors:
-            return next(naming for naming in named_servers if naming.server == named_servers[-1].server)
+        outage_namings = [naming for naming in self.namings if outage.since < naming.message.time < outage.until]
+        namings = [naming for naming in self.announcements if naming in outage_namings] or outage_namings
+        if namings and namings[-1].server in survivors:
+            return next(naming for naming in namings if naming.server == namings[-1].server)
         # Servers that exchanged the time before the death show nothing by going on with it.
-        before = {
+        earlier_routes = {
             (message.sender, message.receiver)
             for message in self.time_exchanges(0.0, outage.since)[-4 * len(self.servers) :]
         }
-        new = [
+        new_exchanges = [
             message
             for message in self.time_exchanges(outage.died, outage.until)
-            if (message.sender, message.receiver) not in before
+            if (message.sender, message.receiver) not in earlier_routes
         ]
-        return Naming(new[0], new[0].receiver) if len(new) > 1 else None
+        return Naming(new_exchanges[0], new_exchanges[0].receiver) if len(new_exchanges) > 1 else None
 
     @cached_property
     def kills(self) -> list[Outage]:
         """The outages after which the server was started again, or is still to be."""
-        times = {act.time for act in self.record.acts if act.what == "kill"}
-        return [outage for outage in self.outages if outage.since in times]
+        kill_times = {action.time for action in self.record.acts if action.what == "kill"}
+        return [outage for outage in self.outages if outage.since in kill_times]
 
     @cached_property
     def election(self) -> Outage | None:
         """The outage by which the election is judged: one that hit a coordinator at work, if there is any."""
-        hits = [one for one in self.kills if self.survivors_of(one) and self.hit_coordinator(one)]
+        coordinator_outages = [outage for outage in self.kills if self.survivors_of(outage) and self.hit_coordinator(outage)]
         return max(
-            hits, key=lambda one: (self.is_coordinated(one.since), bool(self.successor(one)), one.seconds), default=None
+            coordinator_outages, key=lambda outage: (self.is_coordinated(outage.since), bool(self.successor(outage)), outage.seconds), default=None
         )
 
     def visits(self) -> list[Message]:

@@ -37,27 +37,27 @@ _BASE_64 = re.compile(rb"[A-Za-z0-9+/]{12,}")
 _HEX = re.compile(rb"(?:[0-9a-fA-F]{2}){6,}")
 
 
-def look(member: Member, files: Mapping[str, bytes], wanted: Collection[str], time: float, *, is_whole: bool) -> Look:
-    """Return which marks, and which of the `wanted` texts, are in each file. `is_whole`: no file was left out."""
+def look(member: Member, files: Mapping[str, bytes], search_texts: Collection[str], time: float, *, is_whole: bool) -> Look:
+    """Return which marks, and which of the `search_texts` texts, are in each file. `is_whole`: no file was left out."""
     paths = [path for path in files if not LITTER.search(path)]
-    forms = {
-        text: {text.encode("utf-8", "replace").lower(), json.dumps(text)[1:-1].encode().lower()} for text in wanted
+    spellings_by_text = {
+        text: {text.encode("utf-8", "replace").lower(), json.dumps(text)[1:-1].encode().lower()} for text in search_texts
     }
-    stored = tuple(_stored(member, path, files[path], forms) for path in paths[:FILES_MAX])
-    return Look(time, member.name, stored, is_whole and len(paths) <= FILES_MAX)
+    stored_files = tuple(_stored(member, path, files[path], spellings_by_text) for path in paths[:FILES_MAX])
+    return Look(time, member.name, stored_files, is_whole and len(paths) <= FILES_MAX)
 
 
-def _stored(member: Member, path: str, raw: bytes, forms: Mapping[str, set[bytes]]) -> Stored:
+def _stored(member: Member, path: str, raw: bytes, spellings_by_text: Mapping[str, set[bytes]]) -> Stored:
     content = b"\n".join([path.encode("utf-8", "replace"), *_readings(raw)])
-    lower = content.lower()
-    holds = {found.decode() for found in _MARK.findall(lower)}
-    holds |= {text for text, ways in forms.items() if any(way in lower for way in ways)}
+    lowercase_content = content.lower()
+    found_texts = {mark.decode() for mark in _MARK.findall(lowercase_content)}
+    found_texts |= {text for text, spellings in spellings_by_text.items() if any(spelling in lowercase_content for spelling in spellings)}
     sample = raw[: 1 << 16]
     is_dense = len(sample) >= OPAQUE_BYTES and len(zlib.compress(sample, 1)) > OPAQUE_RATIO * len(sample)
     is_opaque = raw.startswith(_PACKED) or (is_dense and not _is_text(sample))
     point = max((one for one in member.mounts if f"{path}/".startswith(f"{one.rstrip('/')}/")), key=len, default=None)
     place = f"{member.name}:{path}" if point is None else member.mounts[point] + path[len(point.rstrip("/")) :]
-    return Stored(path, place, zlib.crc32(raw), frozenset(holds), is_opaque, point is not None, _is_torn(raw))
+    return Stored(path, place, zlib.crc32(raw), frozenset(found_texts), is_opaque, point is not None, _is_torn(raw))
 
 
 def _is_torn(raw: bytes) -> bool:
@@ -71,20 +71,20 @@ def _readings(raw: bytes) -> list[bytes]:
         raw = _gunzipped(raw)
     if len(_MARK.findall(raw)) > 1:  # one may be chance, in Base64
         return [raw]
-    found = [raw, raw.replace(b"\0", b"")]
-    found += [base64.b64decode(run + b"A" * (-len(run) % 4)) for run in _BASE_64.findall(raw[: 1 << 20])]
-    return found + [bytes.fromhex(run.decode()) for run in _HEX.findall(raw[: 1 << 20])]
+    decodings = [raw, raw.replace(b"\0", b"")]
+    decodings += [base64.b64decode(run + b"A" * (-len(run) % 4)) for run in _BASE_64.findall(raw[: 1 << 20])]
+    return decodings + [bytes.fromhex(run.decode()) for run in _HEX.findall(raw[: 1 << 20])]
 
 
 def _gunzipped(raw: bytes) -> bytes:
     """A program that appends to a gzip file writes one member for each addition."""
     pieces: list[bytes] = []
-    left = UNPACKED_BYTES_MAX
+    bytes_left = UNPACKED_BYTES_MAX
     with suppress(zlib.error):
-        while raw and left > 0 and len(pieces) < FILES_MAX:
+        while raw and bytes_left > 0 and len(pieces) < FILES_MAX:
             reader = zlib.decompressobj(zlib.MAX_WBITS | 16)
-            pieces.append(reader.decompress(raw, left))
-            raw, left = reader.unused_data, left - len(pieces[-1])
+            pieces.append(reader.decompress(raw, bytes_left))
+            raw, bytes_left = reader.unused_data, bytes_left - len(pieces[-1])
     return b"".join(pieces)
 
 

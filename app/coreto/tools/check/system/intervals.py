@@ -31,23 +31,23 @@ def intervals_of(facts: Facts, server: str, messages: Sequence[Message], span: t
     times = [message.time for message in messages if span[0] < message.time < span[1]]
     seconds = [after - before for before, after in pairwise(times)]
     publications = facts.gaps(server, messages, span, only_publications=bool(facts.calls_for("publish")))
-    visits = [visit.time for visit in facts.visits()]
-    quiet = [not any(before < time < after for time in visits) for before, after in pairwise(times)]
-    return list(map(Interval, seconds, facts.gaps(server, messages, span), publications, quiet))
+    checker_request_times = [request.time for request in facts.visits()]
+    quiet_flags = [not any(before < time < after for time in checker_request_times) for before, after in pairwise(times)]
+    return list(map(Interval, seconds, facts.gaps(server, messages, span), publications, quiet_flags))
 
 
 def regular(intervals: Sequence[Interval]) -> list[Interval]:
     """Return the intervals with the usual number of requests, if there is such a number. A thread may send late."""
-    counts = [one.requests for one in intervals if one.requests]
-    usual = [one for one in intervals if one.requests and abs(one.requests - median(counts)) <= 1]
-    return usual if len(usual) >= max(2, REGULAR_SHARE * len(counts)) else []
+    counts = [interval.requests for interval in intervals if interval.requests]
+    usual_intervals = [interval for interval in intervals if interval.requests and abs(interval.requests - median(counts)) <= 1]
+    return usual_intervals if len(usual_intervals) >= max(2, REGULAR_SHARE * len(counts)) else []
 
 
 def timer_seconds(intervals: Sequence[Interval]) -> float | None:
     """Return the period, if it stayed the same while the pace of the requests changed by a factor of two or more.
     It must also hold while the check is quiet: at the check's steady pace, a counter has a period too."""
-    period = median([one.seconds for one in intervals] or [0.0])
-    steady = [one for one in intervals if abs(one.seconds - period) < TIMER_JITTER * period]
-    counts = [one.requests for one in steady]
-    is_steady = len(counts) >= max(2, TIMER_SHARE * len(intervals)) and any(one.is_quiet for one in steady)
-    return period if is_steady and max(counts) > 2 * min(counts) + 1 else None
+    period = median([interval.seconds for interval in intervals] or [0.0])
+    steady_intervals = [interval for interval in intervals if abs(interval.seconds - period) < TIMER_JITTER * period]
+    request_counts = [interval.requests for interval in steady_intervals]
+    is_steady = len(request_counts) >= max(2, TIMER_SHARE * len(intervals)) and any(interval.is_quiet for interval in steady_intervals)
+    return period if is_steady and max(request_counts) > 2 * min(request_counts) + 1 else None

@@ -41,20 +41,20 @@ def as_name(number: int, model: str) -> str:
 def repeated(request: Message, number: int, now: float, changes: Mapping[Path, object]) -> list[bytes]:
     """Return the frames of a request as its sender might send it again at `now`, with other values in some fields. A
     field that the format cannot change stays as it is."""
-    fresh: dict[Path, object] = {}
+    fresh_values: dict[Path, object] = {}
     for path, value in request.content.fields.items():
         # A session or a token must stay as the server knows it.
         if isinstance(value, str) and is_identifier(value) and not (path and says("session", path[-1])):
-            fresh[path] = _identifier(value, number)
+            fresh_values[path] = _identifier(value, number)
     for leaf in request.content.times:
-        if not leaf.is_listed and (later := later_time(leaf.value, request.time, now - request.time)) is not None:
-            fresh[leaf.path] = later
+        if not leaf.is_listed and (timestamp := later_time(leaf.value, request.time, now - request.time)) is not None:
+            fresh_values[leaf.path] = timestamp
     frames, parts = list(request.wire.frames), request.wire.parts
-    for path, value in (fresh | dict(changes)).items():
+    for path, value in (fresh_values | dict(changes)).items():
         is_leading = bool(path) and path[0].startswith("#") and len(parts) > 1
-        place = int(path[0][1:]) - len(parts) if is_leading else -1
+        frame_index = int(path[0][1:]) - len(parts) if is_leading else -1
         with suppress(UnreplaceableError):
-            frames[place] = _replaced(frames[place], parts[place], path[is_leading:], value)
+            frames[frame_index] = _replaced(frames[frame_index], parts[frame_index], path[is_leading:], value)
     return frames
 
 
@@ -63,8 +63,8 @@ def _replaced(frame: bytes, part: Payload, path: Path, value: object) -> bytes:
         return frame
     if isinstance(part.value, str) and fields_of(part) != part.value:  # a string with fields, or with a number
         text = str(part.codec.decode(frame)).encode()
-        whole = FORMATS["text"].replace(text, path, value).decode() if path else str(value)
-        return part.codec.replace(frame, (), whole)
+        new_text = FORMATS["text"].replace(text, path, value).decode() if path else str(value)
+        return part.codec.replace(frame, (), new_text)
     return part.codec.replace(frame, path, value)
 
 
@@ -73,12 +73,12 @@ def _identifier(old: str, number: int) -> str:
     return hashlib.sha256(f"{old}{number}".encode()).hexdigest()[:8] + old[8:]
 
 
-def later_time(value: object, then: float, seconds: float) -> object:
+def later_time(value: object, sent_at: float, seconds: float) -> object:
     """Return a timestamp for a later time, written in the same way; None if that way is not known."""
-    if isinstance(value, str) and (found := _ISO.match(value)):
+    if isinstance(value, str) and (iso_match := _ISO.match(value)):
         with suppress(ValueError, OverflowError):
-            later = datetime.fromisoformat(found[0]) + timedelta(seconds=seconds)
-            return later.isoformat(found[0][10], "seconds") + value[found.end() :]
-    elif isinstance(value, int | float) and (scale := scale_of(value, then)):
+            moment = datetime.fromisoformat(iso_match[0]) + timedelta(seconds=seconds)
+            return moment.isoformat(iso_match[0][10], "seconds") + value[iso_match.end() :]
+    elif isinstance(value, int | float) and (scale := scale_of(value, sent_at)):
         return type(value)(value + seconds * scale)
     return None

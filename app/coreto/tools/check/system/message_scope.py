@@ -30,10 +30,10 @@ def relays_of(facts: Facts) -> set[str]:
 
 
 def scope_of(facts: Facts, demanded: list[Message]) -> Scope:
-    known, relays = {message.number for message in demanded}, relays_of(facts)
+    demanded_numbers, relays = {message.number for message in demanded}, relays_of(facts)
     scope = Scope(demanded, [], [])
     for message in facts.recorded:
-        if message.number not in known and message.wire.origin is None and message.sender != VISITOR:
+        if message.number not in demanded_numbers and message.wire.origin is None and message.sender != VISITOR:
             stays_at_relay = message.receiver in relays and message.pattern != "publication" and not message.wire.passed
             is_signal = (message.sender in relays or stays_at_relay) and not any(leaf.path for leaf in message.leaves)
             (scope.signals if is_signal else scope.further).append(message)

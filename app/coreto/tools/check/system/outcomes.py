@@ -39,29 +39,29 @@ class ReplyRow(NamedTuple):
 
 def read_reply(request: Message, reply: Message, meaning: Meaning) -> Reply:
     """Without a known field, the status is what a reply has beyond its request, its sender, its list and the time."""
-    known = {*request.content.tokens, *meaning.server_names()}
+    known_words = {*request.content.tokens, *meaning.server_names()}
     if meaning.act(request.wire) in ("list", "users"):
-        known |= meaning.listed(reply.wire)
+        known_words |= meaning.listed(reply.wire)
     leaves = [leaf for leaf in reply.leaves if not leaf.is_listed and leaf not in reply.content.times]
     if status := status_of(
-        (leaf.key, leaf.value) for leaf in leaves if not leaf.key.isdigit() or str(leaf.value) not in known
+        (leaf.key, leaf.value) for leaf in leaves if not leaf.key.isdigit() or str(leaf.value) not in known_words
     ):
-        words = [word for word in re.findall(r"[\w=-]+", status.word) if word not in known and not MARK.search(word)]
-        return Reply((" ".join(words) or status.word)[:WORD_MAX], status.is_success)
-    return _unnamed_status([leaf for leaf in leaves if str(leaf.value) not in known])
+        status_words = [word for word in re.findall(r"[\w=-]+", status.word) if word not in known_words and not MARK.search(word)]
+        return Reply((" ".join(status_words) or status.word)[:WORD_MAX], status.is_success)
+    return _unnamed_status([leaf for leaf in leaves if str(leaf.value) not in known_words])
 
 
 def _unnamed_status(leaves: Sequence[Leaf]) -> Reply:
-    words = [str(leaf.value) for leaf in leaves if isinstance(leaf.value, str) and _STATUS.fullmatch(leaf.value)]
-    if successes := [word for word in words if says("success", word)]:
+    status_words = [str(leaf.value) for leaf in leaves if isinstance(leaf.value, str) and _STATUS.fullmatch(leaf.value)]
+    if successes := [word for word in status_words if says("success", word)]:
         return Reply(successes[0], True)
-    words += [f"{leaf.key}=true" for leaf in leaves if leaf.value is True]
-    return Reply(" ".join(sorted(words))[:WORD_MAX] or NO_STATUS, None)
+    status_words += [f"{leaf.key}=true" for leaf in leaves if leaf.value is True]
+    return Reply(" ".join(sorted(status_words))[:WORD_MAX] or NO_STATUS, None)
 
 
 def reply_rows(cases: Sequence[tuple[str, Reply, bool]], corrections: Mapping[str, Outcome]) -> dict[str, ReplyRow]:
     """`cases`: the purpose of each request, the status of its reply, and whether the request took effect."""
-    effective = {reply.name for _purpose, reply, took_effect in cases if took_effect}
+    effective_statuses = {reply.name for _purpose, reply, took_effect in cases if took_effect}
     by_purpose: dict[str, set[Reply]] = defaultdict(set)
     for purpose, reply, _took_effect in cases:
         by_purpose[purpose].add(reply)
@@ -69,20 +69,20 @@ def reply_rows(cases: Sequence[tuple[str, Reply, bool]], corrections: Mapping[st
     for reply in dict.fromkeys(reply for _purpose, reply, _took_effect in cases):
         if reply.name in corrections:
             rows[reply.name] = ReplyRow(corrections[reply.name])
-        elif reply.name in effective or reply.says_success:
+        elif reply.name in effective_statuses or reply.says_success:
             rows[reply.name] = ReplyRow("success")
         elif reply.says_success is False:
             rows[reply.name] = ReplyRow("refusal")
         else:
-            rows[reply.name] = _by_contrast(reply, list(by_purpose.values()), effective)
+            rows[reply.name] = _by_contrast(reply, list(by_purpose.values()), effective_statuses)
     return rows
 
 
-def _by_contrast(reply: Reply, by_purpose: list[set[Reply]], effective: set[str]) -> ReplyRow:
+def _by_contrast(reply: Reply, replies_by_purpose: list[set[Reply]], effective_statuses: set[str]) -> ReplyRow:
     """An unknown status is doubtful if the same requests also get another, or the system has one word for success."""
-    others = set().union(*(own for own in by_purpose if reply in own)) - {reply}
-    if any(other.name in effective or other.says_success for other in others):
+    other_replies = set().union(*(replies for replies in replies_by_purpose if reply in replies)) - {reply}
+    if any(other.name in effective_statuses or other.says_success for other in other_replies):
         return ReplyRow("refusal", is_guess=True)
-    uses = Counter(one.name for own in by_purpose for one in own if one.name in effective - {NO_STATUS})
-    has_one_word = max(uses.values(), default=0) > 1
-    return ReplyRow("success", is_guess=has_one_word or any(other.says_success is None for other in others))
+    purposes_per_status = Counter(purpose_reply.name for replies in replies_by_purpose for purpose_reply in replies if purpose_reply.name in effective_statuses - {NO_STATUS})
+    has_one_word = max(purposes_per_status.values(), default=0) > 1
+    return ReplyRow("success", is_guess=has_one_word or any(other.says_success is None for other in other_replies))

@@ -48,24 +48,24 @@ def is_whole(facts: Facts, name: str) -> bool:
 
 def publications(facts: Facts, name: str) -> Printed:
     """Judge the check's messages that reached a bot. It may leave out its own user's, which these can seem to be."""
-    printed = {mark for entry in facts.log(name) for mark in MARK.findall(entry.text)}
-    got, user = _delivered(facts, name).items(), facts.user_of(name)
-    shown = [message for call, message in got if call.mark in printed]
-    rest = [message for call, message in got if call.mark not in printed and user not in call.request.texts]
-    limit = shown[-1].time if shown else _life_of(facts, name, facts.now)[1] - PRINT_SECONDS
-    waiting = [] if shown else [one for one in rest if one.time >= limit]
-    return Printed(name, shown, [one for one in rest if one.time < limit], waiting)
+    printed_marks = {mark for entry in facts.log(name) for mark in MARK.findall(entry.text)}
+    deliveries, user = _delivered(facts, name).items(), facts.user_of(name)
+    printed_messages = [message for call, message in deliveries if call.mark in printed_marks]
+    unprinted_messages = [message for call, message in deliveries if call.mark not in printed_marks and user not in call.request.texts]
+    deadline = printed_messages[-1].time if printed_messages else _life_of(facts, name, facts.now)[1] - PRINT_SECONDS
+    waiting = [] if printed_messages else [delivery for delivery in unprinted_messages if delivery.time >= deadline]
+    return Printed(name, printed_messages, [delivery for delivery in unprinted_messages if delivery.time < deadline], waiting)
 
 
 def _delivered(facts: Facts, name: str) -> dict[Call, Message]:
     topics = {message.wire.topic for message in facts.subscriptions if message.sender == name}
-    sent = {call.mark: call for call in facts.calls_for("publish") if call.mark}
+    calls_by_mark = {call.mark: call for call in facts.calls_for("publish") if call.mark}
     return {
-        sent[mark]: message
+        calls_by_mark[mark]: message
         for message in facts.deliveries
         if message.receiver == name and (message.wire.topic in topics or "" in topics)
         for mark in marks_in(message)
-        if mark in sent and sent[mark].channel == message.wire.topic
+        if mark in calls_by_mark and calls_by_mark[mark].channel == message.wire.topic
     }
 
 
@@ -100,54 +100,54 @@ def clock_values(facts: Facts) -> Iterator[Printed]:
         log = facts.log(name)
         numbers = {number for entry in log for number in _WHOLE_NUMBER.findall(entry.text)}
         times = [entry.time for entry in log]
-        kinds: dict[object, Printed] = {}
+        printouts_by_kind: dict[object, Printed] = {}
         for message in handled_by(facts, name):
             if (clock := facts.clock_of(message)) is None:
                 continue
             kind = message.sender == name, message.pattern, facts.meaning.shape(message.wire)
-            printed = kinds.setdefault(kind, Printed(name, [], [], []))
+            printout = printouts_by_kind.setdefault(kind, Printed(name, [], [], []))
             if str(clock) in numbers:
-                printed.shown.append(message)
+                printout.shown.append(message)
             elif bisect(times, message.time + LAG_SECONDS) < bisect(times, _life_of(facts, name, message.time)[1]):
-                printed.missing.append(message)  # a later line has come out, so this one waits in no buffer
-        yield from kinds.values()
+                printout.missing.append(message)  # a later line has come out, so this one waits in no buffer
+        yield from printouts_by_kind.values()
 
 
-def _lists(facts: Facts, name: str, served: list[Served]) -> dict[Message, frozenset[str]]:
+def _lists(facts: Facts, name: str, served_calls: list[Served]) -> dict[Message, frozenset[str]]:
     """Other lines have the names of channels too, but hardly those of the check's next to all others. But the check's
     channels may make a list too long to be printed, so a list that was printed before they came is enough."""
-    lists = {one.reply: _plain(facts.listed(one.call)) for one in served if one.reply and one.call.purpose == "list"}
-    marked = {reply: names for reply, names in lists.items() if facts.has_mark(reply)}
+    lists = {served_call.reply: _plain(facts.listed(served_call.call)) for served_call in served_calls if served_call.reply and served_call.call.purpose == "list"}
+    marked_lists = {reply: names for reply, names in lists.items() if facts.has_mark(reply)}
     for reply, names in lists.items():
-        if reply not in marked and len(names) > 1:
+        if reply not in marked_lists and len(names) > 1:
             lines = (entry.text for entry in facts.log(name) if abs(entry.time - reply.time) < LAG_SECONDS)
             if any(_has(line.lower(), names, together=False) for line in lines):
                 return {reply: names}
-    return marked or lists
+    return marked_lists or lists
 
 
-def _printed(facts: Facts, name: str, cases: dict[Message, frozenset[str]], *, together: bool) -> Printed:
-    """`cases`: the texts that show that each message was printed."""
-    log, messages = facts.log(name), [message for message in cases if cases[message]][:CASES_MAX]
+def _printed(facts: Facts, name: str, texts_by_message: dict[Message, frozenset[str]], *, together: bool) -> Printed:
+    """`texts_by_message`: the texts that show that each message was printed."""
+    log, messages = facts.log(name), [message for message in texts_by_message if texts_by_message[message]][:CASES_MAX]
     output = "\n".join(entry.text for entry in log).lower()
-    printed = {texts for texts in {cases[one] for one in messages} if _has(output, texts, together=together)}
-    found = Printed(name, [message for message in messages if cases[message] in printed], [], [])
-    for message in (message for message in messages if cases[message] not in printed):
-        began, end = _life_of(facts, name, message.time)
-        last = max((entry.time for entry in log if began <= entry.time <= end), default=0.0)
-        if message.time < last - LAG_SECONDS or (not printed and message.time < end - PRINT_SECONDS):
-            found.missing.append(message)
-        elif not printed and end == facts.now:
-            found.waiting.append(message)
-    return found
+    printed_texts = {texts for texts in {texts_by_message[message] for message in messages} if _has(output, texts, together=together)}
+    printout = Printed(name, [message for message in messages if texts_by_message[message] in printed_texts], [], [])
+    for message in (message for message in messages if texts_by_message[message] not in printed_texts):
+        run_start, run_end = _life_of(facts, name, message.time)
+        last_line_time = max((entry.time for entry in log if run_start <= entry.time <= run_end), default=0.0)
+        if message.time < last_line_time - LAG_SECONDS or (not printed_texts and message.time < run_end - PRINT_SECONDS):
+            printout.missing.append(message)
+        elif not printed_texts and run_end == facts.now:
+            printout.waiting.append(message)
+    return printout
 
 
 def _has(output: str, texts: frozenset[str], *, together: bool) -> bool:
     if not together:
         return all(text in output for text in texts)
     reach = ENTRY_LETTERS * len(texts)
-    places = (found.start() for found in re.finditer(re.escape(min(sorted(texts), key=output.count)), output))
-    return any(all(text in output[max(place - reach, 0) : place + reach] for text in texts) for place in places)
+    offsets = (match.start() for match in re.finditer(re.escape(min(sorted(texts), key=output.count)), output))
+    return any(all(text in output[max(offset - reach, 0) : offset + reach] for text in texts) for offset in offsets)
 
 
 def _plain(texts: set[str]) -> frozenset[str]:
@@ -158,7 +158,7 @@ def _plain(texts: set[str]) -> frozenset[str]:
 
 def _life_of(facts: Facts, name: str, time: float) -> tuple[float, float]:
     """Return when the run of a container began and ended in which something happened."""
-    began = max((one.until for one in facts.outages if one.name == name and one.until <= time), default=0.0)
-    ends = [one.died for one in facts.outages if one.name == name and one.died >= time]
+    run_start = max((outage.until for outage in facts.outages if outage.name == name and outage.until <= time), default=0.0)
+    ends = [outage.died for outage in facts.outages if outage.name == name and outage.died >= time]
     ends += [facts.time_of("stop")] if name in facts.servers else []
-    return began, min([*ends, facts.now])
+    return run_start, min([*ends, facts.now])

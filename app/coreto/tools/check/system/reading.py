@@ -56,12 +56,12 @@ def unmatched_corrections(facts: Facts, reading: Sequence[Row]) -> tuple[str, ..
     choices = {f"kinds/{facts.meaning.kind(row.messages[0].wire)}": get_args(Act) for row in reading if row.messages}
     choices |= {f"roles/{host.address}": get_args(Role) for host in facts.hosts.values()}
     choices |= {row.key: row.choices for row in reading}
-    rows = facts.corrections.by_row()
-    named = [key for key in rows if key.startswith(("kinds/", "replies/", "roles/"))]
-    unmatched = [key for key in named if rows[key] not in choices.get(key, ())]
+    corrections = facts.corrections.by_row()
+    corrected_keys = [key for key in corrections if key.startswith(("kinds/", "replies/", "roles/"))]
+    unmatched_keys = [key for key in corrected_keys if corrections[key] not in choices.get(key, ())]
     if facts.corrections.lamport and any(row.key == "lamport/" and not row.messages for row in reading):
-        unmatched.append("lamport/")
-    return tuple(unmatched)
+        unmatched_keys.append("lamport/")
+    return tuple(unmatched_keys)
 
 
 def correction_line(key: str, meaning: object) -> str:
@@ -73,25 +73,25 @@ def correction_line(key: str, meaning: object) -> str:
 def quoted(value: object) -> str:
     """Return a value as TOML that reads back exactly, whatever an editor does to quotes and invisible characters."""
     text = json.dumps(value, ensure_ascii=False)
-    return "".join(one if " " <= one <= "~" or one.isalpha() else f"\\U{ord(one):08x}" for one in text)
+    return "".join(character if " " <= character <= "~" or character.isalpha() else f"\\U{ord(character):08x}" for character in text)
 
 
 def _kinds(facts: Facts) -> Iterator[Row]:
-    kinds: dict[tuple[str, str], list[Message]] = defaultdict(list)
-    others = [one for one in facts.publications if one.sender not in facts.servers and facts.purpose(one) != "post"]
+    messages_by_kind: dict[tuple[str, str], list[Message]] = defaultdict(list)
+    other_publications = [publication for publication in facts.publications if publication.sender not in facts.servers and facts.purpose(publication) != "post"]
     for message in (
         *(call.request for call in facts.calls),
         *facts.reference_requests,
         *facts.server_messages,
-        *others,
+        *other_publications,
     ):
-        kinds[facts.meaning.shape(message.wire)].append(message)
-    for (lane, name), messages in kinds.items():
+        messages_by_kind[facts.meaning.shape(message.wire)].append(message)
+    for (lane, name), messages in messages_by_kind.items():
         if lane in CHOICES:
             purpose = Counter(map(facts.purpose, messages)).most_common(1)[0][0]
-            own = [message for message in messages if message.author != VISITOR] or messages
-            basis = "group" if name in facts.corrections.kinds else _basis(facts, purpose, own)
-            yield Row(f"kinds/{name}", purpose, basis, own, CHOICES[lane])
+            group_messages = [message for message in messages if message.author != VISITOR] or messages
+            basis = "group" if name in facts.corrections.kinds else _basis(facts, purpose, group_messages)
+            yield Row(f"kinds/{name}", purpose, basis, group_messages, CHOICES[lane])
     if facts.posts:
         yield Row("kinds/post", "post", "shown", facts.posts, ())
 
@@ -165,12 +165,12 @@ def _gets_a_rank(facts: Facts, messages: Sequence[Message]) -> bool:
 
 
 def _names_its_sender(facts: Facts, messages: Sequence[Message]) -> bool:
-    return all(one.sender in facts.meaning.servers_in(one.wire) for one in messages)
+    return all(message.sender in facts.meaning.servers_in(message.wire) for message in messages)
 
 
 def _is_sign_of_life(facts: Facts, messages: Sequence[Message]) -> bool:
-    is_upward = messages[0].receiver == facts.reference
-    return _recurs(facts, messages) or (is_upward and _names_its_sender(facts, messages))
+    goes_to_reference = messages[0].receiver == facts.reference
+    return _recurs(facts, messages) or (goes_to_reference and _names_its_sender(facts, messages))
 
 
 def _recurs(facts: Facts, messages: Sequence[Message]) -> bool:
@@ -178,7 +178,7 @@ def _recurs(facts: Facts, messages: Sequence[Message]) -> bool:
     return any(
         count >= REPEATS_MIN
         for since, until in facts.fault_free_spans
-        for count in Counter((one.author, one.receiver) for one in messages if since < one.time < until).values()
+        for count in Counter((message.author, message.receiver) for message in messages if since < message.time < until).values()
     )
 
 
@@ -198,8 +198,8 @@ def _calls_an_election(facts: Facts, messages: Sequence[Message]) -> bool:
 
 
 def _announces(facts: Facts, messages: Sequence[Message]) -> bool:
-    found = (facts.meaning.announcement(message.wire) for message in messages)
-    return any(one and one.how == "named" for one in found) or _follows_a_change(facts, messages)
+    announcements = (facts.meaning.announcement(message.wire) for message in messages)
+    return any(announcement and announcement.how == "named" for announcement in announcements) or _follows_a_change(facts, messages)
 
 
 def _carries_marks(facts: Facts, messages: Sequence[Message]) -> bool:

@@ -74,9 +74,9 @@ class Look(msgspec.Struct, frozen=True):
     is_complete: bool = True
 
 
-def held(looks: Iterable[Look]) -> frozenset[str]:
+def held(scans: Iterable[Look]) -> frozenset[str]:
     """Return what any of these looks found. One look may catch a file half written."""
-    return frozenset[str]().union(*(file.holds for look in looks for file in look.files))
+    return frozenset[str]().union(*(file.holds for scan in scans for file in scan.files))
 
 
 class Act(msgspec.Struct, frozen=True):
@@ -128,11 +128,11 @@ class Recording:
         """The latest time on the engine's clock, which may differ from this computer's."""
         self._sink = sink
         self._bytes = self.lines = 0
-        with tempfile.TemporaryDirectory(prefix="coreto-protos-") as name:
-            for place, (file, text) in enumerate(record.protos.items()):
-                (Path(name) / str(place)).mkdir()
-                (Path(name) / str(place) / (Path(file).stem + ".proto")).write_bytes(text)
-            protos = read_protos([Path(name)])
+        with tempfile.TemporaryDirectory(prefix="coreto-protos-") as folder:
+            for index, (file, text) in enumerate(record.protos.items()):
+                (Path(folder) / str(index)).mkdir()
+                (Path(folder) / str(index) / (Path(file).stem + ".proto")).write_bytes(text)
+            protos = read_protos([Path(folder)])
         self.tap = Tap(
             sink=sink,
             on_message=self.traffic.add,

@@ -118,49 +118,49 @@ def judge(
         Recording.replay(record, sink)
         lines = tuple(printable(line, LINE_MAX) for line in record.trouble_lines[-LINES_MAX:])
         return msgspec.structs.replace(report, trouble=record.trouble, trouble_lines=lines)
-    own = record.corrections.updated(group)
-    facts = Facts(Recording.replay(msgspec.structs.replace(record, corrections=own, teacher=teacher), sink), edition)
+    group_corrections = record.corrections.updated(group)
+    facts = Facts(Recording.replay(msgspec.structs.replace(record, corrections=group_corrections, teacher=teacher), sink), edition)
     reading = [row._replace(basis="teacher") if row.key in teacher.by_row() else row for row in reading_of(facts)]
-    during_run = record.corrections.updated(record.teacher).by_row()
-    new = {meaning for _key, meaning in facts.corrections.by_row().items() - during_run.items()}
-    unmatched = unmatched_corrections(facts, reading)
-    uncorrected = None
-    if own != NO_CORRECTIONS:
-        plain = msgspec.structs.replace(record, corrections=NO_CORRECTIONS, teacher=teacher)
-        uncorrected = Facts(Recording.replay(plain), edition)
-    found = conclusions(facts, reading, uncorrected)
-    rules = sorted(found, key=lambda rule: edition.demands[rule.demands[0]].part if rule.demands else PARTS_MAX)
+    corrections_during_run = record.corrections.updated(record.teacher).by_row()
+    new_meanings = {meaning for _key, meaning in facts.corrections.by_row().items() - corrections_during_run.items()}
+    unmatched_keys = unmatched_corrections(facts, reading)
+    uncorrected_facts = None
+    if group_corrections != NO_CORRECTIONS:
+        uncorrected_record = msgspec.structs.replace(record, corrections=NO_CORRECTIONS, teacher=teacher)
+        uncorrected_facts = Facts(Recording.replay(uncorrected_record), edition)
+    conclusion_by_rule = conclusions(facts, reading, uncorrected_facts)
+    rules = sorted(conclusion_by_rule, key=lambda rule: edition.demands[rule.demands[0]].part if rule.demands else PARTS_MAX)
     return msgspec.structs.replace(
         report,
-        verdicts=tuple(_verdict(rule, _after_correction(rule, found[rule], new), facts) for rule in rules),
+        verdicts=tuple(_verdict(rule, _after_correction(rule, conclusion_by_rule[rule], new_meanings), facts) for rule in rules),
         reading=tuple(_reading_row(row, facts) for row in reading[:ROWS_MAX]),
-        corrections=tuple(printable(correction_line(*row), LINE_MAX) for row in own.by_row().items()),
-        findings=tuple(printable(one.text, 2 * LINE_MAX) for one in own_findings(facts)[:ALL_FINDINGS_SHOWN]),
+        corrections=tuple(printable(correction_line(*row), LINE_MAX) for row in group_corrections.by_row().items()),
+        findings=tuple(printable(finding.text, 2 * LINE_MAX) for finding in own_findings(facts)[:ALL_FINDINGS_SHOWN]),
         roles={
-            one.name: facts.hosts[one.name].role if one.name in facts.hosts else "unknown" for one in record.members
+            member.name: facts.hosts[member.name].role if member.name in facts.hosts else "unknown" for member in record.members
         },
         events=tuple(sorted(_events(facts))),
         remarks=(
             *_remarks(facts),
-            *(_("The correction of {row} matches no row.", row=printable(key)) for key in unmatched),
+            *(_("The correction of {row} matches no row.", row=printable(key)) for key in unmatched_keys),
         ),
-        unmatched=unmatched,
+        unmatched=unmatched_keys,
         beyond=tuple(costs(facts)),
         messages=len(facts.messages),
         stops=stops_in(facts),
     )
 
 
-def _after_correction(rule: SystemRule, found: Conclusion, meanings: set[str]) -> Conclusion:
+def _after_correction(rule: SystemRule, conclusion: Conclusion, meanings: set[str]) -> Conclusion:
     """The check chose its requests, and the server to kill, by the reading that it had during the run."""
     if (
-        found.result != "no verdict"
-        or found.rows
+        conclusion.result != "no verdict"
+        or conclusion.rows
         or meanings.isdisjoint((*rule.reads, "server", "client", "reference"))
     ):
-        return found
+        return conclusion
     advice = _("The experiments were made before the correction, so only a new run can tell.")
-    return found._replace(sentence=f"{found.sentence} {advice}")
+    return conclusion._replace(sentence=f"{conclusion.sentence} {advice}")
 
 
 def _reading_row(row: Row, facts: Facts) -> ReadingRow:
@@ -171,28 +171,28 @@ def _reading_row(row: Row, facts: Facts) -> ReadingRow:
     )
 
 
-def _verdict(rule: SystemRule, found: Conclusion, facts: Facts) -> SystemVerdict:
-    shown = tuple(_exhibit(message, facts) for message in found.messages if message is not None)
-    time = shown[-1].time if shown else None
+def _verdict(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> SystemVerdict:
+    exhibits = tuple(_exhibit(message, facts) for message in conclusion.messages if message is not None)
+    time = exhibits[-1].time if exhibits else None
     return Verdict(
         rule=rule.number,
-        result=found.result,
+        result=conclusion.result,
         title=_(rule.title),
         part=parts_of(rule.demands, facts.edition),
         demand=facts.edition.cite(rule.demands[0]) if rule.demands else "",
-        fix=found.fix,
-        rows=tuple(found.rows),
-        cause=printable(found.sentence, 3 * LINE_MAX),
-        time=time if found.time is None else round(found.time - facts.began, 1),
-        messages=shown,
-        lines=tuple(printable(line, LINE_MAX) for line in found.lines[:LINES_MAX]),
-        needs=tuple(found.needs),
-        findings=_findings(rule, found, facts),
+        fix=conclusion.fix,
+        rows=tuple(conclusion.rows),
+        cause=printable(conclusion.sentence, 3 * LINE_MAX),
+        time=time if conclusion.time is None else round(conclusion.time - facts.began, 1),
+        messages=exhibits,
+        lines=tuple(printable(line, LINE_MAX) for line in conclusion.lines[:LINES_MAX]),
+        needs=tuple(conclusion.needs),
+        findings=_findings(rule, conclusion, facts),
     )
 
 
-def _findings(rule: SystemRule, found: Conclusion, facts: Facts) -> tuple[str, ...]:
-    texts = (f"{one.text} {one.cure}".strip() for one in explanations(rule, found, facts))
+def _findings(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> tuple[str, ...]:
+    texts = (f"{finding.text} {finding.cure}".strip() for finding in explanations(rule, conclusion, facts))
     return tuple(printable(text, 2 * LINE_MAX) for text in texts)[:FINDINGS_SHOWN]
 
 

@@ -93,15 +93,15 @@ class Requests(Timeline):
     @cached_property
     def _calls(self) -> list[Call]:
         """The calls, as yet without their outcomes."""
-        known = {} if self.ignored else self._recording.calls(self.meaning.inferences)
+        cached_calls = {} if self.ignored else self._recording.calls(self.meaning.inferences)
         senders = {*self.clients, VISITOR}
-        others = {*self.having("reference"), *senders}
+        non_servers = {*self.having("reference"), *senders}
         calls = []
         for message in self.direct:
-            if message.sender in senders and message.receiver not in others and message.pattern == "request":
-                call = known.get(message.number)
+            if message.sender in senders and message.receiver not in non_servers and message.pattern == "request":
+                call = cached_calls.get(message.number)
                 if not isinstance(call, Call) or call.reply is None:
-                    call = known[message.number] = self._read_call(message)
+                    call = cached_calls[message.number] = self._read_call(message)
                 calls.append(call)
         return calls
 
@@ -117,18 +117,18 @@ class Requests(Timeline):
     @cached_property
     def reply_rows(self) -> dict[str, ReplyRow]:
         """What each kind of reply to a client means."""
-        lists = [call for call in self._calls if call.purpose == "list"][-4 * len(self.servers) :]
-        listed = " ".join(name for call in lists for name in self.listed(call))
-        stored = held(self.record.looks[: len(self.servers)])
+        list_calls = [call for call in self._calls if call.purpose == "list"][-4 * len(self.servers) :]
+        listed_names = " ".join(name for call in list_calls for name in self.listed(call))
+        stored_texts = held(self.record.looks[: len(self.servers)])
 
         def took_effect(call: Call) -> bool:
             """Only a mark shows this: two bots may send the same text, or ask for the same channel."""
             if call.purpose == "list":
-                return call in lists and bool(self.listed(call))
+                return call in list_calls and bool(self.listed(call))
             if call.purpose == "login":  # a server may also keep a log of what it refuses
-                return call.mark in stored and call.status is not None and call.status.says_success is None
+                return call.mark in stored_texts and call.status is not None and call.status.says_success is None
             if call.purpose == "create":
-                return bool(call.mark) and call.mark in listed
+                return bool(call.mark) and call.mark in listed_names
             return call.purpose in ("publish", "direct") and call.mark in self._traffic.carriers
 
         cases = [(call.purpose, call.status, took_effect(call)) for call in self._calls if call.status]
@@ -138,17 +138,17 @@ class Requests(Timeline):
     def bots(self) -> dict[str, list[Call]]:
         """The requests of each client that needs no person. Nobody types in a check, so a client with a terminal is a
         bot if it goes on by itself."""
-        found: dict[str, list[Call]] = defaultdict(list)
+        calls_by_sender: dict[str, list[Call]] = defaultdict(list)
         for call in self.calls:
-            found[call.request.sender].append(call)
+            calls_by_sender[call.request.sender].append(call)
         needs_no_person = "envelope" not in self.edition.demands
         return {
             name: calls
-            for name, calls in sorted(found.items())
+            for name, calls in sorted(calls_by_sender.items())
             if name != VISITOR
             and (
                 name not in self.persons
-                or any(one.purpose == "publish" for one in calls)
+                or any(bot_call.purpose == "publish" for bot_call in calls)
                 or (needs_no_person and len(calls) > 1)
             )
         }
@@ -164,35 +164,35 @@ class Requests(Timeline):
 
     @cached_property
     def served(self) -> dict[str, list[Served]]:
-        found: dict[str, list[Served]] = {server: [] for server in self.servers}
-        by_body = {call.request.body: call for call in self.calls}
+        served_by_server: dict[str, list[Served]] = {server: [] for server in self.servers}
+        calls_by_body = {call.request.body: call for call in self.calls}
         pairs = [(call, hop) for call in self.calls for hop in self.hops(call.request)]
         # A broker that sends a request again, or puts frames of its own around it, passes on no message that is known.
         brokers = self.having("broker")
         pairs += [
-            (by_body[message.body], message)
+            (calls_by_body[message.body], message)
             for message in self.direct
-            if message.sender in brokers and message.body in by_body
+            if message.sender in brokers and message.body in calls_by_body
         ]
         for call, hop in pairs:
-            if hop.receiver in found:
+            if hop.receiver in served_by_server:
                 reply = self.replies.get(hop.number)
                 if reply is None and hop.wire.receiver_socket != "REP":
                     reply = self._traffic.following.get(hop.number)
-                found[hop.receiver].append(Served(call, hop, reply))
-        return {server: sorted(served, key=lambda one: one.request.number) for server, served in found.items()}
+                served_by_server[hop.receiver].append(Served(call, hop, reply))
+        return {server: sorted(served_calls, key=lambda served_call: served_call.request.number) for server, served_calls in served_by_server.items()}
 
     def answered(self, server: str, since: float = 0.0, until: float = NEVER) -> list[Served]:
-        return [one for one in self.served.get(server, ()) if one.reply and since <= one.request.time < until]
+        return [served_call for served_call in self.served.get(server, ()) if served_call.reply and since <= served_call.request.time < until]
 
     def gaps(
         self, server: str, moments: Iterable[Message], span: tuple[float, float], *, only_publications: bool = False
     ) -> list[int]:
         """Return how many clients' requests a server received between each two of these messages in a span."""
-        served = [one for one in self.answered(server) if not only_publications or one.call.purpose == "publish"]
-        numbers = [one.request.number for one in served]
-        places = [bisect(numbers, message.number) for message in moments if span[0] < message.time < span[1]]
-        return [after - before for before, after in pairwise(places)]
+        served_calls = [served_call for served_call in self.answered(server) if not only_publications or served_call.call.purpose == "publish"]
+        numbers = [served_call.request.number for served_call in served_calls]
+        requests_before = [bisect(numbers, message.number) for message in moments if span[0] < message.time < span[1]]
+        return [after - before for before, after in pairwise(requests_before)]
 
     # What a request has brought about.
 
@@ -221,48 +221,48 @@ class Requests(Timeline):
     @cached_property
     def creations(self) -> list[Creation]:
         """Before the first fault. A server may change the case of a name, or the signs in it."""
-        found = []
+        creations = []
         for server in self.servers:
-            calls = [one.call for one in self.answered(server, until=self.first_fault_time) if one.call.is_accepted]
-            for place, call in enumerate(calls):
+            calls = [served_call.call for served_call in self.answered(server, until=self.first_fault_time) if served_call.call.is_accepted]
+            for index, call in enumerate(calls):
                 if call.purpose == "create" and call.channel:
-                    lists = [one.reply for one in calls[place:] if one.purpose == "list" and one.reply][-3:]
+                    list_replies = [later_call.reply for later_call in calls[index:] if later_call.purpose == "list" and later_call.reply][-3:]
                     name = _letters(call.channel.encode("utf-8", "replace"))
-                    is_listed = any(name in _letters(b"".join(reply.wire.frames)) for reply in lists)
-                    if is_listed or (lists and lists[-1].is_transparent and not call.may_be_refused):
-                        found.append(Creation(server, call, lists[-1], is_listed))
-        return found
+                    is_listed = any(name in _letters(b"".join(reply.wire.frames)) for reply in list_replies)
+                    if is_listed or (list_replies and list_replies[-1].is_transparent and not call.may_be_refused):
+                        creations.append(Creation(server, call, list_replies[-1], is_listed))
+        return creations
 
     @cached_property
     def lists_after_rerun(self) -> dict[str, list[Message]]:
         """Each server's replies to requests for the channels, after all servers were stopped and started again."""
-        found: dict[str, list[Message]] = {rerun.name: [] for rerun in self.reruns}
+        replies_by_server: dict[str, list[Message]] = {rerun.name: [] for rerun in self.reruns}
         for message in self.after_rerun:
-            if message.pattern == "reply" and message.sender in found and self.purpose(message) == "list":
-                found[message.sender].append(message)
-        return found
+            if message.pattern == "reply" and message.sender in replies_by_server and self.purpose(message) == "list":
+                replies_by_server[message.sender].append(message)
+        return replies_by_server
 
     def standstill(self, outage: Outage) -> tuple[float, Call | None]:
         """Return the longest time of an outage in which no request succeeded, and the request with which it began.
         A system that publishes is in service only while it accepts publications."""
-        during = [call for call in self.calls if outage.since < call.time < outage.until]
-        waits, first = [], None
-        for call in [call for call in during if call.purpose == "publish"] or during:
-            first = first or call
+        outage_calls = [call for call in self.calls if outage.since < call.time < outage.until]
+        waits, first_waiting_call = [], None
+        for call in [call for call in outage_calls if call.purpose == "publish"] or outage_calls:
+            first_waiting_call = first_waiting_call or call
             if call.reply and call.is_accepted:
-                waits.append((min(call.reply.time, outage.until) - first.time, first))
-                first = None
-        if first:
-            waits.append((outage.until - first.time, first))
+                waits.append((min(call.reply.time, outage.until) - first_waiting_call.time, first_waiting_call))
+                first_waiting_call = None
+        if first_waiting_call:
+            waits.append((outage.until - first_waiting_call.time, first_waiting_call))
         return max(waits, key=lambda wait: wait[0], default=(0.0, None))
 
     def has_other_status(self, reply: Message) -> bool:
         """Whether a reply has an unknown word in the field in which clients are sent the word for success."""
         successes = {name for name, row in self.reply_rows.items() if row.outcome == "success"}
-        models = (call.reply for call in self.calls_for("publish")[:5] if call.reply and call.is_accepted)
-        paths = {leaf.path for model in models for leaf in model.content.names if leaf.value in successes}
-        words = [str(leaf.value) for leaf in reply.content.names if leaf.path in paths]
-        return any(not (word in successes or says("success", word) or says("time request", word)) for word in words)
+        successful_replies = (call.reply for call in self.calls_for("publish")[:5] if call.reply and call.is_accepted)
+        status_paths = {leaf.path for successful_reply in successful_replies for leaf in successful_reply.content.names if leaf.value in successes}
+        status_words = [str(leaf.value) for leaf in reply.content.names if leaf.path in status_paths]
+        return any(not (word in successes or says("success", word) or says("time request", word)) for word in status_words)
 
     def user_of(self, bot: str) -> str:
         return next((call.user for call in reversed(self.bots[bot]) if call.user), "")
@@ -280,8 +280,8 @@ class Requests(Timeline):
 
     @cached_property
     def channels(self) -> set[str]:
-        used = {call.channel for call in self.calls if call.purpose in ("publish", "create")}
-        return used.union(*map(self.listed, self.calls_for("list")[-10:])) - {""}
+        used_channels = {call.channel for call in self.calls if call.purpose in ("publish", "create")}
+        return used_channels.union(*map(self.listed, self.calls_for("list")[-10:])) - {""}
 
     @cached_property
     def posts(self) -> list[Message]:
@@ -291,8 +291,8 @@ class Requests(Timeline):
 
     def heard_since(self, server: str, topic: str = "") -> float:
         """Return since when a server's publications on a topic are on the wire. That takes a subscriber."""
-        own = (one for one in self.subscriptions if one.receiver == server and matches(one.wire.topic, topic))
-        return next((one.time for one in own), NEVER)
+        subscriptions = (subscription for subscription in self.subscriptions if subscription.receiver == server and matches(subscription.wire.topic, topic))
+        return next((subscription.time for subscription in subscriptions), NEVER)
 
     # Logical clocks.
 

@@ -63,7 +63,7 @@ class Stage(Protocol):
     def listen(self, host: str, port: int) -> None:
         """Subscribe to every topic: a publisher sends nothing that nobody has subscribed to."""
 
-    def do(self, what: Deed, name: str, others: Sequence[str] = ()) -> bool:
+    def do(self, kind: Deed, name: str, others: Sequence[str] = ()) -> bool:
         """Kill, restart or stop a container, cut it from `others`, or heal. Return False if it had already exited.
         `others` may be stopped at the same time."""
 
@@ -77,12 +77,12 @@ class Stage(Protocol):
 class Visitor:
     """The check as a client of a running system."""
 
-    def __init__(self, stage: Stage, recording: Recording, tell: Callable[[str], None]) -> None:
+    def __init__(self, stage: Stage, recording: Recording, report_progress: Callable[[str], None]) -> None:
         self._stage = stage
         self._record = recording.record
         self._demands = self._record.edition.demands
         self._numbers = self._record.edition.numbers
-        self._tell = tell
+        self._tell = report_progress
         self._sent = self._clock = self._turn = 0
         self._facts = stage.read()
         self._began, self._limit = stage.now(), SECONDS_MAX
@@ -92,18 +92,18 @@ class Visitor:
     def _left(self) -> float:
         return 0.0 if self._record.is_cut_short else self._began + self._limit - self._stage.now()
 
-    def _allow_for_engine(self, began: float) -> None:
-        excess = max(0.0, self._stage.now() - began - ENGINE_SECONDS)
+    def _allow_for_engine(self, started_at: float) -> None:
+        excess = max(0.0, self._stage.now() - started_at - ENGINE_SECONDS)
         self._limit = min(self._limit + BUSY_FACTOR * excess, BUSY_SECONDS_MAX)
 
-    def _do(self, what: Deed, name: str) -> bool:
-        began = self._stage.now()
-        is_done = self._stage.do(what, name)
-        self._allow_for_engine(began)
+    def _do(self, kind: Deed, name: str) -> bool:
+        started_at = self._stage.now()
+        is_done = self._stage.do(kind, name)
+        self._allow_for_engine(started_at)
         return is_done
 
-    def _note(self, what: Deed, name: str = "", time: float | None = None) -> None:
-        self._record.acts.append(Act(what, self._stage.now() if time is None else time, name))
+    def _note(self, kind: Deed, name: str = "", time: float | None = None) -> None:
+        self._record.acts.append(Act(kind, self._stage.now() if time is None else time, name))
 
     def _wait(self, seconds: float, is_done: Callable[[], bool], step: Callable[[], None] | None = None) -> None:
         end = self._stage.now() + min(seconds, self._left())
@@ -123,12 +123,12 @@ class Visitor:
 
     def _work(self, seconds: float, is_done: Callable[[], bool], *, asks_for_list: bool = False) -> None:
         """Send requests until something has happened: quickly at first, then as slowly as a bot."""
-        first = self._sent
+        sent_before = self._sent
         interval = max(self._numbers.sync_messages or 0, self._numbers.heartbeat_messages or 0, 4) + 1
-        quick = 5 * interval * len(self._facts.servers)
+        quick_request_count = 5 * interval * len(self._facts.servers)
 
         def step() -> None:
-            is_quick, models = self._sent - first < quick, self._models()
+            is_quick, models = self._sent - sent_before < quick_request_count, self._models()
             for _request in range((BATCH if is_quick else 3) * bool(models)):
                 # The servers take turns, so the same order of the models would give each server only some of them.
                 self._turn += 1 + (self._sent % 7 == 0)
@@ -142,7 +142,7 @@ class Visitor:
         self._wait(seconds, is_done, step)
 
     def _dead(self) -> str:
-        return next((act.name for act in self._record.acts[-1:] if act.what in ("kill", "stop")), "")
+        return next((action.name for action in self._record.acts[-1:] if action.what in ("kill", "stop")), "")
 
     def _models(self) -> list[tuple[Call, str]]:
         """Return the requests to repeat, each with a channel: one for each client and channel, and one of another
@@ -151,15 +151,15 @@ class Visitor:
         calls = [call for call in facts.calls if call.is_accepted and call.request.receiver != self._dead()]
         posts = [call for call in calls if call.purpose == "publish"]
         posts = [call for call in posts if not call.mark] or posts[:1]
-        best = {(call.request.sender, call.channel): call for call in posts if not MARK.search(call.channel)}
-        models = [(call, call.channel) for call in list(best.values())[:MODELS_MAX]]
+        calls_by_client_and_channel = {(call.request.sender, call.channel): call for call in posts if not MARK.search(call.channel)}
+        models = [(call, call.channel) for call in list(calls_by_client_and_channel.values())[:MODELS_MAX]]
         if posts and "display" in self._demands:
             models += self._models_for_subscribers(posts)
         return models or [(call, call.channel) for call in posts or calls if call.purpose in ("publish", "list")][:1]
 
     def _models_for_subscribers(self, posts: list[Call]) -> Iterator[tuple[Call, str]]:
         for bot in self._facts.bots:
-            topics = (one.wire.topic for one in self._facts.subscriptions if one.sender == bot)
+            topics = (subscription.wire.topic for subscription in self._facts.subscriptions if subscription.sender == bot)
             if topic := next((topic for topic in topics if topic in self._facts.channels), ""):
                 yield next((call for call in posts if call.request.sender != bot), posts[0]), topic
 
@@ -173,9 +173,9 @@ class Visitor:
 
     def _repeat_with_name(self, call: Call) -> bool:
         """Repeat a login, or the creation of a channel, with a mark for the name."""
-        old = call.user or call.channel
-        name = marked_requests.as_name(self._sent + 1, old)
-        return self._send(call.request, {leaf.path: name for leaf in call.request.content.names if leaf.value == old})
+        old_name = call.user or call.channel
+        new_name = marked_requests.as_name(self._sent + 1, old_name)
+        return self._send(call.request, {leaf.path: new_name for leaf in call.request.content.names if leaf.value == old_name})
 
     def _send(self, model: Message, changes: Mapping[Path, object]) -> bool:
         wire, changes = model.wire, dict(changes)
@@ -189,14 +189,14 @@ class Visitor:
 
     def _patience(self) -> float:
         """Return how long to wait for a reply. More requests to a slow system would only make the bots give up."""
-        took = [call.reply.time - call.time for call in self._facts.calls[-30:] if call.reply]
-        return min(max(REPLY_SECONDS, 3 * max(took, default=0.0)), QUIET_SECONDS)
+        latencies = [call.reply.time - call.time for call in self._facts.calls[-30:] if call.reply]
+        return min(max(REPLY_SECONDS, 3 * max(latencies, default=0.0)), QUIET_SECONDS)
 
     def _next_clock(self) -> int:
         facts = self._facts
-        recent = [one for one in facts.messages[-20:] if facts.reference not in (one.sender, one.receiver)]
-        stamps = [facts.clock_of(message) or 0 for message in recent]
-        self._clock = max([self._clock, *stamps]) + CLOCK_LEAD
+        recent_messages = [message for message in facts.messages[-20:] if facts.reference not in (message.sender, message.receiver)]
+        clock_values = [facts.clock_of(message) or 0 for message in recent_messages]
+        self._clock = max([self._clock, *clock_values]) + CLOCK_LEAD
         return self._clock
 
     def _front(self) -> Target | None:
@@ -227,32 +227,32 @@ class Visitor:
     def _best_model(self, host: str) -> Message | None:
         """Return one of the group's requests to imitate. A broken bot may have been the first to send one."""
         facts = self._facts
-        refused = {call.request for call in facts.calls if not call.is_accepted}
-        own = [one for one in facts.direct[:200] if one.sender != VISITOR and one.value_of("data") is not None]
+        refused_requests = {call.request for call in facts.calls if not call.is_accepted}
+        group_requests = [request for request in facts.direct[:200] if request.sender != VISITOR and request.value_of("data") is not None]
         return min(
-            (one for one in own if one not in refused or one.wire.format != "json" or "format" not in self._demands),
-            key=lambda one: (one in refused, facts.clock_of(one) is None, one.receiver != host),
+            (request for request in group_requests if request not in refused_requests or request.wire.format != "json" or "format" not in self._demands),
+            key=lambda request: (request in refused_requests, facts.clock_of(request) is None, request.receiver != host),
             default=None,
         )
 
     def _ask_for_list(self, lead: int = 0) -> None:
         """Repeat a survivor's request for the list: one in the name of a dead server could keep it listed."""
         facts = self._facts
-        dead = facts.outages[-1] if facts.outages and facts.outages[-1].until == facts.now else None
+        current_outage = facts.outages[-1] if facts.outages and facts.outages[-1].until == facts.now else None
         if "list" not in self._demands or facts.reference in facts.gone or any(map(facts.removal, facts.outages)):
             return
         requests = [
-            message for server, own in facts.to_reference.items() if not dead or server != dead.name for message in own
+            message for server, server_requests in facts.to_reference.items() if not current_outage or server != current_outage.name for message in server_requests
         ]
         if requests and "envelope" in self._demands and requests[0].value_of("service"):
             self._ask_by_name(Target(facts.reference, requests[0].wire.port), "list", {}, lead)
             return
         # A heartbeat that is answered with the list is left to the servers.
-        lists = [message for message, _reply in facts.listings if facts.meaning.act(message.wire) == "servers"]
-        if lists := [
-            message for message in lists if not dead or dead.name not in facts.meaning.servers_in(message.wire)
+        list_requests = [message for message, _reply in facts.listings if facts.meaning.act(message.wire) == "servers"]
+        if list_requests := [
+            message for message in list_requests if not current_outage or current_outage.name not in facts.meaning.servers_in(message.wire)
         ]:
-            self._send(lists[-1], {})
+            self._send(list_requests[-1], {})
 
     def _guess_list(self, server: str) -> None:
         """Send a server's heartbeat with other kinds, until the reference answers with a list, or not at all."""
@@ -265,8 +265,8 @@ class Visitor:
         if model is None or path is None:
             return
         # If the heartbeat is HEARTBEAT_REQ, the list is probably LIST_REQ.
-        alike = re.sub(r"[^\W_]+", lambda word: "list" if says("heartbeat", word[0]) else word[0], kind)
-        for word in dict.fromkeys((*([alike] if alike != kind else []), *LIST_REQUESTS)):
+        likely_kind = re.sub(r"[^\W_]+", lambda word: "list" if says("heartbeat", word[0]) else word[0], kind)
+        for word in dict.fromkeys((*([likely_kind] if likely_kind != kind else []), *LIST_REQUESTS)):
             if not self._send(model, {path: word.upper() if kind.isupper() else word}):
                 return
         self._catch_up()
@@ -275,16 +275,16 @@ class Visitor:
 
     def _look(self, servers: Iterable[str]) -> None:
         facts = self._facts
-        own = [call for call in facts.calls if not call.mark]
-        wanted = set(islice(dict.fromkeys(call.user for call in own), TEXTS_MAX))
-        wanted |= set(islice(dict.fromkeys(call.channel for call in own), TEXTS_MAX))
-        wanted |= set(islice(dict.fromkeys(call.text for call in own), TEXTS_MAX))
+        bot_calls = [call for call in facts.calls if not call.mark]
+        search_texts = set(islice(dict.fromkeys(call.user for call in bot_calls), TEXTS_MAX))
+        search_texts |= set(islice(dict.fromkeys(call.channel for call in bot_calls), TEXTS_MAX))
+        search_texts |= set(islice(dict.fromkeys(call.text for call in bot_calls), TEXTS_MAX))
         members, time = [member for member in self._record.members if member.name in servers], self._stage.now()
         with ThreadPoolExecutor(thread_name_prefix="coreto-files") as readers:
-            read = list(readers.map(self._stage.files, (member.name for member in members)))
+            results = list(readers.map(self._stage.files, (member.name for member in members)))
         self._allow_for_engine(time)
-        for member, (files, is_whole) in zip(members, read, strict=True):
-            self._record.looks.append(file_search.look(member, files, wanted - {""}, time, is_whole=is_whole))
+        for member, (files, is_whole) in zip(members, results, strict=True):
+            self._record.looks.append(file_search.look(member, files, search_texts - {""}, time, is_whole=is_whole))
 
     def _look_until(self, seconds: float, servers: Sequence[str], is_done: Callable[[], bool]) -> None:
         def step() -> None:

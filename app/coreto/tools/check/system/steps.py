@@ -79,28 +79,28 @@ class SystemSteps(Visitor):
     def _is_up(self) -> bool:
         """Whether every container has a role, or those without one have had their time."""
         facts = self._facts
-        talkers = [calls for calls in facts.bots.values() if len(calls) > 2]
-        all_bots_talk = bool(talkers) and len(talkers) >= len(set(facts.clients) - facts.persons)
-        if facts.servers and all_bots_talk and not facts.unexplained:
+        active_bots = [calls for calls in facts.bots.values() if len(calls) > 2]
+        all_bots_are_active = bool(active_bots) and len(active_bots) >= len(set(facts.clients) - facts.persons)
+        if facts.servers and all_bots_are_active and not facts.unexplained:
             return True
-        firsts = {message.sender: message.time for message in reversed(facts.messages)}
+        first_message_times = {message.sender: message.time for message in reversed(facts.messages)}
         # No program has sent its first message for a while.
-        is_quiet = self._stage.now() - max(firsts.values(), default=facts.began) > QUIET_SECONDS
-        is_all_gone = {one.name for one in self._record.members} <= facts.gone
+        is_quiet = self._stage.now() - max(first_message_times.values(), default=facts.began) > QUIET_SECONDS
+        have_all_exited = {member.name for member in self._record.members} <= facts.gone
         # Without any request so far, a silent container that still runs may be a bot that waits before it begins.
         awaits_no_bot = bool(facts.calls) or set(facts.unexplained) <= facts.gone
-        return is_quiet and (is_all_gone or (bool(facts.servers) and awaits_no_bot))
+        return is_quiet and (have_all_exited or (bool(facts.servers) and awaits_no_bot))
 
     def _listen(self) -> None:
         facts = self._facts
-        place = facts.port_of("XPUB") or facts.port_of("PUB")
-        proxy = facts.port_of("XSUB") or facts.port_of("SUB")
-        if place is None and proxy:  # nobody has subscribed yet, so the other port has not been seen
-            ports = (port for port in (self._numbers.xpub_port, self._numbers.xsub_port) if port and port != proxy[1])
-            place = next(((proxy[0], port) for port in ports), None)
-        if place is not None and facts.act("listen") is None:
-            self._stage.listen(*place)
-            self._note("listen", place[0])
+        endpoint = facts.port_of("XPUB") or facts.port_of("PUB")
+        publisher_side = facts.port_of("XSUB") or facts.port_of("SUB")
+        if endpoint is None and publisher_side:  # nobody has subscribed yet, so the other port has not been seen
+            ports = (port for port in (self._numbers.xpub_port, self._numbers.xsub_port) if port and port != publisher_side[1])
+            endpoint = next(((publisher_side[0], port) for port in ports), None)
+        if endpoint is not None and facts.act("listen") is None:
+            self._stage.listen(*endpoint)
+            self._note("listen", endpoint[0])
             self._wait(REPLY_SECONDS, lambda: any(message.sender == VISITOR for message in self._facts.subscriptions))
             self._stage.sleep(POLL_SECONDS)
 
@@ -118,9 +118,9 @@ class SystemSteps(Visitor):
         if "direct" in self._demands:
             requests += [("login", {"user": FRIEND}), ("message", {"src": FRIEND, "dst": PERSON, "message": ""})]
             requests.append(("message", {"src": FRIEND, "dst": NOBODY, "message": ""}))
-        if (front := self._front()) is not None:
+        if (frontend := self._front()) is not None:
             for service, data in requests:
-                if not all(self._ask_by_name(front, service, data) for _try in range(2 * len(self._facts.servers))):
+                if not all(self._ask_by_name(frontend, service, data) for _try in range(2 * len(self._facts.servers))):
                     break
         self._catch_up()
 
@@ -131,35 +131,35 @@ class SystemSteps(Visitor):
         self._work(WORK_SECONDS, lambda: self._have_answered(self._facts.servers, self._three_intervals(), since))
         self._create_channels()
         self._ask_every_server("login", "list")
-        sent = self._stage.now()
+        last_sent_at = self._stage.now()
         self._ask_for_list()
         self._look(self._facts.servers)
         self._wait(BOTS_SECONDS, self._bots_have_cycled)
-        self._wait(SETTLE_SECONDS, lambda: self._showed_slow_pace(sent))
+        self._wait(SETTLE_SECONDS, lambda: self._showed_slow_pace(last_sent_at))
         self._wait(HEARTBEAT_SECONDS, lambda: self._sent_heartbeats(1))
         if not self._all_is_stored():
-            left = sent + SETTLE_SECONDS + POLL_SECONDS - self._stage.now()
-            self._look_until(max(left, 0.0), self._facts.servers, self._all_is_stored)
+            seconds_left = last_sent_at + SETTLE_SECONDS + POLL_SECONDS - self._stage.now()
+            self._look_until(max(seconds_left, 0.0), self._facts.servers, self._all_is_stored)
 
     def _three_intervals(self) -> int:
         """Return how many requests show a server's intervals, even if these are twice as long as they should be."""
         intervals = {"heartbeat": self._numbers.heartbeat_messages, "clock-sync": self._numbers.sync_messages}
-        longest = max([2, *(number or 0 for demand, number in intervals.items() if demand in self._demands)])
+        longest_interval = max([2, *(number or 0 for demand, number in intervals.items() if demand in self._demands)])
         facts = self._facts
-        wanted = (intervals["heartbeat"] or 0) * ("heartbeat" in self._demands)
-        own = {server: facts.heartbeats(server) for server in facts.servers if wanted}
-        gaps = [gap for server, beats in own.items() for gap in facts.gaps(server, beats, facts.fault_free_spans[0])]
-        beats_rarely = any(0 < len(beats) < 3 for beats in own.values()) or max(gaps, default=0) > wanted + 1
+        heartbeat_interval = (intervals["heartbeat"] or 0) * ("heartbeat" in self._demands)
+        heartbeats_by_server = {server: facts.heartbeats(server) for server in facts.servers if heartbeat_interval}
+        gaps = [gap for server, heartbeats in heartbeats_by_server.items() for gap in facts.gaps(server, heartbeats, facts.fault_free_spans[0])]
+        beats_rarely = any(0 < len(heartbeats) < 3 for heartbeats in heartbeats_by_server.values()) or max(gaps, default=0) > heartbeat_interval + 1
         followers = len(facts.servers) - 1
         asks_rarely = "clock-sync" in self._demands and 0 < len(facts.time_requests) < 3 * followers
-        return (longest + 1) * (6 if beats_rarely or asks_rarely else 3)
+        return (longest_interval + 1) * (6 if beats_rarely or asks_rarely else 3)
 
     def _create_channels(self) -> None:
         """Create one on each server, and no more than that takes: a program may not expect a long list."""
         for _round in range(2):
             self._ask_every_server("create", rounds=1)
-            served = self._facts.served.values()
-            if all(any(one.call.mark and one.call.purpose == "create" for one in own) for own in served):
+            served_by_server = self._facts.served.values()
+            if all(any(served_call.call.mark and served_call.call.purpose == "create" for served_call in served_calls) for served_calls in served_by_server):
                 return
 
     def _ask_every_server(self, *purposes: str, rounds: int = 2) -> None:
@@ -181,21 +181,21 @@ class SystemSteps(Visitor):
     def _victim(self) -> str:
         """Return the coordinator; or else a server that has not been tried yet, the likeliest coordinator first."""
         facts = self._facts
-        alive = [server for server in facts.servers if server not in facts.gone]
-        if (coordinator := facts.coordinator()) in alive and (facts.is_coordinated() or not facts.kills):
+        live_servers = [server for server in facts.servers if server not in facts.gone]
+        if (coordinator := facts.coordinator()) in live_servers and (facts.is_coordinated() or not facts.kills):
             return coordinator
-        alive.sort(key=lambda server: facts.ranks.get(server, 0))
-        tried = {one.name for one in (facts.kills if facts.knows_a_coordinator else facts.kills[:1])}
-        highest_then_lowest = (*alive[-1:], *alive[:-1])  # groups let one of these two ranks win
-        return next((one for one in highest_then_lowest if one not in tried), "")
+        live_servers.sort(key=lambda server: facts.ranks.get(server, 0))
+        killed_servers = {outage.name for outage in (facts.kills if facts.knows_a_coordinator else facts.kills[:1])}
+        highest_then_lowest = (*live_servers[-1:], *live_servers[:-1])  # groups let one of these two ranks win
+        return next((server for server in highest_then_lowest if server not in killed_servers), "")
 
     def _kill_and_restart(self, victim: str, *, at_once: bool = False) -> None:
         self._tell(_("killing {name}", name=victim))
         self._stage.sleep(POLL_SECONDS)  # the recording's clock is coarse, and the last look must come before the kill
-        killed = self._stage.now()
+        killed_at = self._stage.now()
         if not self._do("kill", victim):
             return
-        self._note("kill", victim, killed)
+        self._note("kill", victim, killed_at)
         self._wait(POLL_SECONDS, lambda: False)
         survivors, is_first = self._facts.survivors_of(self._facts.kills[-1]), len(self._facts.kills) == 1
         if survivors and not at_once:
@@ -208,8 +208,8 @@ class SystemSteps(Visitor):
         self._note("restart", victim)
         self._do("restart", victim)
         since = self._record.acts[-1].time
-        wanted = 3 * (self._numbers.sync_messages or 0) + 2 if "election" in self._demands else 3
-        self._work(WORK_SECONDS, lambda: self._have_answered([victim], wanted, since))
+        request_count = 3 * (self._numbers.sync_messages or 0) + 2 if "election" in self._demands else 3
+        self._work(WORK_SECONDS, lambda: self._have_answered([victim], request_count, since))
 
     def _try_the_election_again(self) -> None:
         """Make sure that a coordinator has died. If none is known, any server may be it. And servers that start
@@ -223,13 +223,13 @@ class SystemSteps(Visitor):
                 or (facts.successor(facts.election) and facts.is_coordinated())
             )
             # The highest and the lowest rank have died, and still nothing hints at a coordinator.
-            is_both_ends = not facts.knows_a_coordinator and len(facts.kills) > 2
+            has_killed_both_ends = not facts.knows_a_coordinator and len(facts.kills) > 2
             victim = self._victim()
             can_try = victim and len(facts.servers) > 1 and self._left() >= SETTLE_SECONDS
-            if is_judged or is_both_ends or not can_try:
+            if is_judged or has_killed_both_ends or not can_try:
                 return
-            is_spared = all(one.name != victim for one in facts.kills)
-            self._kill_and_restart(victim, at_once=is_spared and not facts.is_coordinated())
+            was_never_killed = all(outage.name != victim for outage in facts.kills)
+            self._kill_and_restart(victim, at_once=was_never_killed and not facts.is_coordinated())
 
     def _cut(self) -> None:
         """Cut a server from all but the broker. No rule judges this; the report says what it cost."""
@@ -237,41 +237,41 @@ class SystemSteps(Visitor):
         survivors = facts.survivors_of(facts.kills[0]) if facts.kills else []
         if not survivors or self._left() < 3 * SETTLE_SECONDS or not self._replicates():
             return
-        alone = survivors[0]
-        others = [*(set(facts.servers) - {alone}), *facts.having("proxy"), *facts.having("reference")]
-        self._tell(_("cutting {name} off", name=alone))
-        began = self._stage.now()
-        if self._stage.do("cut", alone, sorted(others)):
-            self._note("cut", alone, began)
+        isolated_server = survivors[0]
+        peers = [*(set(facts.servers) - {isolated_server}), *facts.having("proxy"), *facts.having("reference")]
+        self._tell(_("cutting {name} off", name=isolated_server))
+        cut_at = self._stage.now()
+        if self._stage.do("cut", isolated_server, sorted(peers)):
+            self._note("cut", isolated_server, cut_at)
             self._stage.sleep(POLL_SECONDS)  # the report leaves out the first second, when the cut may not be complete
             since = self._stage.now()
-            self._work(CUT_SECONDS, lambda: self._have_answered([alone], 5, since))
-            self._stage.do("heal", alone)
-            self._note("heal", alone)
-            self._look_until(2 * CUT_SECONDS, facts.servers, lambda: self._hold(facts.servers, began))
+            self._work(CUT_SECONDS, lambda: self._have_answered([isolated_server], 5, since))
+            self._stage.do("heal", isolated_server)
+            self._note("heal", isolated_server)
+            self._look_until(2 * CUT_SECONDS, facts.servers, lambda: self._hold(facts.servers, cut_at))
 
     def _find_the_list(self) -> None:
         """If no server asks for the reference's list, ask for it, and then take a server away. This comes last: a
         reference may not survive a request that it does not know."""
         facts = self._facts
-        alive = [server for server in facts.servers if server not in facts.gone and facts.to_reference[server]]
-        if "list" not in self._demands or "envelope" in self._demands or facts.listings or len(alive) < 2:
+        live_servers = [server for server in facts.servers if server not in facts.gone and facts.to_reference[server]]
+        if "list" not in self._demands or "envelope" in self._demands or facts.listings or len(live_servers) < 2:
             return
-        self._guess_list(alive[0])
+        self._guess_list(live_servers[0])
         since = self._stage.now()
-        if self._facts.listings and self._left() > SETTLE_SECONDS and self._do("kill", alive[-1]):
-            self._note("stop", alive[-1], since)
+        if self._facts.listings and self._left() > SETTLE_SECONDS and self._do("kill", live_servers[-1]):
+            self._note("stop", live_servers[-1], since)
             self._work(OUTAGE_SECONDS, lambda: bool(self._facts.removal(self._facts.outages[-1])), asks_for_list=True)
 
     def _stop_and_rerun(self) -> None:
         """A program may keep what it writes in a buffer until it is asked to stop. And only a start of all servers
         together shows that each has kept its data itself: they may be different programs, and one may copy another."""
         self._note("stop")
-        servers, gone, greeters = self._facts.servers, self._facts.gone, self._greeters(self._facts.messages)
-        for place, server in enumerate(servers):
-            self._stage.do("stop", server, servers[place + 1 :])
+        servers, exited, greeters = self._facts.servers, self._facts.gone, self._greeters(self._facts.messages)
+        for index, server in enumerate(servers):
+            self._stage.do("stop", server, servers[index + 1 :])
         self._look(servers)
-        if not (servers := [server for server in servers if server not in gone]):
+        if not (servers := [server for server in servers if server not in exited]):
             return
         self._stage.sleep(POLL_SECONDS)  # the recording's clock is coarse, and that look must come before the restart
         for server in servers:
@@ -282,11 +282,11 @@ class SystemSteps(Visitor):
         # A broker may drop a server for good if a request comes before that server has reported to it.
         self._wait(RERUN_SECONDS, lambda: self._greeters(self._facts.after_rerun) >= greeters.intersection(servers))
 
-        def write() -> None:
+        def send_logins() -> None:
             self._ask_every_server("login")
             self._stage.sleep(POLL_SECONDS / 4)
 
-        self._wait(RERUN_SECONDS, lambda: all(map(self._facts.is_back, servers)), write)
+        self._wait(RERUN_SECONDS, lambda: all(map(self._facts.is_back, servers)), send_logins)
         self._list_after_a_login()
         self._look(servers)
         if not all(
@@ -304,8 +304,8 @@ class SystemSteps(Visitor):
     def _shift_the_time(self) -> None:
         """This comes after all else: a clock that jumps may set off a program's timeouts."""
         since, until = self._facts.synchronised_span
-        asked = {request.receiver for request in self._facts.time_exchanges(since, until)}
-        if "clock-sync" not in self._demands or self._facts.coordinator(until) not in asked:
+        time_sources = {request.receiver for request in self._facts.time_exchanges(since, until)}
+        if "clock-sync" not in self._demands or self._facts.coordinator(until) not in time_sources:
             return
         self._tell(_("shifting the coordinator's time"))
         self._work(SETTLE_SECONDS, lambda: bool(time_shift.time_replies(self._facts)))
@@ -322,35 +322,35 @@ class SystemSteps(Visitor):
     def _have_answered(self, servers: Iterable[str], count: int, since: float) -> bool:
         """A server that has left several requests unanswered is not waited for."""
         facts = self._facts
-        mute = {
-            name for name, served in facts.served.items() if len(served) > 2 and not any(one.reply for one in served)
+        mute_servers = {
+            name for name, served_calls in facts.served.items() if len(served_calls) > 2 and not any(served_call.reply for served_call in served_calls)
         }
-        return all(len(facts.answered(server, since)) >= count for server in servers if server not in facts.gone | mute)
+        return all(len(facts.answered(server, since)) >= count for server in servers if server not in facts.gone | mute_servers)
 
     def _greeters(self, messages: list[Message]) -> set[str]:
         """Return the programs that sent the broker a message before it sent them one."""
-        firsts = {frozenset((one.sender, one.receiver)): one for one in reversed(messages)}
-        return {one.sender for one in firsts.values() if one.receiver in self._facts.having("broker")}
+        first_messages = {frozenset((message.sender, message.receiver)): message for message in reversed(messages)}
+        return {message.sender for message in first_messages.values() if message.receiver in self._facts.having("broker")}
 
     def _bots_have_cycled(self) -> bool:
         if "bot-cycle" not in self._demands:
             return True
         facts, now = self._facts, self._stage.now()
-        wanted = 2 * (self._numbers.burst or 1) + 2
-        bots = [
+        posts_needed = 2 * (self._numbers.burst or 1) + 2
+        calls_of_live_bots = [
             calls
             for name, calls in facts.bots.items()
             if name not in facts.gone and now - calls[-1].time < SILENT_SECONDS
         ]
-        return all(sum(call.purpose == "publish" for call in calls) >= wanted for calls in bots)
+        return all(sum(call.purpose == "publish" for call in calls) >= posts_needed for calls in calls_of_live_bots)
 
     def _sent_heartbeats(self, count: int) -> bool:
         """Whether each server has sent heartbeats that go by the time, or has let the time for them pass."""
         facts = self._facts
         if "heartbeat" not in self._demands or self._numbers.heartbeat_messages or not facts.reference:
             return True
-        firsts = [served[0].request.time for server in facts.servers if (served := facts.answered(server))]
-        is_late = not firsts or self._stage.now() - max(firsts) > HEARTBEAT_SECONDS * count + REPLY_SECONDS
+        first_request_times = [served_calls[0].request.time for server in facts.servers if (served_calls := facts.answered(server))]
+        is_late = not first_request_times or self._stage.now() - max(first_request_times) > HEARTBEAT_SECONDS * count + REPLY_SECONDS
         counts = [len(facts.heartbeats(server)) for server in facts.servers if server not in facts.gone]
         # The first wait is for heartbeat 1, and the second for heartbeat 2. In the second, a server with 0 has already
         # missed its time in the first, so only a server that is exactly one short is worth waiting for.
@@ -364,12 +364,12 @@ class SystemSteps(Visitor):
             return True
         for server in self._facts.servers:
             times = [heartbeat.time for heartbeat in self._facts.heartbeats(server)]
-            quick = [time for time in times if time < since]
+            quick_times = [time for time in times if time < since]
             pauses = [after - before for before, after in pairwise([*times, self._stage.now()])]
             # Heartbeats at 0, 1 and 2 s, `since` 2.5 s, now 7 s: the quick pauses are 1 and 1, and the slow one is 5.
-            quick_pauses, slow_pauses = pauses[: len(quick) - 1], pauses[len(quick) - 1 :]
-            has_slowed = len(quick) > 1 and max(slow_pauses) > 2 * min(quick_pauses)
-            has_sent_two_more = len(times) >= len(quick) + 2
+            quick_pauses, slow_pauses = pauses[: len(quick_times) - 1], pauses[len(quick_times) - 1 :]
+            has_slowed = len(quick_times) > 1 and max(slow_pauses) > 2 * min(quick_pauses)
+            has_sent_two_more = len(times) >= len(quick_times) + 2
             if times and not has_sent_two_more and not has_slowed:
                 return False
         return True
@@ -377,30 +377,30 @@ class SystemSteps(Visitor):
     def _falling_silent(self) -> bool:
         """Whether a bot has paused for long, but not yet for long enough to have stopped."""
         facts, now = self._facts, self._stage.now()
-        lasts = [calls[-1] for name, calls in facts.bots.items() if name not in facts.gone and calls[-1].reply]
+        last_calls = [calls[-1] for name, calls in facts.bots.items() if name not in facts.gone and calls[-1].reply]
         return "bot-cycle" in self._demands and any(
-            SILENT_SECONDS / 3 < now - call.time <= SILENT_SECONDS + 1 for call in lasts
+            SILENT_SECONDS / 3 < now - call.time <= SILENT_SECONDS + 1 for call in last_calls
         )
 
     def _all_had_time_to_print(self) -> bool:
-        facts, found = self._facts, []
+        facts, printouts = self._facts, []
         if "display" in self._demands and "envelope" not in self._demands:
-            found += [printed_messages.publications(facts, name) for name in facts.bots]
+            printouts += [printed_messages.publications(facts, name) for name in facts.bots]
         if "printing" in self._demands:
-            found += printed_messages.exchanges(facts)
+            printouts += printed_messages.exchanges(facts)
         # Three missing messages of one kind decide the rule, whatever becomes of those that still wait.
-        is_undecided = any(one.waiting and len(one.missing) < 3 for one in found)
+        is_undecided = any(printout.waiting and len(printout.missing) < 3 for printout in printouts)
         return not is_undecided
 
     def _all_is_stored(self) -> bool:
         facts = self._facts
-        sent = [call for call in written(facts) if call.time < facts.first_fault_time]
-        if "replication" in self._demands and sent:
+        written_calls = [call for call in written(facts) if call.time < facts.first_fault_time]
+        if "replication" in self._demands and written_calls:
             # A server may have joined the others only after the first messages.
-            later = [call for call in sent if call.purpose != "publish" or call.time >= sent[len(sent) // 2].time]
-            return not any(lacks(facts, server, later) for server in facts.servers)
-        names = set() if sent else {call.user for call in facts.calls_for("login") if call.is_accepted and call.user}
-        return {call.mark for call in sent} | names <= held(self._record.looks)
+            later_calls = [call for call in written_calls if call.purpose != "publish" or call.time >= written_calls[len(written_calls) // 2].time]
+            return not any(lacks(facts, server, later_calls) for server in facts.servers)
+        names = set() if written_calls else {call.user for call in facts.calls_for("login") if call.is_accepted and call.user}
+        return {call.mark for call in written_calls} | names <= held(self._record.looks)
 
     def _replicates(self) -> bool:
         return "replication" in self._demands and bool(self._facts.marks()) and self._all_is_stored()
@@ -422,12 +422,12 @@ class SystemSteps(Visitor):
         is_known = any(outage.name in facts.meaning.servers_in(reply.wire) for _request, reply in facts.listings[-2:])
         if "list" in self._demands and is_known and not facts.removal(outage):
             return False
-        active = [calls for name, calls in facts.bots.items() if calls[-1].time > outage.since - QUIET_SECONDS]
-        going_on = [sum(call.time > outage.died and call.is_accepted for call in calls) > 2 for calls in active]
+        calls_of_active_bots = [calls for name, calls in facts.bots.items() if calls[-1].time > outage.since - QUIET_SECONDS]
+        bots_go_on = [sum(call.time > outage.died and call.is_accepted for call in calls) > 2 for calls in calls_of_active_bots]
         if outage.seconds > SETTLE_SECONDS or "availability" not in self._demands:
             return True
         has_mostly_served = facts.standstill(outage)[0] < outage.seconds / 2
-        return all(going_on) and has_mostly_served
+        return all(bots_go_on) and has_mostly_served
 
     def _election_is_understood(self, outage: Outage) -> bool:
         facts = self._facts
@@ -449,6 +449,6 @@ class SystemSteps(Visitor):
         if not facts.kills:
             return True
         outage = facts.kills[0]
-        before, after = own(facts, outage.name, until=outage.since), looks(facts, outage.name, outage.until)
-        missed = facts.marks(outage.died, outage.until) if self._replicates() else []
-        return before <= held(after) and not lacks(facts, outage.name, missed, outage.until)
+        texts_before, scans_after = own(facts, outage.name, until=outage.since), looks(facts, outage.name, outage.until)
+        missed_calls = facts.marks(outage.died, outage.until) if self._replicates() else []
+        return texts_before <= held(scans_after) and not lacks(facts, outage.name, missed_calls, outage.until)

@@ -30,17 +30,17 @@ class Stop(msgspec.Struct, frozen=True):
 
 def stops_in(facts: Requests) -> tuple[Stop, ...]:
     """Return the first stop of each container, the earliest first."""
-    first: dict[str, Stop] = {}
+    stops_by_name: dict[str, Stop] = {}
     for time, name, text in sorted(_stopped(facts)):
-        if name not in first:
+        if name not in stops_by_name:
             lines = tuple(printable(line, LINE_MAX) for line in facts.last_output(name, time, LINES_SHOWN))
-            lines = () if any(stop.lines == lines for stop in first.values()) else lines
-            first[name] = Stop(round(time - facts.began, 1), name, f"{text} {_context(facts, time)}".strip(), lines)
-    return tuple(first.values())[:STOPS_MAX]
+            lines = () if any(stop.lines == lines for stop in stops_by_name.values()) else lines
+            stops_by_name[name] = Stop(round(time - facts.began, 1), name, f"{text} {_context(facts, time)}".strip(), lines)
+    return tuple(stops_by_name.values())[:STOPS_MAX]
 
 
 def _stopped(facts: Requests) -> Iterator[tuple[float, str, str]]:
-    end = min((act.time for act in facts.record.acts if act.what == "stop"), default=facts.now)
+    end = min((action.time for action in facts.record.acts if action.what == "stop"), default=facts.now)
     exits = [entry for entry in facts.exits if entry.time < end]
     for entry in exits:
         yield entry.time, entry.name, _("{name} exited with status {status}.", name=entry.name, status=entry.number)
@@ -48,19 +48,19 @@ def _stopped(facts: Requests) -> Iterator[tuple[float, str, str]]:
     if facts.record.is_cut_short or any(count for code, count in facts.summary.unread.items() if code != "other"):
         return
     for name, calls in facts.bots.items():
-        last = calls[-1]
-        if end - last.time >= SILENT_SECONDS and all(entry.name != name for entry in exits):
-            if last.reply is None:
-                yield last.time, name, _("{name} got no reply to a request, and never sent another.", name=name)
+        last_call = calls[-1]
+        if end - last_call.time >= SILENT_SECONDS and all(entry.name != name for entry in exits):
+            if last_call.reply is None:
+                yield last_call.time, name, _("{name} got no reply to a request, and never sent another.", name=name)
             else:
-                yield last.time, name, _("{name} sent its last request, and kept running.", name=name)
+                yield last_call.time, name, _("{name} sent its last request, and kept running.", name=name)
 
 
 def _context(facts: Requests, time: float) -> str:
     """A request that was on its way at the kill is sent a moment before it."""
-    for act in reversed(facts.record.acts):
-        if act.what == "kill" and -BEFORE_KILL_SECONDS <= time - act.time <= AFTER_KILL_SECONDS:
-            return _("The check had just killed {name}.", name=act.name)
-        if act.what == "cut" and -BEFORE_KILL_SECONDS <= time - act.time <= AFTER_KILL_SECONDS:
-            return _("The check had just cut off {name}.", name=act.name)
+    for action in reversed(facts.record.acts):
+        if action.what == "kill" and -BEFORE_KILL_SECONDS <= time - action.time <= AFTER_KILL_SECONDS:
+            return _("The check had just killed {name}.", name=action.name)
+        if action.what == "cut" and -BEFORE_KILL_SECONDS <= time - action.time <= AFTER_KILL_SECONDS:
+            return _("The check had just cut off {name}.", name=action.name)
     return ""

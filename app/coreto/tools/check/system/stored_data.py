@@ -14,44 +14,44 @@ from coreto.tools.check.system.timeline import NEVER
 def looks(facts: Facts, server: str = "", since: float = 0.0, until: float = NEVER) -> list[Look]:
     """The looks after the servers' last restart are returned only if `since` is after it."""
     until = min(until, facts.rerun_time) if since < facts.rerun_time else until
-    return [look for look in facts.record.looks if server in ("", look.server) and since <= look.time < until]
+    return [scan for scan in facts.record.looks if server in ("", scan.server) and since <= scan.time < until]
 
 
 def holders(facts: Facts, texts: Iterable[str], server: str = "") -> list[Stored]:
     """Return the files in which any of these texts was found, each once."""
     wanted = set(texts)
     return list(
-        {file.place: file for look in looks(facts, server) for file in look.files if file.holds & wanted}.values()
+        {file.place: file for scan in looks(facts, server) for file in scan.files if file.holds & wanted}.values()
     )
 
 
 def changed_files(facts: Facts, server: str = "") -> set[str]:
     digests: dict[tuple[str, str], set[int]] = {}
-    for look in looks(facts, server):
-        for file in look.files:
-            digests.setdefault((look.server, file.path), set()).add(file.digest)
-    return {path for (_server, path), several in digests.items() if len(several) > 1}
+    for scan in looks(facts, server):
+        for file in scan.files:
+            digests.setdefault((scan.server, file.path), set()).add(file.digest)
+    return {path for (_server, path), file_digests in digests.items() if len(file_digests) > 1}
 
 
 def users_of(facts: Facts, file: Stored) -> set[str]:
     """Return the servers that can reach a file. In a shared folder, a file with one server's name is that server's."""
     mounts = {member.name: member.mounts.values() for member in facts.record.members if member.name in facts.servers}
-    users = {name for name, sources in mounts.items() if any(f"{file.place}/".startswith(f"{one}/") for one in sources)}
+    users = {name for name, sources in mounts.items() if any(f"{file.place}/".startswith(f"{source}/") for source in sources)}
     if len(users) < 2:
         return users
-    named = {
+    named_servers = {
         server
         for name, server in facts.meaning.server_names().items()
         if re.search(rf"(?<![^\W_]){re.escape(name)}(?![^\W_])", file.path)
     }
-    return named if len(named) == 1 else users
+    return named_servers if len(named_servers) == 1 else users
 
 
 def own(facts: Facts, server: str, since: float = 0.0, until: float = NEVER) -> frozenset[str]:
     """Return what any look found in the files of a server, without those of its neighbours. One look may catch a file
     half written."""
     found: dict[str, tuple[Stored, frozenset[str]]] = {}
-    for file in (file for look in looks(facts, server, since, until) for file in look.files if file.holds):
+    for file in (file for scan in looks(facts, server, since, until) for file in scan.files if file.holds):
         found[file.place] = file, file.holds | found.get(file.place, (file, frozenset()))[1]
     return frozenset().union(
         *(holds for file, holds in found.values() if server in (users_of(facts, file) or {server}))
@@ -72,7 +72,7 @@ def probes(facts: Facts, purpose: str) -> list[Call]:
 
 def first_used(facts: Facts, call: Call) -> float:
     """Return when a message first named the check's channel. From then on, files have that name in any case."""
-    return next((one.time for one in facts.calls_for("publish") if call.mark in one.channel), NEVER)
+    return next((post.time for post in facts.calls_for("publish") if call.mark in post.channel), NEVER)
 
 
 def written(facts: Facts) -> list[Call]:
@@ -84,23 +84,23 @@ def shared_files(facts: Facts) -> list[Stored]:
     """Return the data files that servers share. In a shared folder, each server may still have files of its own."""
     calls = written(facts)
     tokens = {call.mark for call in calls} or {call.user for call in facts.calls_for("login") if call.user}
-    changed = None if calls else changed_files(facts)
-    files = [file for file in holders(facts, tokens) if changed is None or file.path in changed]
-    working = {server for server in facts.servers if facts.answered(server)}
-    common = [file for file in files if len(users_of(facts, file) & working) > 1]
-    if len(common) < len({name for file in common for name in users_of(facts, file) & working}):
-        return common
-    return _with_several_writers(facts, common)
+    changed_paths = None if calls else changed_files(facts)
+    files = [file for file in holders(facts, tokens) if changed_paths is None or file.path in changed_paths]
+    working_servers = {server for server in facts.servers if facts.answered(server)}
+    common_files = [file for file in files if len(users_of(facts, file) & working_servers) > 1]
+    if len(common_files) < len({name for file in common_files for name in users_of(facts, file) & working_servers}):
+        return common_files
+    return _with_several_writers(facts, common_files)
 
 
-def _with_several_writers(facts: Facts, common: Sequence[Stored]) -> list[Stored]:
+def _with_several_writers(facts: Facts, common_files: Sequence[Stored]) -> list[Stored]:
     """What only one server got is in one file alone. If such a file has that of two servers, both write to it."""
-    takers = {one.call.mark: server for server, served in facts.served.items() for one in served if one.call.mark}
-    places: dict[str, set[str]] = {}
-    for file in (file for look in looks(facts) for file in look.files):
-        for mark in file.holds & takers.keys():
-            places.setdefault(mark, set()).add(file.place)
-    return [file for file in common if len({takers[mark] for mark in places if places[mark] == {file.place}}) > 1]
+    server_by_mark = {served_call.call.mark: server for server, served_calls in facts.served.items() for served_call in served_calls if served_call.call.mark}
+    locations_by_mark: dict[str, set[str]] = {}
+    for file in (file for scan in looks(facts) for file in scan.files):
+        for mark in file.holds & server_by_mark.keys():
+            locations_by_mark.setdefault(mark, set()).add(file.place)
+    return [file for file in common_files if len({server_by_mark[mark] for mark in locations_by_mark if locations_by_mark[mark] == {file.place}}) > 1]
 
 
 def standby_files(facts: Facts) -> list[Stored]:
@@ -109,25 +109,25 @@ def standby_files(facts: Facts) -> list[Stored]:
     return files if len(files) < len({server for file in files for server in users_of(facts, file)}) else []
 
 
-def lacks(facts: Facts, server: str, owed: Sequence[Call], since: float = 0.0, until: float = NEVER) -> list[Call]:
+def lacks(facts: Facts, server: str, expected_calls: Sequence[Call], since: float = 0.0, until: float = NEVER) -> list[Call]:
     """Return the marked calls of which a server has no copy of its own."""
-    missing = absent(facts, server, {call.mark for call in owed}, since, until)
-    return [call for call in owed if call.mark in missing]
+    missing = absent(facts, server, {call.mark for call in expected_calls}, since, until)
+    return [call for call in expected_calls if call.mark in missing]
 
 
 def absent(facts: Facts, server: str, texts: set[str], since: float = 0.0, until: float = NEVER) -> set[str]:
     """Return the texts of which a server has no copy of its own. Where files in a shared folder do not tell whose they
     are, a text must be in as many of them as there are servers."""
-    has = own(facts, server, since, until)
-    files = {file.place: file for look in looks(facts, server, since, until) for file in look.files if file.holds}
-    common = {place: users for place, file in files.items() if len(users := users_of(facts, file)) > 1}
-    if not common or shared_files(facts) or standby_files(facts):
-        return texts - has
+    own_texts = own(facts, server, since, until)
+    files = {file.place: file for scan in looks(facts, server, since, until) for file in scan.files if file.holds}
+    users_by_location = {location: users for location, file in files.items() if len(users := users_of(facts, file)) > 1}
+    if not users_by_location or shared_files(facts) or standby_files(facts):
+        return texts - own_texts
 
     def is_kept(text: str) -> bool:
-        places = {
-            file.place for look in looks(facts, server, since, until) for file in look.files if text in file.holds
+        locations = {
+            file.place for scan in looks(facts, server, since, until) for file in scan.files if text in file.holds
         }
-        return bool(places - common.keys()) or len(places) >= max(map(len, common.values()))
+        return bool(locations - users_by_location.keys()) or len(locations) >= max(map(len, users_by_location.values()))
 
-    return {text for text in texts if text not in has or not is_kept(text)}
+    return {text for text in texts if text not in own_texts or not is_kept(text)}

@@ -41,17 +41,17 @@ class Reaction(NamedTuple):
 
 def overwrites(reply: Message, now: float) -> list[Overwrite]:
     """Return the changes that shift the times in replies like this one; none if a time has an unknown form."""
-    found: set[Overwrite] = set()
+    changes: set[Overwrite] = set()
     for leaf in reply.content.times:
         present = later_time(leaf.value, reply.time, now - reply.time)
         shifted = later_time(leaf.value, reply.time, now - reply.time + SHIFT_SECONDS)
         if shifted is None:
             return []
-        for sent, old, new in zip(_spellings(leaf.value), _spellings(present), _spellings(shifted), strict=False):
-            lasting = _common_prefix(old, new)
-            if lasting and lasting != new:
-                found.update(_at_each_place(reply, sent, lasting, new.removeprefix(lasting)))
-    return sorted(found)
+        for sent_bytes, present_bytes, shifted_bytes in zip(_spellings(leaf.value), _spellings(present), _spellings(shifted), strict=False):
+            stable_prefix = _common_prefix(present_bytes, shifted_bytes)
+            if stable_prefix and stable_prefix != shifted_bytes:
+                changes.update(_at_each_place(reply, sent_bytes, stable_prefix, shifted_bytes.removeprefix(stable_prefix)))
+    return sorted(changes)
 
 
 def _common_prefix(first: bytes, second: bytes) -> bytes:
@@ -60,13 +60,13 @@ def _common_prefix(first: bytes, second: bytes) -> bytes:
     return first
 
 
-def _at_each_place(reply: Message, sent: bytes, lasting: bytes, new: bytes) -> Iterator[Overwrite]:
+def _at_each_place(reply: Message, sent_bytes: bytes, stable_prefix: bytes, new_digits: bytes) -> Iterator[Overwrite]:
     """Look for a time in both byte orders. The byte before it has its type, length or field number."""
     raw, port = b"".join(reply.wire.frames), reply.wire.port
-    for match in re.finditer(b"(?s)(.?)" + re.escape(sent), raw):
-        yield Overwrite(port, (match[1] + lasting)[-CONTEXT_BYTES:], new, b"", match.end())
-    for match in re.finditer(b"(?s)(.?)" + re.escape(sent[::-1]), raw):
-        yield Overwrite(port, match[1], new[::-1], lasting[::-1], match.end())
+    for match in re.finditer(b"(?s)(.?)" + re.escape(sent_bytes), raw):
+        yield Overwrite(port, (match[1] + stable_prefix)[-CONTEXT_BYTES:], new_digits, b"", match.end())
+    for match in re.finditer(b"(?s)(.?)" + re.escape(sent_bytes[::-1]), raw):
+        yield Overwrite(port, match[1], new_digits[::-1], stable_prefix[::-1], match.end())
 
 
 def _spellings(value: object) -> list[bytes]:
@@ -81,20 +81,20 @@ def _spellings(value: object) -> list[bytes]:
 def time_replies(facts: Facts) -> list[Message]:
     """Return the coordinator's replies with the time since the last restart of all servers. It may poll the others
     too, so an announcement says which server it is."""
-    replies = [one for one in facts.after_rerun if one.pattern == "reply" and facts.purpose(one) == "time"]
-    announced = (facts.meaning.announcement(one.wire) for one in facts.after_rerun if one.sender in facts.servers)
-    coordinators = [one.name for one in announced if one and one.name in facts.servers][-1:] or facts.servers
-    return [one for one in replies if one.sender in coordinators and one.receiver in facts.servers]
+    replies = [message for message in facts.after_rerun if message.pattern == "reply" and facts.purpose(message) == "time"]
+    announcements = (facts.meaning.announcement(message.wire) for message in facts.after_rerun if message.sender in facts.servers)
+    coordinators = [announcement.name for announcement in announcements if announcement and announcement.name in facts.servers][-1:] or facts.servers
+    return [reply for reply in replies if reply.sender in coordinators and reply.receiver in facts.servers]
 
 
 def reactions(facts: Facts) -> list[Reaction]:
     """Return one for each follower that got a shifted time, and then answered a client with a readable timestamp."""
-    shifts = {act.name: act.time for act in facts.record.acts if act.what == "shift"}
-    firsts: dict[str, Message] = {}
+    shift_times = {action.name: action.time for action in facts.record.acts if action.what == "shift"}
+    first_shifted_replies: dict[str, Message] = {}
     for reply in time_replies(facts):
-        if reply.sender in shifts and reply.time > shifts[reply.sender] and _is_shifted(reply):
-            firsts.setdefault(reply.receiver, reply)
-    return [reaction for reply in firsts.values() if (reaction := _reaction(facts, reply))]
+        if reply.sender in shift_times and reply.time > shift_times[reply.sender] and _is_shifted(reply):
+            first_shifted_replies.setdefault(reply.receiver, reply)
+    return [reaction for reply in first_shifted_replies.values() if (reaction := _reaction(facts, reply))]
 
 
 def _is_shifted(reply: Message) -> bool:
@@ -104,13 +104,13 @@ def _is_shifted(reply: Message) -> bool:
 
 
 def _reaction(facts: Facts, reply: Message) -> Reaction | None:
-    leads = {one: max(own) for one in facts.after_rerun if one.sender == reply.receiver and (own := _leads(one))}
-    before = [lead for message, lead in leads.items() if message.time < reply.time]
-    after = [message for message in leads if message.time > reply.time + READ_SECONDS]
-    if not before or not any(one.pattern == "reply" or one.receiver in facts.having("broker") for one in after):
+    leads = {message: max(message_leads) for message in facts.after_rerun if message.sender == reply.receiver and (message_leads := _leads(message))}
+    leads_before = [lead for message, lead in leads.items() if message.time < reply.time]
+    messages_after = [message for message in leads if message.time > reply.time + READ_SECONDS]
+    if not leads_before or not any(message.pattern == "reply" or message.receiver in facts.having("broker") for message in messages_after):
         return None
-    furthest = max(after, key=leads.__getitem__)
-    return Reaction(reply, furthest, leads[furthest] - max(before))
+    furthest = max(messages_after, key=leads.__getitem__)
+    return Reaction(reply, furthest, leads[furthest] - max(leads_before))
 
 
 def _leads(message: Message) -> list[float]:

@@ -50,14 +50,14 @@ class Timeline:
         self.ignored = ignored
         self.record, self.corrections = recording.record, recording.corrections
         self.edition = edition
-        acts = list(self.record.acts)
-        stop = next((act.time for act in acts if act.what == "stop" and not act.name), NEVER)
+        actions = list(self.record.acts)
+        stop_time = next((action.time for action in actions if action.what == "stop" and not action.name), NEVER)
         self.reruns = [
-            Outage(act.name, stop, stop, act.time, NEVER) for act in acts if act.what == "restart" and act.time > stop
+            Outage(action.name, stop_time, stop_time, action.time, NEVER) for action in actions if action.what == "restart" and action.time > stop_time
         ]
         """The last step stops all servers, and starts them again."""
         self.rerun_time = min((outage.until for outage in self.reruns), default=NEVER)
-        self.end = stop
+        self.end = stop_time
         """Later traffic is not judged: requests that queue while all servers are stopped are the check's doing."""
         self.now, self.lines = min(recording.now, self.rerun_time), recording.lines
         self.hosts = {host.name: host for host in recording.tap.hosts() if host.name != VISITOR}
@@ -69,7 +69,7 @@ class Timeline:
         self.recorded = list(traffic.messages)
         """All messages, also those after `end`. Their form is the group's doing at any time."""
         self._traffic = traffic
-        self._events, self._acts = self._judged(recording.events), self._judged(acts)
+        self._events, self._acts = self._judged(recording.events), self._judged(actions)
 
     def without(self, rows: Collection[str]) -> Self:
         """Return the facts that do not rest on these rows of the reading."""
@@ -105,11 +105,11 @@ class Timeline:
     @cached_property
     def servers(self) -> list[str]:
         """A server that crashed before it answered anybody is none, as long as another is left."""
-        every = self.having("server")
-        if not self.crashed.intersection(every):
-            return every
-        answering = {one.sender for one in self.messages if one.pattern == "reply" and one.receiver not in every}
-        return [name for name in every if name in answering or name not in self.crashed] or every
+        all_servers = self.having("server")
+        if not self.crashed.intersection(all_servers):
+            return all_servers
+        answering_servers = {message.sender for message in self.messages if message.pattern == "reply" and message.receiver not in all_servers}
+        return [name for name in all_servers if name in answering_servers or name not in self.crashed] or all_servers
 
     @cached_property
     def clients(self) -> list[str]:
@@ -118,20 +118,20 @@ class Timeline:
     @cached_property
     def persons(self) -> set[str]:
         """The containers that may wait for a person."""
-        return {one.name for one in self.record.members if one.is_interactive}
+        return {member.name for member in self.record.members if member.is_interactive}
 
     @cached_property
     def unexplained(self) -> list[str]:
         """The containers whose role is unknown, except those that wait for a person."""
-        known = {name for name, host in self.hosts.items() if host.role != "unknown"}
-        return [one.name for one in self.record.members if one.name not in known | self.persons]
+        hosts_with_role = {name for name, host in self.hosts.items() if host.role != "unknown"}
+        return [member.name for member in self.record.members if member.name not in hosts_with_role | self.persons]
 
     def presumed_role(self, name: str) -> str:
         """Return the role of a container; for a silent one, that of its replicas, or else what its name says."""
-        stems = {one.name: _NUMBER.sub("", one.service) for one in self.record.members}
-        alike = [one for one in (name, *self.hosts) if one in self.hosts and stems.get(one) == stems.get(name)]
-        known = (self.hosts[one].role for one in alike if self.hosts[one].role != "unknown")
-        return next(known, "client" if says("bot", name) and not says("server", name) else "unknown")
+        stems = {member.name: _NUMBER.sub("", member.service) for member in self.record.members}
+        replicas = [host for host in (name, *self.hosts) if host in self.hosts and stems.get(host) == stems.get(name)]
+        known_roles = (self.hosts[host].role for host in replicas if self.hosts[host].role != "unknown")
+        return next(known_roles, "client" if says("bot", name) and not says("server", name) else "unknown")
 
     @cached_property
     def began(self) -> float:
@@ -140,19 +140,19 @@ class Timeline:
     @cached_property
     def exits(self) -> list[Entry]:
         """The containers that exited by themselves, except those that wait for a person."""
-        active = {message.sender for message in self.direct}
-        return [one for one in self._events if one.what == "exited" and one.name not in self.persons - active]
+        senders = {message.sender for message in self.direct}
+        return [entry for entry in self._events if entry.what == "exited" and entry.name not in self.persons - senders]
 
     @cached_property
     def gone(self) -> set[str]:
         """The containers that have exited by themselves, and were not started again."""
-        last = {entry.name: entry for entry in self._events}
-        return {entry.name for entry in self.exits if last[entry.name] is entry}
+        last_events = {entry.name: entry for entry in self._events}
+        return {entry.name for entry in self.exits if last_events[entry.name] is entry}
 
     @cached_property
     def crashes(self) -> list[Entry]:
         """The exits with an error that came before the check broke anything, and not from one of its requests."""
-        return [one for one in self.exits if one.number and one.time < self.first_fault_time and not self.died_of(one)]
+        return [entry for entry in self.exits if entry.number and entry.time < self.first_fault_time and not self.died_of(entry)]
 
     @cached_property
     def crashed(self) -> set[str]:
@@ -164,47 +164,47 @@ class Timeline:
 
     def died_of(self, entry: Entry) -> Message | None:
         """Return the request of the check that a program did not survive."""
-        own = (
+        checker_requests = (
             message
             for message in self.direct
             if message.sender == VISITOR and 0 <= entry.time + 1 - message.time < CAUSE_SECONDS
         )
-        hops = (hop for message in own for hop in self.hops(message) if hop.receiver == entry.name)
+        hops = (hop for message in checker_requests for hop in self.hops(message) if hop.receiver == entry.name)
         return next((hop for hop in hops if hop.number not in self.replies), None)
 
     def log(self, name: str, until: float = NEVER) -> list[Entry]:
-        return [one for one in self._recording.logs.get(name, ())[:] if one.time <= until]
+        return [entry for entry in self._recording.logs.get(name, ())[:] if entry.time <= until]
 
     def last_output(self, name: str, until: float, count: int) -> list[str]:
         """Return the last lines that a container printed by this time; with its error, if it crashed then."""
         lines = [entry.text for entry in self.log(name, until + 1)]
         has_crashed = any(
-            one.name == name and one.number and (one.time == until or (name in self.gone and one.time <= until))
-            for one in self.exits
+            exit_entry.name == name and exit_entry.number and (exit_entry.time == until or (name in self.gone and exit_entry.time <= until))
+            for exit_entry in self.exits
         )
         return with_error(lines, count) if has_crashed else lines[-count:]
 
     def port_of(self, socket: str) -> tuple[str, int] | None:
         """Return the host and the port at which a socket of this type listens."""
         for name, host in self.hosts.items():
-            for words in host.sockets:
-                if words.startswith(f"{socket} :"):
-                    return name, int(words.partition(":")[2])
+            for description in host.sockets:
+                if description.startswith(f"{socket} :"):
+                    return name, int(description.partition(":")[2])
         return None
 
     # What the check did.
 
-    def act(self, what: str) -> Act | None:
+    def act(self, kind: str) -> Act | None:
         """Return the first act of a kind. An act that stops one server only is an outage."""
-        return next((act for act in self._acts if act.what == what and not (what == "stop" and act.name)), None)
+        return next((action for action in self._acts if action.what == kind and not (kind == "stop" and action.name)), None)
 
-    def time_of(self, what: str) -> float:
-        act = self.act(what)
-        return act.time if act else NEVER
+    def time_of(self, kind: str) -> float:
+        action = self.act(kind)
+        return action.time if action else NEVER
 
     def next_fault(self, time: float) -> float:
         return min(
-            (act.time for act in self._acts if act.time > time and act.what in ("kill", "cut", "stop")), default=NEVER
+            (action.time for action in self._acts if action.time > time and action.what in ("kill", "cut", "stop")), default=NEVER
         )
 
     @cached_property
@@ -213,20 +213,20 @@ class Timeline:
 
     @cached_property
     def outages(self) -> list[Outage]:
-        found = []
-        for act in (act for act in self._acts if act.what in ("kill", "stop") and act.name):
-            ends = (one.time for one in self._acts if one.what in ("restart", "stop") and one.time > act.time)
+        outages = []
+        for action in (action for action in self._acts if action.what in ("kill", "stop") and action.name):
+            ends = (later_action.time for later_action in self._acts if later_action.what in ("restart", "stop") and later_action.time > action.time)
             until = next(ends, self.now)
-            deaths = (one.time for one in self._events if one.what == "killed" and one.name == act.name)
-            died = next((time for time in deaths if act.time - 1 <= time <= until), act.time)
-            found.append(Outage(act.name, act.time, died, until, self.next_fault(until)))
-        return found
+            deaths = (entry.time for entry in self._events if entry.what == "killed" and entry.name == action.name)
+            died = next((time for time in deaths if action.time - 1 <= time <= until), action.time)
+            outages.append(Outage(action.name, action.time, died, until, self.next_fault(until)))
+        return outages
 
     @cached_property
     def fault_free_spans(self) -> list[tuple[float, float]]:
         """The times in which all servers ran, and nothing was broken."""
-        returns = [act.time for act in self._acts if act.what == "restart"]
-        return [(since, self.next_fault(since)) for since in (0.0, *returns)]
+        restart_times = [action.time for action in self._acts if action.what == "restart"]
+        return [(since, self.next_fault(since)) for since in (0.0, *restart_times)]
 
     def is_fault_free(self, time: float, margin: float = 0.0) -> bool:
         return any(since + margin <= time < until - margin for since, until in self.fault_free_spans)
@@ -249,14 +249,14 @@ class Timeline:
             for message in reversed(self.messages)
             if message.pattern == "request" and message.number > last_replies.get(message.receiver, NEVER)
         }
-        own = [
-            one for one in unanswered.values() if one.author == VISITOR and self.is_fault_free(one.time, CAUSE_SECONDS)
+        checker_requests = [
+            request for request in unanswered.values() if request.author == VISITOR and self.is_fault_free(request.time, CAUSE_SECONDS)
         ]
-        return min((one for one in own if not one.wire.passed), key=lambda one: one.number, default=None)
+        return min((request for request in checker_requests if not request.wire.passed), key=lambda request: request.number, default=None)
 
     def survivors_of(self, outage: Outage) -> list[str]:
-        gone = {entry.name for entry in self.exits if entry.time < outage.until and entry.name in self.gone}
-        return [server for server in self.servers if server != outage.name and server not in gone]
+        exited = {entry.name for entry in self.exits if entry.time < outage.until and entry.name in self.gone}
+        return [server for server in self.servers if server != outage.name and server not in exited]
 
     def hops(self, message: Message) -> list[Message]:
         return [message, *self._traffic.passed_on.get(message.number, ())]

@@ -48,9 +48,9 @@ class Traffic:
             return
         if wire.dropped and wire.pattern == "reply":
             return
-        last = self._last.get(wire.connection)
-        if last is not None and last.sender != message.sender:
-            self.following[last.number] = message
+        previous_message = self._last.get(wire.connection)
+        if previous_message is not None and previous_message.sender != message.sender:
+            self.following[previous_message.number] = message
         self._last[wire.connection] = message
         if wire.request is not None:
             self.replies.setdefault(wire.request.number, message)
@@ -70,4 +70,4 @@ class Traffic:
 
 
 def marks_in(message: Message) -> list[str]:
-    return list(dict.fromkeys(found.decode() for frame in message.wire.frames for found in _MARK.findall(frame)))
+    return list(dict.fromkeys(mark.decode() for frame in message.wire.frames for mark in _MARK.findall(frame)))

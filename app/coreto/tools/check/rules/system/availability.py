@@ -30,44 +30,44 @@ def stays_available(facts: Facts) -> Conclusion:
     if all(_was_always_mute(facts, name, outage) for name in facts.survivors_of(outage)):
         sentence = _("{name} received requests, and answered none.", name=names(facts.survivors_of(outage)))
         return question(sentence, needs="P4")
-    if found := worst([_bots_stop(facts, outage), _stands_still(facts, outage)]):
-        return found
-    accepted = [call for call in facts.calls if outage.since < call.time < outage.until and call.is_accepted]
-    if not accepted or not any(
+    if failure := worst([_bots_stop(facts, outage), _stands_still(facts, outage)]):
+        return failure
+    accepted_calls = [call for call in facts.calls if outage.since < call.time < outage.until and call.is_accepted]
+    if not accepted_calls or not any(
         _goes_on(facts, bot, outage) or _is_unlucky(facts, bot, outage) for bot in _active_bots(facts, outage)
     ):
         return question(_("No bot was still sending when the check killed {name}.", name=outage.name), needs="P19")
     if not facts.answered(outage.name, outage.until):
         return _stays_away(facts, outage)
-    sentence = _("Requests answered while {name} was down: {count}.", name=outage.name, count=len(accepted))
-    return ok(sentence, accepted[0].reply, cases=len(accepted))
+    sentence = _("Requests answered while {name} was down: {count}.", name=outage.name, count=len(accepted_calls))
+    return ok(sentence, accepted_calls[0].reply, cases=len(accepted_calls))
 
 
 def _was_always_mute(facts: Facts, server: str, outage: Outage) -> bool:
     """Then it is not the outage that stops the service. A standby server gets no requests before it."""
-    return any(one.request.time < outage.since - 1 for one in facts.served[server]) and not facts.answered(server)
+    return any(served_call.request.time < outage.since - 1 for served_call in facts.served[server]) and not facts.answered(server)
 
 
 def _stands_still(facts: Facts, outage: Outage) -> Conclusion | None:
     """The check goes on sending during an outage, and opens a new connection after each request without a reply."""
-    seconds, first = facts.standstill(outage)
-    if first is None or seconds < SETTLE_SECONDS - REPLY_SECONDS:
+    seconds, first_call = facts.standstill(outage)
+    if first_call is None or seconds < SETTLE_SECONDS - REPLY_SECONDS:
         return None
-    failed = [call for call in facts.calls if first.time <= call.time < first.time + seconds and not call.is_accepted]
-    if len(failed) < CASES_MIN or not any(call.is_accepted for call in facts.calls_for(first.purpose, outage.since)):
+    failed_calls = [call for call in facts.calls if first_call.time <= call.time < first_call.time + seconds and not call.is_accepted]
+    if len(failed_calls) < CASES_MIN or not any(call.is_accepted for call in facts.calls_for(first_call.purpose, outage.since)):
         return None
     sentence = _(
         "While {name} was down, the service stood still for {seconds} s.", name=outage.name, seconds=round(seconds)
     )
     fix = _("let the broker and the other servers go on without the dead one")
-    if first.time + seconds < outage.until - 1:
-        return fragile(sentence, first.request, first.reply, fix=fix)
+    if first_call.time + seconds < outage.until - 1:
+        return fragile(sentence, first_call.request, first_call.reply, fix=fix)
     return wrong(
         sentence,
-        first.request,
-        first.reply,
+        first_call.request,
+        first_call.reply,
         fix=fix,
-        unless=[one.reply for one in failed if one.reply and not one.outcome],
+        unless=[failed_call.reply for failed_call in failed_calls if failed_call.reply and not failed_call.outcome],
     )
 
 
@@ -75,23 +75,23 @@ def _bots_stop(facts: Facts, outage: Outage) -> Conclusion | None:
     bots = {bot for bot in _active_bots(facts, outage) if not _is_unlucky(facts, bot, outage)}
     exited = {entry.name for entry in facts.exits if outage.since < entry.time < outage.until}
     # A bot that got all its replies, and sends no more, has not stopped because of the fault.
-    waiting = {call.request.sender for call in facts.calls if not call.reply and call.time > outage.since - 1}
-    stopped = {bot for bot in bots if bot in exited or (bot in waiting and not _goes_on(facts, bot, outage))}
-    if not stopped or outage.seconds < SETTLE_SECONDS:
+    waiting_bots = {call.request.sender for call in facts.calls if not call.reply and call.time > outage.since - 1}
+    stopped_bots = {bot for bot in bots if bot in exited or (bot in waiting_bots and not _goes_on(facts, bot, outage))}
+    if not stopped_bots or outage.seconds < SETTLE_SECONDS:
         return None
     sentence = _(
-        "After {name} died, these bots got no more replies, or exited: {names}.", name=outage.name, names=names(stopped)
+        "After {name} died, these bots got no more replies, or exited: {names}.", name=outage.name, names=names(stopped_bots)
     )
-    conclude, bot = wrong if stopped == bots else fragile, min(stopped)
+    conclude, bot = wrong if stopped_bots == bots else fragile, min(stopped_bots)
     return conclude(sentence, facts.bots[bot][-1].request, lines=last_lines(facts, bot, outage.until, 3))
 
 
 def _active_bots(facts: Facts, outage: Outage) -> Iterator[str]:
     """Yield the bots that were sending, and getting replies, when the outage began."""
-    gone = {entry.name for entry in facts.exits if entry.time < outage.since or not entry.number}
+    exited = {entry.name for entry in facts.exits if entry.time < outage.since or not entry.number}
     for bot, calls in facts.bots.items():
-        before = [call for call in calls if call.time < outage.since - 1]
-        if bot not in gone and calls[-1].time > outage.since - QUIET_SECONDS and (not before or before[-1].reply):
+        earlier_calls = [call for call in calls if call.time < outage.since - 1]
+        if bot not in exited and calls[-1].time > outage.since - QUIET_SECONDS and (not earlier_calls or earlier_calls[-1].reply):
             yield bot
 
 
@@ -101,10 +101,10 @@ def _goes_on(facts: Facts, bot: str, outage: Outage) -> bool:
 
 def _is_unlucky(facts: Facts, bot: str, outage: Outage) -> bool:
     """Whether a bot's request died with the server. The assignment asks no client to repeat it."""
-    served = facts.served.get(outage.name, ())
-    taken = {one.call for one in served if outage.since - QUIET_SECONDS < one.request.time < outage.died + 1}
+    served_calls = facts.served.get(outage.name, ())
+    calls_in_flight = {served_call.call for served_call in served_calls if outage.since - QUIET_SECONDS < served_call.request.time < outage.died + 1}
     return any(
-        call in taken or (outage.since - 1 < call.time < outage.died + 0.1 and len(facts.hops(call.request)) == 1)
+        call in calls_in_flight or (outage.since - 1 < call.time < outage.died + 0.1 and len(facts.hops(call.request)) == 1)
         for call in facts.bots[bot]
         if not call.reply
     )
@@ -112,12 +112,12 @@ def _is_unlucky(facts: Facts, bot: str, outage: Outage) -> bool:
 
 def _stays_away(facts: Facts, outage: Outage) -> Conclusion:
     span = outage.until, outage.next_fault_time
-    others = [one for server in facts.survivors_of(outage) for one in facts.answered(server, *span)]
+    served_by_survivors = [served_call for server in facts.survivors_of(outage) for served_call in facts.answered(server, *span)]
     lines = last_lines(facts, outage.name, outage.next_fault_time)
-    if len(others) < 2 * CASES_MIN or others[-1].request.time - outage.until < 2 * SETTLE_SECONDS:
+    if len(served_by_survivors) < 2 * CASES_MIN or served_by_survivors[-1].request.time - outage.until < 2 * SETTLE_SECONDS:
         return question(_("Too few requests were answered after the kill, or after the restart."), lines=lines)
     sentence = _("{name} was restarted, and never answered a client again.", name=outage.name)
-    is_torn = any(file.is_torn for look in looks(facts, outage.name, outage.since, outage.until) for file in look.files)
+    is_torn = any(file.is_torn for scan in looks(facts, outage.name, outage.since, outage.until) for file in scan.files)
     conclude = fragile if is_torn or outage.name in facts.gone else wrong
     return conclude(sentence, lines=lines, fix=_("let a server join a running system"))._replace(time=outage.until)
 
@@ -125,18 +125,18 @@ def _stays_away(facts: Facts, outage: Outage) -> Conclusion:
 def costs(facts: Facts) -> Iterator[str]:
     """Describe what the faults cost the system. This is beyond the assignment."""
     for outage in filter(facts.survivors_of, facts.kills[:1]):
-        lost = [call for call in facts.calls if outage.since - 1 < call.time < outage.until and not call.reply]
+        unanswered_calls = [call for call in facts.calls if outage.since - 1 < call.time < outage.until and not call.reply]
         yield _("While {name} was down, the longest wait for a successful reply was {seconds} s. Requests without a "
                 "reply: {count}.", name=outage.name, seconds=round(facts.standstill(outage)[0], 1),
-                count=len(lost))  # fmt: skip
+                count=len(unanswered_calls))  # fmt: skip
     if (cut := facts.act("cut")) and (heal := facts.act("heal")) and not shared_files(facts):
-        alone = {one.call for one in facts.served.get(cut.name, ())}
-        accepted = [call for call in facts.marks(cut.time + 1, heal.time) if call in alone]
-        after = [own(facts, server, heal.time) for server in facts.servers if looks(facts, server, heal.time)]
-        lacking = sum(any(call.mark not in has for has in after) for call in accepted)
-        if accepted and all(after):
+        isolated_calls = {served_call.call for served_call in facts.served.get(cut.name, ())}
+        accepted_calls = [call for call in facts.marks(cut.time + 1, heal.time) if call in isolated_calls]
+        texts_per_server = [own(facts, server, heal.time) for server in facts.servers if looks(facts, server, heal.time)]
+        unreplicated_count = sum(any(call.mark not in texts for texts in texts_per_server) for call in accepted_calls)
+        if accepted_calls and all(texts_per_server):
             yield _(
                 "Cut off from the other servers, {name} still accepted {count} messages. After the cut, {lacking} of "
                 "them were not on every server. Coreto's own servers accept a message only when a majority has it.",
-                name=cut.name, count=len(accepted), lacking=lacking,
+                name=cut.name, count=len(accepted_calls), lacking=unreplicated_count,
             )  # fmt: skip

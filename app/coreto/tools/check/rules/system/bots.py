@@ -42,20 +42,20 @@ def has_proxy(facts: Facts) -> Conclusion:
     proxies = facts.having("proxy")
     is_plain = bool(proxies) and not (facts.port_of("XSUB") or facts.port_of("XPUB"))
     sockets = ("SUB", "PUB") if is_plain else ("XSUB", "XPUB")
-    found = {
+    failure = {
         socket: (facts.port_of(socket), port)
         for socket, port in zip(sockets, (numbers.xsub_port, numbers.xpub_port), strict=True)
     }
-    for socket, (place, wanted) in found.items():
-        if place and wanted and place[1] != wanted and f"{socket} :{wanted}" not in facts.hosts[place[0]].sockets:
-            sentence = _("{name} has {socket} on port {port}.", name=place[0], socket=socket, port=place[1])
+    for socket, (endpoint, wanted) in failure.items():
+        if endpoint and wanted and endpoint[1] != wanted and f"{socket} :{wanted}" not in facts.hosts[endpoint[0]].sockets:
+            sentence = _("{name} has {socket} on port {port}.", name=endpoint[0], socket=socket, port=endpoint[1])
             return wrong(sentence, *facts.subscriptions[:1])
-    if all(place for place, _wanted in found.values()):
-        sentence = ", ".join(f"{socket} {place[0]}:{place[1]}" for socket, (place, _w) in found.items() if place) + "."
+    if all(endpoint for endpoint, _wanted in failure.values()):
+        sentence = ", ".join(f"{socket} {endpoint[0]}:{endpoint[1]}" for socket, (endpoint, _w) in failure.items() if endpoint) + "."
         if is_plain:
             return differs(sentence + " " + _("It has SUB and PUB sockets."))
         return (
-            ok(sentence, cases=len(found))
+            ok(sentence, cases=len(failure))
             if proxies
             else differs(sentence + " " + _("The proxy has no container of its own."))
         )
@@ -64,9 +64,9 @@ def has_proxy(facts: Facts) -> Conclusion:
 
 def _without_proxy(facts: Facts) -> Conclusion:
     has_sockets = any("PUB" in socket or "SUB" in socket for host in facts.hosts.values() for socket in host.sockets)
-    if (place := facts.port_of("PUB")) and place[0] in facts.servers:
+    if (endpoint := facts.port_of("PUB")) and endpoint[0] in facts.servers:
         return wrong(
-            _("{name} publishes to the subscribers itself, without a proxy.", name=place[0]), *facts.deliveries[:1]
+            _("{name} publishes to the subscribers itself, without a proxy.", name=endpoint[0]), *facts.deliveries[:1]
         )
     if has_sockets:
         return question(
@@ -91,8 +91,8 @@ def publishes(facts: Facts) -> Conclusion:
         return (doubt(facts) if facts.crashes else None) or wrong(
             sentence, accepted[0].request, accepted[0].reply, fix=fix
         )
-    found = worst(_unpublished(facts, server, "publish") for server in facts.servers)
-    return found or checked([post for call in accepted if (post := facts.post_of(call))], needs="P13")
+    failure = worst(_unpublished(facts, server, "publish") for server in facts.servers)
+    return failure or checked([post for call in accepted if (post := facts.post_of(call))], needs="P13")
 
 
 def _accepts_nothing(facts: Facts, calls: list[Call]) -> Conclusion:
@@ -107,28 +107,28 @@ def _owed_publications(facts: Facts, server: str, purpose: str) -> list[Call]:
     """Return what a server accepted while the check's subscription had reached it, and nothing was broken."""
     publishers = [server] if "PUB" in facts.hosts[server].sockets else facts.servers
     since = min(map(facts.heard_since, publishers)) + POLL_SECONDS / 2
-    served = facts.answered(server, since, facts.now - 2 * POLL_SECONDS)
-    calls = [one.call for one in served if facts.is_fault_free(one.request.time, 2 * POLL_SECONDS)]
+    served_calls = facts.answered(server, since, facts.now - 2 * POLL_SECONDS)
+    calls = [served_call.call for served_call in served_calls if facts.is_fault_free(served_call.request.time, 2 * POLL_SECONDS)]
     return [call for call in calls if call.purpose == purpose and call.is_accepted and call.channel != NOBODY]
 
 
 def _unpublished(facts: Facts, server: str, purpose: str) -> Conclusion | None:
     """If the bots' messages are published and only the check's are not, the server took those for repetitions."""
     calls = _owed_publications(facts, server, purpose)
-    lost = [call for call in calls if facts.post_of(call) is None]
-    own = [call for call in calls if not call.mark and lost and call.time > lost[0].time]
-    least = 2 if purpose == "direct" else CASES_MIN
-    is_habit = len(lost) >= max(least, LOST_SHARE * len(calls)) and (not own or set(own) & set(lost))
-    if not is_habit and not any(_is_in_another_channel(facts, call) for call in lost):
+    lost_calls = [call for call in calls if facts.post_of(call) is None]
+    bot_calls = [call for call in calls if not call.mark and lost_calls and call.time > lost_calls[0].time]
+    cases_min = 2 if purpose == "direct" else CASES_MIN
+    is_systematic = len(lost_calls) >= max(cases_min, LOST_SHARE * len(calls)) and (not bot_calls or set(bot_calls) & set(lost_calls))
+    if not is_systematic and not any(_is_in_another_channel(facts, call) for call in lost_calls):
         return None
-    if astray := [message for message in facts.carriers(lost[0]) if lost[0].channel.encode() in message.wire.frames[0]]:
+    if misrouted := [message for message in facts.carriers(lost_calls[0]) if lost_calls[0].channel.encode() in message.wire.frames[0]]:
         return wrong(
-            _("The topic is {topic}, not the plain name.", topic=astray[0].wire.topic), lost[0].request, astray[0]
+            _("The topic is {topic}, not the plain name.", topic=misrouted[0].wire.topic), lost_calls[0].request, misrouted[0]
         )
     sentence = _(
-        "{names} accepted {count} messages, and did not publish them on their topic.", names=server, count=len(lost)
+        "{names} accepted {count} messages, and did not publish them on their topic.", names=server, count=len(lost_calls)
     )
-    return wrong(sentence, lost[0].request, lost[0].reply)
+    return wrong(sentence, lost_calls[0].request, lost_calls[0].reply)
 
 
 def _is_in_another_channel(facts: Facts, call: Call) -> bool:
@@ -136,31 +136,31 @@ def _is_in_another_channel(facts: Facts, call: Call) -> bool:
 
 
 def delivers_directly(facts: Facts) -> Conclusion:
-    known, unknown = _direct_messages(facts, PERSON), _direct_messages(facts, NOBODY)
-    if found := _refuses_direct(facts, known) or worst(_unpublished(facts, one, "direct") for one in facts.servers):
-        return found
-    carriers = [post for call in known for post in facts.carriers(call)]
+    to_known_user, to_unknown_user = _direct_messages(facts, PERSON), _direct_messages(facts, NOBODY)
+    if failure := _refuses_direct(facts, to_known_user) or worst(_unpublished(facts, server, "direct") for server in facts.servers):
+        return failure
+    carriers = [post for call in to_known_user for post in facts.carriers(call)]
     posts = [post for post in carriers if matches(PERSON, post.wire.topic)]
-    if not posts and (astray := [post for post in carriers if post.wire.topic == FRIEND]):
-        return wrong(_("A direct message is published on its sender's topic."), known[0].request, astray[0])
+    if not posts and (misrouted := [post for post in carriers if post.wire.topic == FRIEND]):
+        return wrong(_("A direct message is published on its sender's topic."), to_known_user[0].request, misrouted[0])
     if not posts:
         return checked(posts, needs="P8 P13 P14")
-    if accepted := [call for call in unknown if call.is_accepted]:
+    if accepted := [call for call in to_unknown_user if call.is_accepted]:
         sentence = _("A direct message to {name}, who never logged in, was accepted.", name=NOBODY)
         return wrong(sentence, accepted[0].request, accepted[0].reply, fix=_("refuse a message to an unknown user"))
-    if not any(call.is_refused for call in unknown):
+    if not any(call.is_refused for call in to_unknown_user):
         return question(_("Direct messages are published. One to an unknown user was not tried."), posts[0])
     return ok(
         _("A direct message is published, and one to an unknown user is refused."),
         posts[0],
-        unknown[0].reply,
-        cases=len(known) + len(unknown),
+        to_unknown_user[0].reply,
+        cases=len(to_known_user) + len(to_unknown_user),
     )
 
 
 def _direct_messages(facts: Facts, recipient: str) -> list[Call]:
-    own = [call for call in facts.calls if call.request.sender == VISITOR and call.reply]
-    return [call for call in own if call.request.value_of("data", "dst") == recipient]
+    checker_calls = [call for call in facts.calls if call.request.sender == VISITOR and call.reply]
+    return [call for call in checker_calls if call.request.value_of("data", "dst") == recipient]
 
 
 def _refuses_direct(facts: Facts, messages: list[Call]) -> Conclusion | None:
@@ -187,77 +187,77 @@ def subscribes(facts: Facts) -> Conclusion:
 def _subscribes_to_itself(facts: Facts, name: str) -> Conclusion:
     if not (user := facts.user_of(name)):
         return question(_("No login of {name} with a reply was recognised.", name=name), needs="P5")
-    own = [message for message in facts.subscriptions if message.sender == name]
-    if fitting := [message for message in own if matches(message.wire.topic, user)]:
-        return ok(_("{name} subscribed to {topic}.", name=name, topic=user), fitting[0])
+    subscriptions = [message for message in facts.subscriptions if message.sender == name]
+    if matching_subscriptions := [message for message in subscriptions if matches(message.wire.topic, user)]:
+        return ok(_("{name} subscribed to {topic}.", name=name, topic=user), matching_subscriptions[0])
     sentence = _("{name} did not subscribe to its own name, {user}. The assignment does not clearly ask that "
                  "of a bot.", name=name, user=user)  # fmt: skip
-    return differs(sentence, *own[:1])
+    return differs(sentence, *subscriptions[:1])
 
 
 def _subscribes_to_a_channel(facts: Facts, name: str) -> Conclusion:
-    own = [message for message in facts.subscriptions if message.sender == name]
+    subscriptions = [message for message in facts.subscriptions if message.sender == name]
     topics = {*facts.channels, *(message.wire.topic for call in facts.marks()[:20] for message in facts.carriers(call))}
-    if fitting := [
+    if matching_subscriptions := [
         message
-        for message in own
-        if any(matches(message.wire.topic, one) for one in topics)
-        or any(one in message.wire.topic for one in facts.channels)
+        for message in subscriptions
+        if any(matches(message.wire.topic, topic) for topic in topics)
+        or any(channel in message.wire.topic for channel in facts.channels)
     ]:
-        return ok(_("{name} subscribed to {topic}.", name=name, topic=repr(fitting[0].wire.topic)), fitting[0])
-    sent = _publishing(facts, name)
-    if len(sent) > (facts.edition.numbers.burst or 1) and facts.subscriptions and not doubt(facts):
-        sentence = _("{name} sent {count} messages, and never subscribed to a channel.", name=name, count=len(sent))
-        return wrong(sentence, *own[:1], sent[-1].request)
+        return ok(_("{name} subscribed to {topic}.", name=name, topic=repr(matching_subscriptions[0].wire.topic)), matching_subscriptions[0])
+    posts = _publishing(facts, name)
+    if len(posts) > (facts.edition.numbers.burst or 1) and facts.subscriptions and not doubt(facts):
+        sentence = _("{name} sent {count} messages, and never subscribed to a channel.", name=name, count=len(posts))
+        return wrong(sentence, *subscriptions[:1], posts[-1].request)
     return question(_("No subscription of {name} was seen.", name=name), needs="P13 P19")
 
 
 def creates_channels(facts: Facts) -> Conclusion:
-    wanted = facts.edition.numbers.channels or 1
-    if found := worst(_creates_nothing(facts, name, wanted) for name in facts.bots):
-        return found
-    known = {name.lower().lstrip("#") for name in (*facts.listed_channels, *(post.wire.topic for post in facts.posts))}
+    channels_min = facts.edition.numbers.channels or 1
+    if failure := worst(_creates_nothing(facts, name, channels_min) for name in facts.bots):
+        return failure
+    known_channels = {name.lower().lstrip("#") for name in (*facts.listed_channels, *(post.wire.topic for post in facts.posts))}
     for name in facts.bots:
         for call in facts.sent_by(name, "create"):
-            if call.is_accepted and call.channel.lower().lstrip("#") in known and not _existed(facts, call):
+            if call.is_accepted and call.channel.lower().lstrip("#") in known_channels and not _existed(facts, call):
                 return ok(_("{name} created the channel {channel}.", name=name, channel=call.channel), call.request)
-    lists = [[call for call in facts.sent_by(name, "list") if call.reply] for name in facts.bots]
-    if lists and all(own and len(facts.listed(own[0])) >= wanted for own in lists):
-        return ok(_("Channels listed: {count}.", count=len(facts.listed(lists[0][0]))), lists[0][0].reply)
+    list_calls_per_bot = [[call for call in facts.sent_by(name, "list") if call.reply] for name in facts.bots]
+    if list_calls_per_bot and all(list_calls and len(facts.listed(list_calls[0])) >= channels_min for list_calls in list_calls_per_bot):
+        return ok(_("Channels listed: {count}.", count=len(facts.listed(list_calls_per_bot[0][0]))), list_calls_per_bot[0][0].reply)
     return question(_("No creation of a channel, followed by a list, was recognised."), needs="P4 P6")
 
 
 def _existed(facts: Facts, create: Call) -> bool:
     """Whether a bot asked for a channel that its own last list had."""
-    earlier = [call for call in facts.bots[create.request.sender] if call.purpose == "list" and call.time < create.time]
-    return bool(earlier) and create.channel in facts.listed(earlier[-1])
+    earlier_lists = [call for call in facts.bots[create.request.sender] if call.purpose == "list" and call.time < create.time]
+    return bool(earlier_lists) and create.channel in facts.listed(earlier_lists[-1])
 
 
-def _creates_nothing(facts: Facts, name: str, wanted: int) -> Conclusion | None:
+def _creates_nothing(facts: Facts, name: str, channels_min: int) -> Conclusion | None:
     """Conclude if a bot began to publish with too few channels in its list, and never asked for a new one."""
-    created = facts.sent_by(name, "create")
-    if not all(_existed(facts, call) for call in created):
+    create_calls = facts.sent_by(name, "create")
+    if not all(_existed(facts, call) for call in create_calls):
         return None
-    for call, following in pairwise(facts.sent_by(name, "list", "publish")):
+    for call, next_call in pairwise(facts.sent_by(name, "list", "publish")):
         if (
             call.purpose == "list"
-            and following.purpose == "publish"
-            and 0 < (count := len(facts.listed(call))) < wanted
+            and next_call.purpose == "publish"
+            and 0 < (count := len(facts.listed(call))) < channels_min
         ):
             sentence = _("{name} got a list of {count} channels, and created no new one.", name=name, count=count)
-            return wrong(sentence, call.reply, *(one.request for one in created[:1]), unless=_may_create(facts, name))
+            return wrong(sentence, call.reply, *(create_call.request for create_call in create_calls[:1]), unless=_may_create(facts, name))
     return None
 
 
 def _may_create(facts: Facts, name: str) -> list[Message]:
     """Return the requests of a bot that were not understood, and that may bring a new name."""
-    known = {
+    known_texts = {
         text for call in facts.sent_by(name, "login", "list") for text in (*call.request.texts, *facts.listed(call))
     }
-    unread = [call.request for call in facts.bots[name] if not call.purpose]
-    known |= {facts.meaning.kind(request.wire) for request in unread}
+    unrecognised_requests = [call.request for call in facts.bots[name] if not call.purpose]
+    known_texts |= {facts.meaning.kind(request.wire) for request in unrecognised_requests}
     return [
-        one for one in unread if not one.is_transparent or any(leaf.value not in known for leaf in one.content.names)
+        request for request in unrecognised_requests if not request.is_transparent or any(leaf.value not in known_texts for leaf in request.content.names)
     ]
 
 
@@ -287,8 +287,8 @@ def _keeps_its_channel(facts: Facts, name: str, burst: int) -> Conclusion | None
         return None
     lists = facts.sent_by(name, "list")
     choices = [
-        max((len(facts.listed(one)) for one in lists if one.time < first.time), default=1)
-        for first in calls[burst::burst]
+        max((len(facts.listed(list_call)) for list_call in lists if list_call.time < first_post.time), default=1)
+        for first_post in calls[burst::burst]
     ]
     if prod(1 / max(count, 1) for count in choices) > CHANCE_MAX:
         left_out = [_("whether a bot ever picks another channel")]
@@ -352,57 +352,57 @@ def _has_stopped(facts: Facts, name: str) -> Conclusion | None:
 
 
 def _has_exited(facts: Facts, name: str) -> Conclusion | None:
-    last, count = facts.bots[name][-1], len(facts.sent_by(name, "publish"))
+    last_call, count = facts.bots[name][-1], len(facts.sent_by(name, "publish"))
     entry = next(entry for entry in reversed(facts.exits) if entry.name == name)
-    if entry.time > facts.first_fault_time and (entry.number or not last.is_accepted):
+    if entry.time > facts.first_fault_time and (entry.number or not last_call.is_accepted):
         return None
     sentence = _(
         "{name} exited with status {status} after {count} messages.", name=name, status=entry.number, count=count
     )
     lines = last_lines(facts, name, entry.time, 3)
-    if entry.number or any(says("trouble", one.text) for one in facts.log(name, entry.time + 1)[-3:]):
-        return question(sentence, last.request, lines=lines, needs="P8")
-    return wrong(sentence, last.request, lines=lines, time=entry.time)
+    if entry.number or any(says("trouble", log_entry.text) for log_entry in facts.log(name, entry.time + 1)[-3:]):
+        return question(sentence, last_call.request, lines=lines, needs="P8")
+    return wrong(sentence, last_call.request, lines=lines, time=entry.time)
 
 
 def _fell_silent(facts: Facts, name: str) -> Conclusion | None:
     calls, end = facts.bots[name], min(facts.now, facts.end)
-    last = calls[-1]
-    longest = max((other.time - one.reply.time for one, other in pairwise(calls) if one.reply), default=0.0)
-    if end - last.time <= max(SILENT_SECONDS, 2 * longest):
+    last_call = calls[-1]
+    longest_pause = max((next_call.time - call.reply.time for call, next_call in pairwise(calls) if call.reply), default=0.0)
+    if end - last_call.time <= max(SILENT_SECONDS, 2 * longest_pause):
         return None
-    marks = [
-        one.time for one in facts.deliveries if one.receiver == name and last.time < one.time and facts.has_mark(one)
+    delivery_times = [
+        delivery.time for delivery in facts.deliveries if delivery.receiver == name and last_call.time < delivery.time and facts.has_mark(delivery)
     ]
-    was_left_alone = any(after - before > QUIET_SECONDS for before, after in pairwise([last.time, *marks, end]))
-    if was_left_alone and (last.is_accepted or last.time < facts.first_fault_time):
+    was_left_alone = any(after - before > QUIET_SECONDS for before, after in pairwise([last_call.time, *delivery_times, end]))
+    if was_left_alone and (last_call.is_accepted or last_call.time < facts.first_fault_time):
         sentence = _("{name} got its last reply after {count} messages, and then sent nothing for {seconds} s.",
-                     name=name, count=len(facts.sent_by(name, "publish")), seconds=round(end - last.time))  # fmt: skip
-        return wrong(sentence, last.request, last.reply, lines=last_lines(facts, name, last.time, 3))
+                     name=name, count=len(facts.sent_by(name, "publish")), seconds=round(end - last_call.time))  # fmt: skip
+        return wrong(sentence, last_call.request, last_call.reply, lines=last_lines(facts, name, last_call.time, 3))
     return None
 
 
 def _bursts(name: str, calls: list[Call], burst: int) -> Conclusion | None:
     """A bot may pick the same channel again, and may give up a channel after a refusal."""
     runs = [list(run) for _channel, run in groupby(calls, lambda call: call.channel)][:-1]
-    clean = [run for run in runs if all(call.is_accepted and call.channel for call in run)]
-    odd = [run for run in clean if len(run) % burst]
-    if len(odd) < 2 or len(odd) <= len(clean) / 2:
+    accepted_runs = [run for run in runs if all(call.is_accepted and call.channel for call in run)]
+    odd_runs = [run for run in accepted_runs if len(run) % burst]
+    if len(odd_runs) < 2 or len(odd_runs) <= len(accepted_runs) / 2:
         return None
     lengths = ", ".join(str(len(run)) for run in runs[:8])
     sentence = _("{name} changed its channel after this many messages: {lengths}.", name=name, lengths=lengths)
-    return wrong(sentence, odd[0][-1].request, calls[calls.index(odd[0][-1]) + 1].request)
+    return wrong(sentence, odd_runs[0][-1].request, calls[calls.index(odd_runs[0][-1]) + 1].request)
 
 
 def _pauses(name: str, calls: list[Call], pause: float | None) -> Conclusion | None:
     """A busy computer lengthens some pauses, but not the shortest, and it shortens none."""
-    pairs = [(one, other) for one, other in pairwise(calls) if one.reply and one.channel == other.channel]
+    pairs = [(call, next_call) for call, next_call in pairwise(calls) if call.reply and call.channel == next_call.channel]
     if pause is None or len(pairs) < 2 * CASES_MIN - 1:
         return None
-    usual = median(other.time - one.time for one, other in pairs)
-    shortest = min(other.time - one.reply.time for one, other in pairs if one.reply)
-    if usual < PAUSE_SHARES[0] * pause or shortest > PAUSE_SHARES[1] * pause:
-        sentence = _("{name} sends its messages {seconds} s apart.", name=name, seconds=round(usual, 2))
+    median_pause = median(next_call.time - call.time for call, next_call in pairs)
+    shortest_pause = min(next_call.time - call.reply.time for call, next_call in pairs if call.reply)
+    if median_pause < PAUSE_SHARES[0] * pause or shortest_pause > PAUSE_SHARES[1] * pause:
+        sentence = _("{name} sends its messages {seconds} s apart.", name=name, seconds=round(median_pause, 2))
         return wrong(
             sentence, pairs[0][0].request, pairs[0][1].request, fix=_("wait for the demanded time after each message")
         )

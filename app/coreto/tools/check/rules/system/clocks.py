@@ -38,20 +38,20 @@ ORDER_SHARE = 0.75
 
 
 def has_clock(facts: Facts) -> Conclusion:
-    def lacks(message: Message) -> bool:
+    def lacks_clock(message: Message) -> bool:
         return facts.clock_of(message) is None and not may_have_clock(facts, message)
 
     scope = scope_of(facts, facts.clocked)
-    found = has_field(facts, scope, lacks, N_("Messages without a logical clock: {count} of {total}, from {names}."))
-    if found.result != "wrong" and (unclear := with_unclear_clock(facts)):
-        found = question(_("It is not certain which field is the logical clock."), *examples(facts, unclear))
-        return found._replace(rows=["lamport/"])
-    if found.result != "ok":
-        return found
-    certain = [one for one in decoded([*scope.demanded, *scope.further]) if facts.clock_of(one) is not None]
-    count = found.cases - len(certain)
-    left_out = [_("messages in which no number is certainly the clock ({count})", count=count)] if count else []
-    return checked(certain, needs="P9")._replace(left_out=[*left_out, *found.left_out])
+    conclusion = has_field(facts, scope, lacks_clock, N_("Messages without a logical clock: {count} of {total}, from {names}."))
+    if conclusion.result != "wrong" and (unclear := with_unclear_clock(facts)):
+        conclusion = question(_("It is not certain which field is the logical clock."), *examples(facts, unclear))
+        return conclusion._replace(rows=["lamport/"])
+    if conclusion.result != "ok":
+        return conclusion
+    certain_messages = [clocked_message for clocked_message in decoded([*scope.demanded, *scope.further]) if facts.clock_of(clocked_message) is not None]
+    uncertain_count = conclusion.cases - len(certain_messages)
+    left_out = [_("messages in which no number is certainly the clock ({count})", count=uncertain_count)] if uncertain_count else []
+    return checked(certain_messages, needs="P9")._replace(left_out=[*left_out, *conclusion.left_out])
 
 
 def ticks(facts: Facts) -> Conclusion:
@@ -59,20 +59,20 @@ def ticks(facts: Facts) -> Conclusion:
         sentence = _("{name} sends back the clock value of each request, and never adds 1.", name=echo[1].sender)
         return wrong(sentence, *echo)
     posts = [pair for pair in asked_and_published(facts) if have_clocks(facts, pair)]
-    if habit := _habit(facts, posts, [pair for pair in posts if _has_only_theirs(facts, pair)]):
+    if violations := _habit(facts, posts, [pair for pair in posts if _has_only_theirs(facts, pair)]):
         sentence = _("{name} publishes the clock value of the client's request, and not its own. Such cases: {count}.",
-                     name=habit[0][1].sender, count=_count(habit))  # fmt: skip
-        return _accusation(sentence, habit)
+                     name=violations[0][1].sender, count=_count(violations))  # fmt: skip
+        return _accusation(sentence, violations)
     pairs = [pair for pair in (*in_sequence(facts), *in_turn(facts), *posts_in_turn(facts)) if have_clocks(facts, pair)]
-    if habit := _habit(facts, pairs, [pair for pair in pairs if not rises(facts, pair)]) or _falls(facts):
-        return _accusation(_fell(facts, habit), habit)
-    twins = [pair for pair in published_and_answered(facts) if have_clocks(facts, pair)]
-    if habit := _habit(
-        facts, twins, [(one, other) for one, other in twins if facts.clock_of(one) == facts.clock_of(other)]
+    if violations := _habit(facts, pairs, [pair for pair in pairs if not rises(facts, pair)]) or _falls(facts):
+        return _accusation(_fell(facts, violations), violations)
+    post_reply_pairs = [pair for pair in published_and_answered(facts) if have_clocks(facts, pair)]
+    if violations := _habit(
+        facts, post_reply_pairs, [(post, reply) for post, reply in post_reply_pairs if facts.clock_of(post) == facts.clock_of(reply)]
     ):
         sentence = _("{name} sent two messages with the clock value {value}. Such cases: {count}.",
-                     name=habit[0][1].sender, value=facts.clock_of(habit[0][0]), count=_count(habit))  # fmt: skip
-        return _accusation(sentence, habit)
+                     name=violations[0][1].sender, value=facts.clock_of(violations[0][0]), count=_count(violations))  # fmt: skip
+        return _accusation(sentence, violations)
     if len(pairs) < CASES_MIN:
         return checked([second for _first, second in pairs], CASES_MIN, needs="P21")
     return _rises_on_all_sockets(facts)
@@ -86,21 +86,21 @@ def _rises_on_all_sockets(facts: Facts) -> Conclusion:
     reply 7, heartbeat 7; reply 9, heartbeat 9    a value is used again, or lags far behind: a question
     """
     scope = scope_of(facts, facts.clocked)
-    judged = [one for one in (*scope.demanded, *scope.further) if one.time <= facts.end]
+    messages = [message for message in (*scope.demanded, *scope.further) if message.time <= facts.end]
     relays = relays_of(facts)
-    passed_on = (one for one in judged if facts.purpose(one) == "copy" or one.sender in relays)
-    copies = {one for one in passed_on if facts.clock_of(one) is not None}
-    cases = against_highest(facts, [message for message in judged if message not in copies])
+    passed_on = (message for message in messages if facts.purpose(message) == "copy" or message.sender in relays)
+    copies = {message for message in passed_on if facts.clock_of(message) is not None}
+    cases = against_highest(facts, [message for message in messages if message not in copies])
     falls = [pair for pair in cases if not rises(facts, pair)]
     stale = [pair for pair in falls if not _may_be_overtaken(facts, pair) and facts.is_fault_free(pair[1].time)]
-    is_stale = bool(habit := _habit(facts, cases, stale))
-    if habit := habit or _habit(facts, cases, falls, ORDER_SHARE):
-        sentence = _fell(facts, habit)
+    is_stale = bool(violations := _habit(facts, cases, stale))
+    if violations := violations or _habit(facts, cases, falls, ORDER_SHARE):
+        sentence = _fell(facts, violations)
         if not is_stale:
             return differs(sentence + " " + _("Its messages leave in another order than they get their values."),
-                           *habit[0], fix=_("add 1 just before each message is sent"))  # fmt: skip
+                           *violations[0], fix=_("add 1 just before each message is sent"))  # fmt: skip
         sentence += " " + _("Does it add 1 to the same counter before each of these messages?")
-        return (question if habit[0][1] in scope.demanded else differs)(sentence, *habit[0])
+        return (question if violations[0][1] in scope.demanded else differs)(sentence, *violations[0])
     left_out = [_("copies, which may carry the value of the original ({count})", count=len(copies))] if copies else []
     if falls:
         left_out.append(_("single values that did not rise, as when threads race ({count})", count=len(falls)))
@@ -112,10 +112,10 @@ def _may_be_overtaken(facts: Facts, pair: Pair) -> bool:
     return 0 < (facts.clock_of(pair[0]) or 0) - (facts.clock_of(pair[1]) or 0) < OVERTAKEN_MAX
 
 
-def _fell(facts: Facts, habit: list[Pair]) -> str:
-    first, second = habit[0]
+def _fell(facts: Facts, violations: list[Pair]) -> str:
+    first, second = violations[0]
     return _("{name} sent the clock value {second} after {first}. Such cases: {count}.", name=second.sender,
-             first=facts.clock_of(first), second=facts.clock_of(second), count=_count(habit))  # fmt: skip
+             first=facts.clock_of(first), second=facts.clock_of(second), count=_count(violations))  # fmt: skip
 
 
 def _falls(facts: Facts) -> list[Pair]:
@@ -126,21 +126,21 @@ def _falls(facts: Facts) -> list[Pair]:
 
 
 def _has_only_theirs(facts: Facts, pair: Pair) -> bool:
-    theirs = facts.clock_of(pair[0]) or 0
-    return facts.clock_of(pair[1]) == theirs and all(leaf.value <= theirs for leaf in pair[1].content.counters)  # type: ignore[operator]
+    request_clock = facts.clock_of(pair[0]) or 0
+    return facts.clock_of(pair[1]) == request_clock and all(leaf.value <= request_clock for leaf in pair[1].content.counters)  # type: ignore[operator]
 
 
 def takes_maximum(facts: Facts) -> Conclusion:
     cases = jumps(facts)
-    habit = _habit(facts, cases, [pair for pair in cases if not rises(facts, pair)])
+    violations = _habit(facts, cases, [pair for pair in cases if not rises(facts, pair)])
     # Only the edition with fixed names demands a logical clock of the reference.
-    demanded = [pair for pair in habit if facts.has_fixed_names or pair[1].sender != facts.reference]
-    if habit := demanded or habit:
-        received, sent = habit[0]
+    demanded = [pair for pair in violations if facts.has_fixed_names or pair[1].sender != facts.reference]
+    if violations := demanded or violations:
+        received, sent = violations[0]
         sentence = _("{name} received the clock value {first}, and then sent {second}. Such cases: {count}.",
                      name=sent.sender, first=facts.clock_of(received), second=facts.clock_of(sent),
-                     count=_count(habit))  # fmt: skip
-        return _accusation(sentence, habit)._replace(result="wrong" if demanded else "differs")
+                     count=_count(violations))  # fmt: skip
+        return _accusation(sentence, violations)._replace(result="wrong" if demanded else "differs")
     if untested := _busy_programs(facts) - {sent.sender for _received, sent in cases}:
         return question(
             _("No message showed that the maximum is taken by {names}.", names=names(untested)), needs="P21"
@@ -160,36 +160,36 @@ def _busy_programs(facts: Facts) -> set[str]:
 
 
 def _untested_subscribers(facts: Facts) -> set[str]:
-    reached = {one.receiver for one in facts.deliveries if facts.clock_of(one) is not None and facts.has_mark(one)}
+    reached_bots = {delivery.receiver for delivery in facts.deliveries if facts.clock_of(delivery) is not None and facts.has_mark(delivery)}
     return {
         bot
-        for bot in reached & facts.bots.keys()
+        for bot in reached_bots & facts.bots.keys()
         if not any(rises(facts, pair) for pair in after_publications(facts, bot))
     }
 
 
-def _count(habit: list[Pair]) -> int:
-    return sum(second.sender == habit[0][1].sender for _first, second in habit)
+def _count(violations: list[Pair]) -> int:
+    return sum(second.sender == violations[0][1].sender for _first, second in violations)
 
 
-def _accusation(sentence: str, habit: list[Pair]) -> Conclusion:
+def _accusation(sentence: str, violations: list[Pair]) -> Conclusion:
     """Show the first case, and one of another program."""
-    others = [pair for pair in habit if pair[1].sender != habit[0][1].sender]
-    if others:
-        sentence += " " + _("So did {names}.", names=names(second.sender for _first, second in others))
-    return wrong(sentence, *habit[0], *(others[0] if others else ()))
+    pairs_of_others = [pair for pair in violations if pair[1].sender != violations[0][1].sender]
+    if pairs_of_others:
+        sentence += " " + _("So did {names}.", names=names(second.sender for _first, second in pairs_of_others))
+    return wrong(sentence, *violations[0], *(pairs_of_others[0] if pairs_of_others else ()))
 
 
-def _habit(facts: Facts, cases: list[Pair], broken: list[Pair], share: float = HABIT_SHARE) -> list[Pair]:
+def _habit(facts: Facts, cases: list[Pair], broken_cases: list[Pair], share: float = HABIT_SHARE) -> list[Pair]:
     """Return the broken cases of each program and kind of message for which they are a habit."""
 
     def grouped(pairs: Iterable[Pair]) -> dict[object, list[Pair]]:
-        found: dict[object, list[Pair]] = defaultdict(list)
+        pairs_by_kind: dict[object, list[Pair]] = defaultdict(list)
         for pair in pairs:
             cause = pair[0].author == facts.reference != pair[1].author, pair[0].pattern == "publication"
-            found[pair[1].sender, pair[1].pattern, facts.purpose(pair[1]), cause].append(pair)
-        return found
+            pairs_by_kind[pair[1].sender, pair[1].pattern, facts.purpose(pair[1]), cause].append(pair)
+        return pairs_by_kind
 
     totals = grouped(cases)
-    habits = (own for key, own in grouped(broken).items() if len(own) >= max(CASES_MIN, share * len(totals[key])))
-    return [pair for own in habits for pair in own]
+    frequent_groups = (group for key, group in grouped(broken_cases).items() if len(group) >= max(CASES_MIN, share * len(totals[key])))
+    return [pair for group in frequent_groups for pair in group]

@@ -50,10 +50,10 @@ def _file_lines(facts: Facts) -> list[str]:
     """Describe the files that hold marks, or that changed."""
     lines = []
     for server in facts.servers:
-        last = {file.path: file for look in looks(facts, server) for file in look.files}
-        changed = changed_files(facts, server)
-        shown = [file for file in last.values() if file.holds or file.path in changed][:FILES_SHOWN]
-        lines += [f"{server}:{file.path}  " + _("marks: {count}", count=_count(file.holds)) for file in shown]
+        latest_files = {file.path: file for scan in looks(facts, server) for file in scan.files}
+        changed_paths = changed_files(facts, server)
+        relevant_files = [file for file in latest_files.values() if file.holds or file.path in changed_paths][:FILES_SHOWN]
+        lines += [f"{server}:{file.path}  " + _("marks: {count}", count=_count(file.holds)) for file in relevant_files]
     return lines
 
 
@@ -70,36 +70,36 @@ def _nowhere(facts: Facts, sentence: str, call: Call, *, is_overtaken: bool = Fa
                 "But {name} died of a request of the check, perhaps before it could write.", name=entry.name
             )
             return question(sentence, call.request, lines=last_lines(facts, entry.name, entry.time))
-    every, changed = looks(facts), changed_files(facts)
-    is_hidden = any(_may_hide_data(file, changed) for look in every for file in look.files)
+    all_scans, changed_paths = looks(facts), changed_files(facts)
+    is_hidden = any(_may_hide_data(file, changed_paths) for scan in all_scans for file in scan.files)
     has_database = any(facts.presumed_role(name) == "unknown" for name in facts.unexplained)
-    has_waited = facts.act("stop") is not None and every and every[-1].time - call.time > SETTLE_SECONDS / 2
+    has_waited = facts.act("stop") is not None and all_scans and all_scans[-1].time - call.time > SETTLE_SECONDS / 2
     may_be_buffered = not has_waited and not is_overtaken
-    has_read_all = all(look.is_complete for look in every)
+    has_read_all = all(scan.is_complete for scan in all_scans)
     if is_hidden or has_database or may_be_buffered or not has_read_all:
         sentence += " " + _("It may be in a database, or in a file that Coreto cannot read.")
         return question(sentence, call.request, lines=_file_lines(facts))
     return wrong(sentence, call.request, call.reply, lines=_file_lines(facts))
 
 
-def _may_hide_data(file: Stored, changed: Collection[str]) -> bool:
+def _may_hide_data(file: Stored, changed_paths: Collection[str]) -> bool:
     """Whether a file is unreadable, and may have been written in this run. One that lay unchanged in a volume while
     others changed, such as a picture, hides nothing."""
-    may_be_written = file.path in changed or not file.is_mounted or not changed
+    may_be_written = file.path in changed_paths or not file.is_mounted or not changed_paths
     return file.is_opaque and not file.holds and may_be_written
 
 
 def _by_server(facts: Facts, calls: Iterable[Call]) -> dict[str, list[Call]]:
     """Return the calls that each server took. If servers write only when they are asked to stop, the one that the check
     killed had no chance."""
-    wanted = set(calls)
-    early = {call.mark for call in wanted if call.time < facts.first_fault_time}
+    call_set = set(calls)
+    early_marks = {call.mark for call in call_set if call.time < facts.first_fault_time}
     stop = facts.time_of("stop")
     written_at_stop = held(looks(facts, since=stop)) - held(looks(facts, until=stop))
-    is_buffered = facts.kills and early & written_at_stop
+    is_buffered = facts.kills and early_marks & written_at_stop
     killed = {outage.name for outage in facts.outages} if is_buffered else set()
-    found = {server: [one.call for one in facts.answered(server) if one.call in wanted] for server in facts.servers}
-    return {server: calls for server, calls in found.items() if calls and server not in killed}
+    calls_by_server = {server: [served_call.call for served_call in facts.answered(server) if served_call.call in call_set] for server in facts.servers}
+    return {server: calls for server, calls in calls_by_server.items() if calls and server not in killed}
 
 
 def stores_names(facts: Facts) -> Conclusion:
@@ -119,28 +119,28 @@ def stores_names(facts: Facts) -> Conclusion:
 
 def _stores_channels(facts: Facts, reloads: list[Conclusion]) -> Conclusion | list[Stored]:
     """If every server lists its channels after the restart of all, what the files leave open is no question."""
-    found = _stores(facts, "create")
-    is_open = isinstance(found, Conclusion) and found.result == "no verdict"
-    return [] if is_open and sum(one.result == "ok" for one in reloads) == len(facts.servers) else found
+    result = _stores(facts, "create")
+    is_open = isinstance(result, Conclusion) and result.result == "no verdict"
+    return [] if is_open and sum(reload.result == "ok" for reload in reloads) == len(facts.servers) else result
 
 
 def _reloads(facts: Facts, rerun: Outage) -> Conclusion | None:
     """After a restart of all servers, each must list the check's channels that it had listed and stored."""
     server, replies = rerun.name, facts.lists_after_rerun[rerun.name]
-    stored = own(facts, server, rerun.since)
-    owed = [one for one in facts.creations if one.server == server and one.is_listed and one.call.mark in stored]
-    if not owed or not replies:
+    stored_texts = own(facts, server, rerun.since)
+    expected = [creation for creation in facts.creations if creation.server == server and creation.is_listed and creation.call.mark in stored_texts]
+    if not expected or not replies:
         return None
-    if any(reply.contains(one.call.mark) for reply in replies for one in owed):
+    if any(reply.contains(creation.call.mark) for reply in replies for creation in expected):
         return ok(_("{name} lists its channels after a restart.", name=server))
     sentence = _(
         "After a restart, {server} no longer lists the channel {name}, although its file had it.",
         server=server,
-        name=owed[0].call.channel,
+        name=expected[0].call.channel,
     )
     if facts.meaning.is_refusal(replies[-1].wire) or facts.has_other_status(replies[-1]):
-        return question(sentence, owed[0].later_list, replies[-1])  # it may only lack a session
-    return wrong(sentence, owed[0].later_list, replies[-1], fix=_("read the file when the server starts"))
+        return question(sentence, expected[0].later_list, replies[-1])  # it may only lack a session
+    return wrong(sentence, expected[0].later_list, replies[-1], fix=_("read the file when the server starts"))
 
 
 def _stores(facts: Facts, purpose: Purpose) -> Conclusion | list[Stored]:
@@ -153,15 +153,15 @@ def _stores(facts: Facts, purpose: Purpose) -> Conclusion | list[Stored]:
     calls = probes(facts, purpose)
     if not calls:
         return _stores_the_bots(facts, purpose)
-    everywhere, files = held(looks(facts)), []
-    for server, taken in _by_server(facts, calls).items():
-        unused = {call: first_used(facts, call) for call in taken}
-        kept = [call.mark for call in taken if call.mark in held(looks(facts, until=unused[call]))]
-        files += holders(facts, kept)
+    stored_anywhere, files = held(looks(facts)), []
+    for server, server_calls in _by_server(facts, calls).items():
+        first_use_times = {call: first_used(facts, call) for call in server_calls}
+        stored_marks = [call.mark for call in server_calls if call.mark in held(looks(facts, until=first_use_times[call]))]
+        files += holders(facts, stored_marks)
         logins = _by_server(facts, probes(facts, "login")).get(server, ())
-        later = [call for call in logins if call.time > taken[-1].time]
-        overtaken = [call for call in taken if any(one.mark in held(looks(facts, until=unused[call])) for one in later)]
-        if not kept and (missing := [call for call in taken if call.mark not in everywhere or call in overtaken]):
+        later_logins = [call for call in logins if call.time > server_calls[-1].time]
+        overtaken = [call for call in server_calls if any(login.mark in held(looks(facts, until=first_use_times[call])) for login in later_logins)]
+        if not stored_marks and (missing := [call for call in server_calls if call.mark not in stored_anywhere or call in overtaken]):
             return _unstored(facts, server, missing[0], is_overtaken=missing[0] in overtaken)
     return files or _only_in_messages(facts, calls[0])
 
@@ -181,9 +181,9 @@ def _unstored(facts: Facts, server: str, call: Call, *, is_overtaken: bool) -> C
 def _loses_its_last_login(facts: Facts, rerun: Outage) -> Conclusion | None:
     """Conclude if the check's last channel was saved, but not the login just after it. Then earlier logins reached the
     file only along with something else. A server that saves by a timer has neither."""
-    server, found = rerun.name, held(looks(facts))
-    calls = [one.call for one in facts.answered(server) if one.call.mark and one.call.is_accepted][-2:]
-    saved = [(call.purpose, call.mark in found) for call in calls]
+    server, stored_texts = rerun.name, held(looks(facts))
+    calls = [served_call.call for served_call in facts.answered(server) if served_call.call.mark and served_call.call.is_accepted][-2:]
+    saved = [(call.purpose, call.mark in stored_texts) for call in calls]
     if saved != [("create", True), ("login", False)]:
         return None
     login = calls[-1]
@@ -199,16 +199,16 @@ def _loses_its_last_login(facts: Facts, rerun: Outage) -> Conclusion | None:
 
 def _stores_the_bots(facts: Facts, purpose: Purpose) -> Conclusion | list[Stored]:
     """Without names of the check's own, a file must have a bot's name, and no message."""
-    first = min((look.time for look in facts.record.looks), default=0.0)
-    calls = [call for call in facts.calls_for(purpose, first) if call.is_accepted and not call.mark]
-    wanted = {call.user or call.channel for call in calls} - {""}
-    if not wanted:
+    first_scan_time = min((scan.time for scan in facts.record.looks), default=0.0)
+    calls = [call for call in facts.calls_for(purpose, first_scan_time) if call.is_accepted and not call.mark]
+    bot_names = {call.user or call.channel for call in calls} - {""}
+    if not bot_names:
         return question(_("No accepted login was recognised."), needs="P4 P5") if purpose == "login" else []
-    if not (files := holders(facts, wanted)):
-        return _nowhere(facts, _("The name {name} is in no file of any server.", name=min(wanted)), calls[0])
+    if not (files := holders(facts, bot_names)):
+        return _nowhere(facts, _("The name {name} is in no file of any server.", name=min(bot_names)), calls[0])
     posts = facts.calls_for("publish")
     with_messages = {file.place for file in holders(facts, {call.mark or call.text for call in posts})}
-    in_no_message = wanted - {text for call in posts for text in call.request.texts}
+    in_no_message = bot_names - {text for call in posts for text in call.request.texts}
     files_without_messages = [file for file in files if file.place not in with_messages]
     return holders(facts, in_no_message) or files_without_messages or _only_in_messages(facts, calls[0])
 
@@ -222,55 +222,55 @@ def _only_in_messages(facts: Facts, call: Call) -> Conclusion:
 
 
 def stores_messages(facts: Facts) -> Conclusion:
-    first = min((look.time for look in facts.record.looks), default=0.0)
-    sent = facts.marks(until=first)
-    own_texts = [
+    first_scan_time = min((scan.time for scan in facts.record.looks), default=0.0)
+    sent_calls = facts.marks(until=first_scan_time)
+    bot_texts = [
         call.text
-        for call in facts.calls_for("publish", first)
+        for call in facts.calls_for("publish", first_scan_time)
         if call.is_accepted and not call.mark and len(call.text) > 5
     ]
-    changed = changed_files(facts)
+    changed_paths = changed_files(facts)
     files = holders(facts, (call.mark for call in facts.marks()))
     if files:
-        found = [_loses(facts, server, calls) for server, calls in _by_server(facts, sent).items()]
-        return worst([*found, _overwrites(facts, sent), _forgets(facts, "publish")]) or _is_kept(files, len(sent))
+        losses = [_loses(facts, server, calls) for server, calls in _by_server(facts, sent_calls).items()]
+        return worst([*losses, _overwrites(facts, sent_calls), _forgets(facts, "publish")]) or _is_kept(files, len(sent_calls))
     # If the check's copies were neither published nor stored, the servers took them for repetitions.
-    files = [file for file in holders(facts, own_texts) if file.path in changed]
-    were_ignored = not any(map(facts.carriers, sent))
+    files = [file for file in holders(facts, bot_texts) if file.path in changed_paths]
+    were_ignored = not any(map(facts.carriers, sent_calls))
     if files and were_ignored:
-        return _is_kept(files, len(own_texts))
-    if len(sent) < CASES_MIN or (were_ignored and len(own_texts) < CASES_MIN):
+        return _is_kept(files, len(bot_texts))
+    if len(sent_calls) < CASES_MIN or (were_ignored and len(bot_texts) < CASES_MIN):
         return question(_("No accepted request to publish was recognised."), needs="P4 P14 P19")
     return _nowhere(
-        facts, _("None of {count} published messages is in a file of any server.", count=len(sent)), sent[0]
+        facts, _("None of {count} published messages is in a file of any server.", count=len(sent_calls)), sent_calls[0]
     )
 
 
-def _loses(facts: Facts, server: str, sent: Sequence[Call]) -> Conclusion | None:
+def _loses(facts: Facts, server: str, sent_calls: Sequence[Call]) -> Conclusion | None:
     """A server that lacks only its oldest messages may keep a fixed number of them."""
-    found = held(looks(facts))
-    lost = [call for call in sent if call.mark not in found]
-    if len(lost) < max(CASES_MIN, LOST_SHARE * len(sent)) or facts.act("stop") is None:
+    stored_texts = held(looks(facts))
+    lost = [call for call in sent_calls if call.mark not in stored_texts]
+    if len(lost) < max(CASES_MIN, LOST_SHARE * len(sent_calls)) or facts.act("stop") is None:
         return None
     sentence = _("{count} of the {total} messages that {name} took are in no file of any server.", count=len(lost),
-                 total=len(sent), name=server)  # fmt: skip
-    lacks_only_the_oldest = len(lost) < len(sent) and lost == list(sent[: len(lost)])
+                 total=len(sent_calls), name=server)  # fmt: skip
+    lacks_only_the_oldest = len(lost) < len(sent_calls) and lost == list(sent_calls[: len(lost)])
     if lacks_only_the_oldest:
         return Conclusion("fragile", sentence, (lost[0].request,), _file_lines(facts))
     return _nowhere(facts, sentence, lost[0])
 
 
-def _overwrites(facts: Facts, sent: Sequence[Call]) -> Conclusion | None:
+def _overwrites(facts: Facts, sent_calls: Sequence[Call]) -> Conclusion | None:
     """Conclude if a shared file never has the messages of all its writers at once."""
     shared = {file.place for file in shared_files(facts)}
-    every = [look for look in looks(facts) if shared & {file.place for file in look.files if not file.is_torn}]
-    contents = (held(looks(facts, since=look.time, until=look.time + 1e-6)) for look in every)
-    lacking_at_each_look = ([call for call in sent if call.mark not in content] for content in contents)
+    all_scans = [scan for scan in looks(facts) if shared & {file.place for file in scan.files if not file.is_torn}]
+    contents = (held(looks(facts, since=scan.time, until=scan.time + 1e-6)) for scan in all_scans)
+    lacking_at_each_look = ([call for call in sent_calls if call.mark not in content] for content in contents)
     lost = min(lacking_at_each_look, key=len, default=[])
-    if len(lost) < max(CASES_MIN, LOST_SHARE * len(sent)) or len({look.time for look in every}) < 2:
+    if len(lost) < max(CASES_MIN, LOST_SHARE * len(sent_calls)) or len({scan.time for scan in all_scans}) < 2:
         return None
     sentence = _("The servers write over each other's messages: at every look, their file lacked at least "
-                 "{count} of {total}.", count=len(lost), total=len(sent))  # fmt: skip
+                 "{count} of {total}.", count=len(lost), total=len(sent_calls))  # fmt: skip
     return wrong(sentence, lost[0].request, lines=_file_lines(facts), fix=_("give each server a file of its own"))
 
 
@@ -290,31 +290,31 @@ def _forgets(facts: Facts, purpose: Purpose) -> Conclusion | None:
     # A channel that a message names returns to the file with the next such message, so it shows nothing.
     marks = {call.mark for call in calls if call.purpose != "create" or first_used(facts, call) == NEVER}
     marks = marks or {call.user for call in facts.calls if call.purpose == purpose}
-    found = [_forgot(facts, one, own(facts, one.name, until=one.since) & marks, purpose) for one in facts.kills[:1]]
-    return worst(found) or worst(
-        _forgot(facts, one, own(facts, one.name, one.since) & marks, purpose) for one in facts.reruns
+    failures = [_forgot(facts, outage, own(facts, outage.name, until=outage.since) & marks, purpose) for outage in facts.kills[:1]]
+    return worst(failures) or worst(
+        _forgot(facts, outage, own(facts, outage.name, outage.since) & marks, purpose) for outage in facts.reruns
     )
 
 
-def _forgot(facts: Facts, outage: Outage, before: frozenset[str], purpose: Purpose) -> Conclusion | None:
-    after = looks(facts, outage.name, outage.until)
-    was_read_twice = len(after) >= 2 and all(look.is_complete for look in after)
-    has_kept_some = before & own(facts, outage.name, outage.until)
-    if not before or not was_read_twice or has_kept_some:
+def _forgot(facts: Facts, outage: Outage, texts_before: frozenset[str], purpose: Purpose) -> Conclusion | None:
+    scans_after = looks(facts, outage.name, outage.until)
+    was_read_twice = len(scans_after) >= 2 and all(scan.is_complete for scan in scans_after)
+    has_kept_some = texts_before & own(facts, outage.name, outage.until)
+    if not texts_before or not was_read_twice or has_kept_some:
         return None
     sentence = _("After its restart, the files of {name} have nothing of what they had before.", name=outage.name)
-    paths = {file.path for file in holders(facts, before, outage.name)}
-    while_dead = looks(facts, outage.name, outage.since, outage.until)
-    if any(file.is_torn and file.path in paths for look in while_dead for file in look.files):
+    paths = {file.path for file in holders(facts, texts_before, outage.name)}
+    scans_while_dead = looks(facts, outage.name, outage.since, outage.until)
+    if any(file.is_torn and file.path in paths for scan in scans_while_dead for file in scan.files):
         sentence += " " + _("The check had killed it while it was writing its file.")
-        found = fragile(sentence, lines=_file_lines(facts), fix=_("write to a second file, and then rename it"))
-        return found._replace(time=outage.since)
+        conclusion = fragile(sentence, lines=_file_lines(facts), fix=_("write to a second file, and then rename it"))
+        return conclusion._replace(time=outage.since)
     # A server that keeps only its latest messages has lost the first ones on every server.
-    others = held(look for look in looks(facts, since=outage.since) if look.server != outage.name)
+    texts_on_other_servers = held(scan for scan in looks(facts, since=outage.since) if scan.server != outage.name)
     can_compare = purpose == "publish" and "replication" in facts.edition.demands and facts.survivors_of(outage)
-    may_keep_only_the_latest = can_compare and not before & others
-    found = wrong(sentence, lines=_file_lines(facts), time=after[0].time, fix=_("read the file when the server starts"))
-    return found._replace(result="no verdict") if may_keep_only_the_latest else found
+    may_keep_only_the_latest = can_compare and not texts_before & texts_on_other_servers
+    conclusion = wrong(sentence, lines=_file_lines(facts), time=scans_after[0].time, fix=_("read the file when the server starts"))
+    return conclusion._replace(result="no verdict") if may_keep_only_the_latest else conclusion
 
 
 def has_own_files(facts: Facts) -> Conclusion:
@@ -334,12 +334,12 @@ def has_own_files(facts: Facts) -> Conclusion:
 
 def _owed(facts: Facts, server: str) -> list[Call]:
     """Return the marks that another server stored while this one was at work and nothing was broken."""
-    served = facts.answered(server)
+    served_calls = facts.answered(server)
     # A server that has answered a few requests has had the time to connect to the others.
-    since = served[min(CASES_MIN, len(served) - 1)].request.time if served else NEVER
-    elsewhere = held_by_others(facts, server)
-    last = max((look.time for look in looks(facts, server, until=facts.first_fault_time)), default=0.0)
-    return [call for call in written(facts) if since <= call.time < last and call.mark in elsewhere]
+    since = served_calls[min(CASES_MIN, len(served_calls) - 1)].request.time if served_calls else NEVER
+    stored_elsewhere = held_by_others(facts, server)
+    last_scan_time = max((scan.time for scan in looks(facts, server, until=facts.first_fault_time)), default=0.0)
+    return [call for call in written(facts) if since <= call.time < last_scan_time and call.mark in stored_elsewhere]
 
 
 def _needs_of_marks(facts: Facts) -> str:
@@ -354,9 +354,9 @@ def _share(facts: Facts) -> Conclusion | None:
     sentence = _(
         "The servers have no copies of their own: they share {files}.", files=names(file.path for file in shared)
     )
-    stored = stores_messages(facts)
-    if stored.result == "wrong":
-        return stored._replace(sentence=f"{sentence} {stored.sentence}")
+    storage_conclusion = stores_messages(facts)
+    if storage_conclusion.result == "wrong":
+        return storage_conclusion._replace(sentence=f"{sentence} {storage_conclusion.sentence}")
     return Conclusion("differs", sentence, lines=_file_lines(facts))
 
 
@@ -368,48 +368,48 @@ def replicates(facts: Facts) -> Conclusion:
 
 def _has_copies(facts: Facts, server: str) -> Conclusion:
     """What a server fetches only after its restart was not replicated."""
-    owed = _owed(facts, server)
-    messages = [call for call in owed if call.purpose == "publish"]
+    expected = _owed(facts, server)
+    messages = [call for call in expected if call.purpose == "publish"]
     if len(messages) < CASES_MIN or not _count(own(facts, server)):
         sentence = _("Too few of the check's messages were found in the files of {name}.", name=server)
         return question(sentence, lines=_file_lines(facts), needs=f"P11 P20 {_needs_of_marks(facts)}")
     restart = next((outage.until for outage in facts.outages if outage.name == server), NEVER)
-    has_waited = any(look.time - owed[-1].time > SETTLE_SECONDS for look in looks(facts, server, until=restart))
+    has_waited = any(scan.time - expected[-1].time > SETTLE_SECONDS for scan in looks(facts, server, until=restart))
     is_buffered = not _count(own(facts, server, until=facts.first_fault_time))  # its files had no mark while it ran
-    missing = lacks(facts, server, owed, until=restart if has_waited and not is_buffered else NEVER)
+    missing = lacks(facts, server, expected, until=restart if has_waited and not is_buffered else NEVER)
     if lost := [call for call in missing if call.purpose == "publish"]:
         return _lacks(facts, server, lost, messages)
-    if has_waited and (found := _lacks_names(facts, server, missing, owed)):
-        return found
+    if has_waited and (failure := _lacks_names(facts, server, missing, expected)):
+        return failure
     sentence = _("Each server has all {count} messages that were looked for.", count=len(messages))
     return Conclusion("ok", sentence, lines=_file_lines(facts), cases=len(messages))
 
 
-def _lacks_names(facts: Facts, server: str, missing: list[Call], owed: list[Call]) -> Conclusion | None:
-    mine = {one.call for one in facts.served[server]}
-    for purpose, what in (("create", _("channels")), ("login", _("logins"))):
-        theirs = [call for call in owed if call.purpose == purpose and call not in mine]
+def _lacks_names(facts: Facts, server: str, missing: list[Call], expected: list[Call]) -> Conclusion | None:
+    own_calls = {served_call.call for served_call in facts.served[server]}
+    for purpose, label in (("create", _("channels")), ("login", _("logins"))):
+        calls_to_others = [call for call in expected if call.purpose == purpose and call not in own_calls]
         # A channel that a message names may be in the file only for that reason.
-        unused = [call for call in theirs if purpose == "login" or first_used(facts, call) > facts.first_fault_time]
+        unused = [call for call in calls_to_others if purpose == "login" or first_used(facts, call) > facts.first_fault_time]
         if unused and set(unused) <= set(missing):
-            sentence = _("{name} has the other servers' messages, but none of their {what}.", name=server, what=what)
+            sentence = _("{name} has the other servers' messages, but none of their {what}.", name=server, what=label)
             return wrong(sentence, unused[0].request, unused[0].reply, lines=_file_lines(facts))
     return None
 
 
-def _lacks(facts: Facts, server: str, missing: list[Call], owed: list[Call]) -> Conclusion:
+def _lacks(facts: Facts, server: str, missing: list[Call], expected: list[Call]) -> Conclusion:
     sentence = _("{name} lacks {count} of {total} messages that other servers stored.", name=server, count=len(missing),
-                 total=len(owed))  # fmt: skip
-    every = looks(facts, server)
+                 total=len(expected))  # fmt: skip
+    all_scans = looks(facts, server)
     # If the bots' messages did arrive, the servers took the check's copies for repetitions.
-    handled = {one.call.text for one in facts.served[server]}
+    own_texts = {served_call.call.text for served_call in facts.served[server]}
     texts = {
-        call.text for call in facts.calls_for("publish", every[0].time) if not call.mark and call.time > missing[0].time
-    } - handled
-    of_others = [call for call in owed if call.text not in handled]
-    has_stopped_copying = missing[-CASES_MIN:] == of_others[-CASES_MIN:]
-    is_many = len(missing) > LOST_SHARE * len(owed) or has_stopped_copying
-    is_certain = all(look.is_complete for look in every) and every[-1].time - missing[-1].time > SETTLE_SECONDS
+        call.text for call in facts.calls_for("publish", all_scans[0].time) if not call.mark and call.time > missing[0].time
+    } - own_texts
+    calls_to_others = [call for call in expected if call.text not in own_texts]
+    has_stopped_copying = missing[-CASES_MIN:] == calls_to_others[-CASES_MIN:]
+    is_many = len(missing) > LOST_SHARE * len(expected) or has_stopped_copying
+    is_certain = all(scan.is_complete for scan in all_scans) and all_scans[-1].time - missing[-1].time > SETTLE_SECONDS
     have_arrived = len(texts) >= CASES_MIN and not absent(facts, server, texts, until=facts.first_fault_time)
     if not is_certain or (have_arrived and is_many):
         return question(sentence, missing[0].request, lines=_file_lines(facts))
@@ -421,24 +421,24 @@ def _lacks(facts: Facts, server: str, missing: list[Call], owed: list[Call]) -> 
 def catches_up(facts: Facts) -> Conclusion:
     if not facts.kills or not facts.survivors_of(facts.kills[0]):
         return too_few_servers()
-    if found := _share(facts):
-        return question(found.sentence, lines=found.lines, needs="P31") if found.result == "wrong" else found
+    if sharing := _share(facts):
+        return question(sharing.sentence, lines=sharing.lines, needs="P31") if sharing.result == "wrong" else sharing
     victim, _since, died, restart, _until = facts.kills[0]
-    elsewhere = held_by_others(facts, victim)
-    owed = [call for call in facts.marks(died, restart) if call.mark in elsewhere]
-    after = looks(facts, victim, restart)
-    is_back = after and facts.answered(victim, restart)
-    if len(owed) < CASES_MIN or not is_back:
+    stored_elsewhere = held_by_others(facts, victim)
+    expected = [call for call in facts.marks(died, restart) if call.mark in stored_elsewhere]
+    scans_after = looks(facts, victim, restart)
+    is_back = scans_after and facts.answered(victim, restart)
+    if len(expected) < CASES_MIN or not is_back:
         sentence = _("Too few of the check's messages were found in the files of {name}.", name=victim)
         return question(sentence, lines=_file_lines(facts), needs=f"P31 P20 {_needs_of_marks(facts)}")
-    if missing := lacks(facts, victim, owed, restart):
+    if missing := lacks(facts, victim, expected, restart):
         sentence = _("{seconds} s after its restart, {name} lacks {count} of the {total} messages that were sent while "
-                     "it was down.", seconds=round(after[-1].time - restart), name=victim, count=len(missing),
-                     total=len(owed))  # fmt: skip
-        if after[-1].time - restart < SETTLE_SECONDS or replicates(facts).result not in ("ok", "fragile"):
+                     "it was down.", seconds=round(scans_after[-1].time - restart), name=victim, count=len(missing),
+                     total=len(expected))  # fmt: skip
+        if scans_after[-1].time - restart < SETTLE_SECONDS or replicates(facts).result not in ("ok", "fragile"):
             return question(sentence, missing[0].request, lines=_file_lines(facts), needs="P31")
         return Conclusion("fragile", sentence, (missing[0].request,), _file_lines(facts))
     return ok(
-        _("{name} fetched all {count} messages that were sent while it was down.", name=victim, count=len(owed)),
-        cases=len(owed),
+        _("{name} fetched all {count} messages that were sent while it was down.", name=victim, count=len(expected)),
+        cases=len(expected),
     )

@@ -46,8 +46,8 @@ def _is_listed_as_alive(facts: Facts, outage: Outage) -> bool:
 
 def _has_worked(facts: Facts, outage: Outage, seconds: float) -> bool:
     """Whether the survivors had enough time and work, and the reference enough time to remove the dead server."""
-    survivors, wanted = facts.survivors_of(outage), 2 * (facts.edition.numbers.sync_messages or 1)
-    has_worked = all(len(facts.answered(server, outage.since, outage.until)) >= wanted for server in survivors)
+    survivors, request_count = facts.survivors_of(outage), 2 * (facts.edition.numbers.sync_messages or 1)
+    has_worked = all(len(facts.answered(server, outage.since, outage.until)) >= request_count for server in survivors)
     return (
         bool(survivors)
         and outage.seconds >= seconds - 1
@@ -59,11 +59,11 @@ def _has_worked(facts: Facts, outage: Outage, seconds: float) -> bool:
 def _nobody_coordinates(facts: Facts) -> list[Outage]:
     """Return the outages that show a system without any coordinator: the likely ones died in turn, and no server ever
     named one, called an election, or asked for the time."""
-    long = [outage for outage in facts.kills if _has_worked(facts, outage, SHORT_OUTAGE_SECONDS)]
+    long_outages = [outage for outage in facts.kills if _has_worked(facts, outage, SHORT_OUTAGE_SECONDS)]
     knows_a_coordinator = (
         facts.namings or facts.time_requests or facts.election_calls or facts.unread_peer_messages or facts.on_servers
     )
-    return long if not knows_a_coordinator and len({outage.name for outage in long}) > 1 else []
+    return long_outages if not knows_a_coordinator and len({outage.name for outage in long_outages}) > 1 else []
 
 
 def _not_killed(facts: Facts) -> Conclusion:
@@ -83,54 +83,54 @@ def elects(facts: Facts) -> Conclusion:
     if (outage := facts.election) is None:
         return _not_killed(facts)
     survivors = facts.survivors_of(outage)
-    talk = [
+    survivor_messages = [
         message
         for message in facts.peer_messages
         if outage.since < message.time < outage.until and message.author in survivors
     ]
-    if (chosen := facts.successor(outage)) is None:
-        return _no_successor(facts, outage, talk)
-    if chosen.message.author == facts.reference and not talk and len(survivors) > 1:
+    if (winner := facts.successor(outage)) is None:
+        return _no_successor(facts, outage, survivor_messages)
+    if winner.message.author == facts.reference and not survivor_messages and len(survivors) > 1:
         sentence = _("After {name} died, the reference named {chosen}. The servers sent each other nothing: they held "
-                     "no election.", name=outage.name, chosen=chosen.server)  # fmt: skip
-        return wrong(sentence, chosen.message)
-    return _succession(facts, outage, chosen)
+                     "no election.", name=outage.name, chosen=winner.server)  # fmt: skip
+        return wrong(sentence, winner.message)
+    return _succession(facts, outage, winner)
 
 
-def _succession(facts: Facts, outage: Outage, chosen: Naming) -> Conclusion:
+def _succession(facts: Facts, outage: Outage, winner: Naming) -> Conclusion:
     survivors = facts.survivors_of(outage)
-    sentence = _("{seconds} s after {name} died, {chosen} was the coordinator.", name=outage.name, chosen=chosen.server,
-                 seconds=round(chosen.message.time - outage.since))  # fmt: skip
-    wanted = 2 * (facts.edition.numbers.sync_messages or 1)
-    rivals = facts.rivals(outage.until).keys() & set(survivors)
+    sentence = _("{seconds} s after {name} died, {chosen} was the coordinator.", name=outage.name, chosen=winner.server,
+                 seconds=round(winner.message.time - outage.since))  # fmt: skip
+    request_count = 2 * (facts.edition.numbers.sync_messages or 1)
+    claimants = facts.rivals(outage.until).keys() & set(survivors)
     if (
-        len(rivals) > 1
-        and not facts.time_exchanges(chosen.message.time, outage.until)
+        len(claimants) > 1
+        and not facts.time_exchanges(winner.message.time, outage.until)
         and facts.is_coordinated(outage.since)
     ):
-        if all(len(facts.answered(server, chosen.message.time, outage.until)) >= wanted for server in survivors):
+        if all(len(facts.answered(server, winner.message.time, outage.until)) >= request_count for server in survivors):
             sentence = _(
                 "After {name} died, each of these made itself the coordinator: {names}.",
                 name=outage.name,
-                names=names(rivals),
+                names=names(claimants),
             )
-            return wrong(sentence, *(facts.rivals(outage.until)[server] for server in sorted(rivals)[:2]))
-        return question(sentence, chosen.message)
+            return wrong(sentence, *(facts.rivals(outage.until)[server] for server in sorted(claimants)[:2]))
+        return question(sentence, winner.message)
     if len(survivors) > 1 and not facts.election_calls and not facts.unread_peer_messages:
-        return differs(sentence + " " + _("No server ever asked another for an election."), chosen.message)
-    return ok(sentence, chosen.message)
+        return differs(sentence + " " + _("No server ever asked another for an election."), winner.message)
+    return ok(sentence, winner.message)
 
 
-def _no_successor(facts: Facts, outage: Outage, talk: list[Message]) -> Conclusion:
+def _no_successor(facts: Facts, outage: Outage, survivor_messages: list[Message]) -> Conclusion:
     sentence = _("{name} was the coordinator and died. In {seconds} s, no other server was named.", name=outage.name,
                  seconds=round(outage.seconds))  # fmt: skip
     if not _has_worked(facts, outage, OUTAGE_SECONDS) or _may_have_won_silently(facts, outage):
-        return question(sentence, *talk[-2:], needs="P25 P29")._replace(time=outage.since)
+        return question(sentence, *survivor_messages[-2:], needs="P25 P29")._replace(time=outage.since)
     # The winner of an election would be asked for the time, as the dead one was.
     used_to_ask = any(request.time < outage.since for request in facts.time_requests)
-    unclear = {*facts.unread_peer_messages, *(() if used_to_ask else facts.election_calls)}
-    answered = [message for message in talk if message in unclear and message.number in facts.replies]
-    return wrong(sentence, *talk[-2:], time=outage.since, unless=answered)._replace(needs=("P25", "P29"))
+    unclear_messages = {*facts.unread_peer_messages, *(() if used_to_ask else facts.election_calls)}
+    answered = [message for message in survivor_messages if message in unclear_messages and message.number in facts.replies]
+    return wrong(sentence, *survivor_messages[-2:], time=outage.since, unless=answered)._replace(needs=("P25", "P29"))
 
 
 def _may_have_won_silently(facts: Facts, outage: Outage) -> bool:
@@ -138,11 +138,11 @@ def _may_have_won_silently(facts: Facts, outage: Outage) -> bool:
     time as soon as it is back."""
     if len(facts.survivors_of(outage)) != 1:
         return False
-    after = [one for one in facts.peer_messages if one.time > outage.until and facts.purpose(one) != "heartbeat"]
-    goes_on = bool(after) and after[0] in facts.time_requests and after[0].receiver == outage.name
-    named = {one.server for one in facts.namings if outage.until - QUIET_SECONDS < one.message.time < outage.until}
+    later_messages = [message for message in facts.peer_messages if message.time > outage.until and facts.purpose(message) != "heartbeat"]
+    still_asks_the_dead = bool(later_messages) and later_messages[0] in facts.time_requests and later_messages[0].receiver == outage.name
+    named_servers = {naming.server for naming in facts.namings if outage.until - QUIET_SECONDS < naming.message.time < outage.until}
     can_elect = facts.election_calls or facts.unread_peer_messages or facts.announcements
-    return bool(can_elect) and not goes_on and outage.name not in named
+    return bool(can_elect) and not still_asks_the_dead and outage.name not in named_servers
 
 
 def announces(facts: Facts) -> Conclusion:
@@ -154,23 +154,23 @@ def announces(facts: Facts) -> Conclusion:
         return wrong(sentence, time=outages[0].since)
     if (outage := facts.election) is None:
         return _unannounced(facts) if _is_topic_heard(facts) and not facts.announcements else _not_killed(facts)
-    new = [naming.message for naming in facts.announced(outage.since, outage.until) if naming.server != outage.name]
-    if not new:
+    new_announcements = [naming.message for naming in facts.announced(outage.since, outage.until) if naming.server != outage.name]
+    if not new_announcements:
         return _no_announcement(facts, outage)
-    if not any(matches(TOPIC, message.wire.topic) for message in new):
-        return _announced_elsewhere(facts, outage, new[0])
-    if all(message.sender not in facts.servers for message in new):
+    if not any(matches(TOPIC, message.wire.topic) for message in new_announcements):
+        return _announced_elsewhere(facts, outage, new_announcements[0])
+    if all(message.sender not in facts.servers for message in new_announcements):
         return differs(
-            _("The new coordinator was announced by {name}, and not by a server.", name=new[0].sender), new[0]
+            _("The new coordinator was announced by {name}, and not by a server.", name=new_announcements[0].sender), new_announcements[0]
         )
-    return ok(_("The new coordinator was announced."), new[0])
+    return ok(_("The new coordinator was announced."), new_announcements[0])
 
 
 def _announced_elsewhere(facts: Facts, outage: Outage, announcement: Message) -> Conclusion:
     sentence = _("The new coordinator was announced on '{topic}'. The assignment demands 'servers'.",
                  topic=announcement.wire.topic)  # fmt: skip
-    during = (one for one in facts.publications if outage.since < one.time < outage.until)
-    return wrong(sentence, announcement, unless=[one for one in during if matches(TOPIC, one.wire.topic)])
+    publications = (publication for publication in facts.publications if outage.since < publication.time < outage.until)
+    return wrong(sentence, announcement, unless=[publication for publication in publications if matches(TOPIC, publication.wire.topic)])
 
 
 def _is_topic_heard(facts: Facts) -> bool:
@@ -181,7 +181,7 @@ def _is_topic_heard(facts: Facts) -> bool:
 
 def _no_announcement(facts: Facts, outage: Outage) -> Conclusion:
     unread = [
-        one for one in facts.on_servers if outage.since < one.time < outage.until and one in facts.unread_peer_messages
+        message for message in facts.on_servers if outage.since < message.time < outage.until and message in facts.unread_peer_messages
     ]
     successor, is_heard = facts.successor(outage), _is_topic_heard(facts)
     if is_heard and successor and outage.until - successor.message.time > QUIET_SECONDS - 1:
@@ -207,7 +207,7 @@ def _unannounced(facts: Facts) -> Conclusion:
     if (
         calls
         and not any(message in facts.unread_peer_messages for message in facts.on_servers)
-        and len({one.name for one in facts.kills}) > 1
+        and len({outage.name for outage in facts.kills}) > 1
     ):
         return wrong(_("The servers held an election, and announced nothing on 'servers'."), calls[-1])
     return _not_killed(facts)
@@ -218,23 +218,23 @@ def keeps_one_coordinator(facts: Facts) -> Conclusion:
         return _cannot_announce()
     if (outage := facts.election) is None:
         return _not_killed(facts)._replace(needs=("P28", "P27", "P3"))
-    wanted = facts.edition.numbers.sync_messages or 1
-    back = facts.answered(outage.name, outage.until, outage.next_fault_time)
-    if len(back) <= wanted:
+    request_count = facts.edition.numbers.sync_messages or 1
+    served_after_restart = facts.answered(outage.name, outage.until, outage.next_fault_time)
+    if len(served_after_restart) <= request_count:
         return question(_("{name} did too little after its restart.", name=outage.name))
-    settled = back[len(back) // 3].request.time
+    settled_at = served_after_restart[len(served_after_restart) // 3].request.time
     # An announcement that is sent right after a start is lost only sometimes, so every return counts.
-    returns = [
-        one
-        for one in facts.kills
-        if one == outage or facts.is_coordinated(one.since) or not facts.announced(one.until, one.next_fault_time)
+    relevant_outages = [
+        kill
+        for kill in facts.kills
+        if kill == outage or facts.is_coordinated(kill.since) or not facts.announced(kill.until, kill.next_fault_time)
     ]
     return (
         _keeps_changing(facts)
-        or _has_rivals(facts, settled, outage.next_fault_time)
-        or worst(_left_out(facts, one) or _asks_a_follower(facts, one) for one in returns)
-        or _all_ask_one(facts, outage, settled)
-        or _all_name_one(facts, outage, settled)
+        or _has_rivals(facts, settled_at, outage.next_fault_time)
+        or worst(_left_out(facts, kill) or _asks_a_follower(facts, kill) for kill in relevant_outages)
+        or _all_ask_one(facts, outage, settled_at)
+        or _all_name_one(facts, outage, settled_at)
         or question(_("No coordinator was recognised after the restart."), needs="P27")
     )
 
@@ -255,10 +255,10 @@ def _claims(facts: Facts, since: float, until: float) -> list[Naming]:
 
 def _has_rivals(facts: Facts, since: float, until: float) -> Conclusion | None:
     claims = _claims(facts, since, until)
-    if sum(one.server != other.server for one, other in pairwise(claims)) < 2:
+    if sum(claim.server != next_claim.server for claim, next_claim in pairwise(claims)) < 2:
         return None
-    rivals = names(one.server for one in claims)
-    sentence = _("After the restart, several servers keep announcing themselves: {names}.", names=rivals)
+    claimants = names(claim.server for claim in claims)
+    sentence = _("After the restart, several servers keep announcing themselves: {names}.", names=claimants)
     return fragile(
         sentence, claims[-2].message, claims[-1].message, fix=_("let each server accept the announced winner")
     )
@@ -271,9 +271,9 @@ def _asks_a_follower(facts: Facts, outage: Outage) -> Conclusion | None:
     since = max([outage.until, *(naming.message.time for naming in facts.announced(outage.until, until))])
     exchanges = facts.time_exchanges(since, until)[-4 * len(facts.servers) :]
     for chain in chains_in(exchanges):
-        ways = {(message.sender, message.receiver) for message in chain}
-        senders = [message.sender for message in exchanges if (message.sender, message.receiver) in ways]
-        if sum(one != other for one, other in pairwise(senders)) > 1:
+        routes = {(message.sender, message.receiver) for message in chain}
+        senders = [message.sender for message in exchanges if (message.sender, message.receiver) in routes]
+        if sum(sender != next_sender for sender, next_sender in pairwise(senders)) > 1:
             sentence = _(
                 "After the restart, {name} asks {middle} for the time, but {middle} asks {coordinator}. They disagree "
                 "on who is the coordinator.",
@@ -283,10 +283,10 @@ def _asks_a_follower(facts: Facts, outage: Outage) -> Conclusion | None:
     return None
 
 
-def _all_ask_one(facts: Facts, outage: Outage, settled: float) -> Conclusion | None:
+def _all_ask_one(facts: Facts, outage: Outage, settled_at: float) -> Conclusion | None:
     until = outage.next_fault_time
-    since = max([settled, *(naming.message.time for naming in facts.announced(settled, until))])
-    exchanges = facts.time_exchanges(since, until) or facts.time_exchanges(settled, until)
+    since = max([settled_at, *(naming.message.time for naming in facts.announced(settled_at, until))])
+    exchanges = facts.time_exchanges(since, until) or facts.time_exchanges(settled_at, until)
     involved = participants(exchanges)
     coordinator = facts.coordinator(until)
     if (
@@ -300,12 +300,12 @@ def _all_ask_one(facts: Facts, outage: Outage, settled: float) -> Conclusion | N
     return ok(_("After the restart, {name} is the coordinator.", name=coordinator), exchanges[-1], cases=len(exchanges))
 
 
-def _all_name_one(facts: Facts, outage: Outage, settled: float) -> Conclusion | None:
+def _all_name_one(facts: Facts, outage: Outage, settled_at: float) -> Conclusion | None:
     """Conclude if all followers name one coordinator, or it alone keeps announcing itself."""
-    namings = [naming for naming in facts.namings if settled < naming.message.time < outage.next_fault_time]
+    namings = [naming for naming in facts.namings if settled_at < naming.message.time < outage.next_fault_time]
     agreed = {naming.server for naming in namings}
     is_unanimous = {naming.message.author for naming in namings} | agreed >= set(facts.servers)
-    is_repeated = len(_claims(facts, settled, outage.next_fault_time)) >= CASES_MIN
+    is_repeated = len(_claims(facts, settled_at, outage.next_fault_time)) >= CASES_MIN
     if len(agreed) == 1 and (is_unanimous or is_repeated) and facts.successor(outage):
         return ok(
             _("After the restart, {name} is the coordinator.", name=agreed.pop()),
@@ -318,36 +318,36 @@ def _all_name_one(facts: Facts, outage: Outage, settled: float) -> Conclusion | 
 def _is_centre(facts: Facts, server: str, exchanges: list[Message], outage: Outage) -> bool:
     """Whether the last exchanges of the time have this server for their one coordinator. Two servers that ask each
     other may both take themselves for it, unless one was named after the return."""
-    last = exchanges[-2 * len(facts.servers) :]
-    hubs = hubs_of(last)
-    is_mutual = len(hubs) > 1 and len({message.receiver for message in last}) > 1
+    recent_exchanges = exchanges[-2 * len(facts.servers) :]
+    hubs = hubs_of(recent_exchanges)
+    is_mutual = len(hubs) > 1 and len({message.receiver for message in recent_exchanges}) > 1
     return server in hubs and (not is_mutual or any(naming.message.time > outage.until for naming in facts.namings))
 
 
 def _left_out(facts: Facts, outage: Outage) -> Conclusion | None:
     """Conclude if, after a return, servers that otherwise exchange the time do much work without one coordinator."""
-    wanted = facts.edition.numbers.sync_messages or 1
-    back = facts.answered(outage.name, outage.until, outage.next_fault_time)
-    if len(back) < 3 * wanted or not facts.time_exchanges(0.0, facts.now):
+    request_count = facts.edition.numbers.sync_messages or 1
+    served_after_restart = facts.answered(outage.name, outage.until, outage.next_fault_time)
+    if len(served_after_restart) < 3 * request_count or not facts.time_exchanges(0.0, facts.now):
         return None
-    since, until = back[len(back) // 3].request.time, outage.next_fault_time
+    since, until = served_after_restart[len(served_after_restart) // 3].request.time, outage.next_fault_time
     gaps = [
         gap
         for server in facts.servers
         for span in facts.fault_free_spans
-        for gap in facts.gaps(server, [one for one in facts.time_requests if one.author == server], span)
+        for gap in facts.gaps(server, [request for request in facts.time_requests if request.author == server], span)
     ]
-    if not gaps or max(gaps) > wanted + 1 or any(since < one.message.time < until for one in facts.announcements):
+    if not gaps or max(gaps) > request_count + 1 or any(since < naming.message.time < until for naming in facts.announcements):
         return None
     exchanges = facts.time_exchanges(since, until)
     involved = participants(exchanges)
-    alone = [
-        one for one in facts.servers if one not in involved and len(facts.answered(one, since, until)) > wanted + 1
+    left_out_servers = [
+        server for server in facts.servers if server not in involved and len(facts.answered(server, since, until)) > request_count + 1
     ]
-    if len(alone) >= (1 if exchanges else 2):
+    if len(left_out_servers) >= (1 if exchanges else 2):
         sentence = _(
             "After the restart, these servers ask nobody for the time, as only the coordinator should: {names}.",
-            names=names(alone),
+            names=names(left_out_servers),
         )
         return Conclusion("fragile", sentence, exchanges[-1:], time=since)
     return None

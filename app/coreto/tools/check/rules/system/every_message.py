@@ -16,20 +16,20 @@ from coreto.wire.codec import UndecodableError
 
 def examples(facts: Facts, messages: list[Message]) -> list[Message]:
     """Return the first message of each of the first three kinds."""
-    first = {(message.pattern, facts.meaning.shape(message.wire)): message for message in reversed(messages)}
-    return sorted(first.values(), key=lambda message: message.number)[:3]
+    first_by_kind = {(message.pattern, facts.meaning.shape(message.wire)): message for message in reversed(messages)}
+    return sorted(first_by_kind.values(), key=lambda message: message.number)[:3]
 
 
 def decoded(messages: list[Message]) -> list[Message]:
     """Return the messages of which every field is known. Now and then, the bytes of one binary format happen to be a
     value of another. So a rare format proves nothing, and neither does a body that the usual format reads too."""
     formats = Counter(message.wire.format for message in messages)
-    usual = max(formats, key=formats.__getitem__, default="")
+    usual_format = max(formats, key=formats.__getitem__, default="")
 
     def is_certain(message: Message) -> bool:
-        own = message.wire.format
-        is_frequent = formats[own] > len(messages) / 20
-        return own in (usual, "json") or (is_frequent and not _can_be_read_as(usual, message.body))
+        message_format = message.wire.format
+        is_frequent = formats[message_format] > len(messages) / 20
+        return message_format in (usual_format, "json") or (is_frequent and not _can_be_read_as(usual_format, message.body))
 
     return [message for message in messages if message.is_transparent and is_certain(message)]
 
@@ -53,16 +53,16 @@ def signals_left_out(scope: Scope) -> list[str]:
     return [_("the broker's signals, such as READY ({count})", count=count)] if count else []
 
 
-def has_field(facts: Facts, scope: Scope, lacks: Callable[[Message], bool], template: str) -> Conclusion:
+def has_field(facts: Facts, scope: Scope, lacks_field: Callable[[Message], bool], template: str) -> Conclusion:
     """`template` is the sentence about the messages without the field; it has `count`, `total` and `names`."""
-    every = [*scope.demanded, *scope.further]
-    examined = decoded(every)
-    without = [message for message in examined if lacks(message)]
+    messages = [*scope.demanded, *scope.further]
+    examined = decoded(messages)
+    without_field = [message for message in examined if lacks_field(message)]
     demanded = set(scope.demanded)
-    broken = [message for message in without if message in demanded]
-    if shown := broken or without:
-        sentence = _(template, count=len(shown), total=len(examined), names=names(one.author for one in shown))
-        return (wrong if broken else not_clearly_demanded)(sentence, *examples(facts, shown))
-    unread = len(every) - len(examined)
-    left_out = [_("messages that Coreto cannot decode in full ({count})", count=unread)] if unread else []
+    broken = [message for message in without_field if message in demanded]
+    if offending := broken or without_field:
+        sentence = _(template, count=len(offending), total=len(examined), names=names(offender.author for offender in offending))
+        return (wrong if broken else not_clearly_demanded)(sentence, *examples(facts, offending))
+    undecoded_count = len(messages) - len(examined)
+    left_out = [_("messages that Coreto cannot decode in full ({count})", count=undecoded_count)] if undecoded_count else []
     return checked(examined, needs="P9")._replace(left_out=[*left_out, *signals_left_out(scope)])

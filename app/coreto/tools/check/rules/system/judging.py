@@ -34,23 +34,23 @@ WITHOUT_STEPS = ("members", "printing")
 
 def conclusions(facts: Facts, reading: Sequence[Row], uncorrected: Facts | None = None) -> dict[SystemRule, Conclusion]:
     """`uncorrected` are the facts without the group's own corrections, if it has made any."""
-    before = conclusions(uncorrected, reading_of(uncorrected)) if uncorrected else {}
-    guessed = [row for row in reading if row.basis == "guessed"]
-    certain = facts.without({row.key for row in guessed})
-    without_each = [(row, facts.without({row.key})) for row in guessed[:GUESSES_TRIED]]
-    found = {}
+    uncorrected_conclusions = conclusions(uncorrected, reading_of(uncorrected)) if uncorrected else {}
+    guessed_rows = [row for row in reading if row.basis == "guessed"]
+    certain_facts = facts.without({row.key for row in guessed_rows})
+    facts_without_each_row = [(row, facts.without({row.key})) for row in guessed_rows[:GUESSES_TRIED]]
+    conclusion_by_rule = {}
     for rule in rules_of(facts.edition):
         conclusion = _conclusion(rule, facts)
-        if guessed and _conclusion(rule, certain).result != conclusion.result:
-            rows = [row for row, fewer in without_each if _conclusion(rule, fewer).result != conclusion.result]
-            conclusion = _resting_on(rows or guessed, conclusion)
+        if guessed_rows and _conclusion(rule, certain_facts).result != conclusion.result:
+            rows = [row for row, facts_without_row in facts_without_each_row if _conclusion(rule, facts_without_row).result != conclusion.result]
+            conclusion = _resting_on(rows or guessed_rows, conclusion)
         elif conclusion.result in ("ok", "wrong") and (rows := _may_be_what_is_missing(rule, reading)):
             conclusion = _resting_on(rows, conclusion)
-        if PASSED.get(conclusion.result) and rule in before and before[rule].result == "wrong":
-            conclusion = _overturned_by_the_group(before[rule], conclusion)
+        if PASSED.get(conclusion.result) and rule in uncorrected_conclusions and uncorrected_conclusions[rule].result == "wrong":
+            conclusion = _overturned_by_the_group(uncorrected_conclusions[rule], conclusion)
         conclusion = _after_crash(rule, conclusion, facts)
-        found[rule] = _with_coverage(rule, _with_evidence(rule, conclusion, facts, reading))
-    return _with_first_causes(found)
+        conclusion_by_rule[rule] = _with_coverage(rule, _with_evidence(rule, conclusion, facts, reading))
+    return _with_first_causes(conclusion_by_rule)
 
 
 def _overturned_by_the_group(uncorrected: Conclusion, corrected: Conclusion) -> Conclusion:
@@ -60,28 +60,28 @@ def _overturned_by_the_group(uncorrected: Conclusion, corrected: Conclusion) -> 
     return _asked(uncorrected, reason)._replace(fix="", needs=())
 
 
-def _after_crash(rule: SystemRule, found: Conclusion, facts: Facts) -> Conclusion:
+def _after_crash(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> Conclusion:
     """Let a question depend on P1 if a crash explains it: it names the dead program, or it lacks something that this
     program should have sent. A dead bot explains nothing of that kind while other bots work."""
-    if found.result != "no verdict" or not facts.crashed or found.rows or rule.number == "P1":
-        return found
-    is_named = not facts.crashed.isdisjoint(re.findall(r"[\w.-]*\w", " ".join([found.sentence, *found.lines[:1]])))
-    lacks_something = bool(found.needs) or not any(found.messages)
+    if conclusion.result != "no verdict" or not facts.crashed or conclusion.rows or rule.number == "P1":
+        return conclusion
+    is_named = not facts.crashed.isdisjoint(re.findall(r"[\w.-]*\w", " ".join([conclusion.sentence, *conclusion.lines[:1]])))
+    lacks_something = bool(conclusion.needs) or not any(conclusion.messages)
     are_spare_bots = bool(facts.bots.keys() - facts.crashed) and all(
         facts.presumed_role(name) == "client" for name in facts.crashed
     )
     if is_named or (lacks_something and not are_spare_bots):
-        return found._replace(needs=[*dict.fromkeys(["P1", *found.needs])])
-    return found
+        return conclusion._replace(needs=[*dict.fromkeys(["P1", *conclusion.needs])])
+    return conclusion
 
 
-def _with_coverage(rule: SystemRule, found: Conclusion) -> Conclusion:
-    if found.result != "ok":
-        return found
-    sentences = [found.sentence, _("Cases examined: {count}.", count=found.cases)]
-    if left_out := [*found.left_out, *([_(rule.unexamined)] if rule.unexamined else [])]:
+def _with_coverage(rule: SystemRule, conclusion: Conclusion) -> Conclusion:
+    if conclusion.result != "ok":
+        return conclusion
+    sentences = [conclusion.sentence, _("Cases examined: {count}.", count=conclusion.cases)]
+    if left_out := [*conclusion.left_out, *([_(rule.unexamined)] if rule.unexamined else [])]:
         sentences.append(_("Not examined: {things}.", things="; ".join(left_out)))
-    return found._replace(sentence=" ".join(sentences).strip())
+    return conclusion._replace(sentence=" ".join(sentences).strip())
 
 
 def _may_be_what_is_missing(rule: SystemRule, reading: Sequence[Row]) -> list[Row]:
@@ -93,45 +93,45 @@ def _may_be_what_is_missing(rule: SystemRule, reading: Sequence[Row]) -> list[Ro
 def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
     if rule.demands and rule.demands[0] not in (*facts.record.edition.demands, *WITHOUT_STEPS):
         return question(_("The record was made without this demand. Run the check again."))
-    found = rule.judge(facts)
-    if found.result == "ok":
-        return _unless_contradicted(rule, found, facts)
-    if found.result != "wrong":
-        return found
+    conclusion = rule.judge(facts)
+    if conclusion.result == "ok":
+        return _unless_contradicted(rule, conclusion, facts)
+    if conclusion.result != "wrong":
+        return conclusion
     if not rule.demands:  # only the assignment makes something wrong
-        return found._replace(result="fragile")
-    if found.unless:
-        return _asked(found, _("But some messages were not understood, and may be what is missing."), *found.unless[:2])
-    return _unless_excused(found, facts) if rule.counts else found
+        return conclusion._replace(result="fragile")
+    if conclusion.unless:
+        return _asked(conclusion, _("But some messages were not understood, and may be what is missing."), *conclusion.unless[:2])
+    return _unless_excused(conclusion, facts) if rule.counts else conclusion
 
 
-def _asked(found: Conclusion, reason: str, *messages: Message) -> Conclusion:
-    shown = list(dict.fromkeys((*found.messages, *messages)))
-    sentence = found.sentence or _("Cases examined: {count}.", count=found.cases)
-    return found._replace(result="no verdict", sentence=f"{sentence} {reason}", messages=shown)
+def _asked(conclusion: Conclusion, reason: str, *messages: Message) -> Conclusion:
+    evidence = list(dict.fromkeys((*conclusion.messages, *messages)))
+    sentence = conclusion.sentence or _("Cases examined: {count}.", count=conclusion.cases)
+    return conclusion._replace(result="no verdict", sentence=f"{sentence} {reason}", messages=evidence)
 
 
-def _resting_on(rows: Sequence[Row], found: Conclusion) -> Conclusion:
-    if found.result != "no verdict":
+def _resting_on(rows: Sequence[Row], conclusion: Conclusion) -> Conclusion:
+    if conclusion.result != "no verdict":
         reason = _("This rests on a guess about what a message means. If the guess is right, the result is: {result}.",
-                   result=_(RESULTS[found.result]))  # fmt: skip
-        found = _asked(found, reason)
-    return found._replace(rows=[row.key for row in rows])
+                   result=_(RESULTS[conclusion.result]))  # fmt: skip
+        conclusion = _asked(conclusion, reason)
+    return conclusion._replace(rows=[row.key for row in rows])
 
 
-def _unless_excused(found: Conclusion, facts: Facts) -> Conclusion:
+def _unless_excused(conclusion: Conclusion, facts: Facts) -> Conclusion:
     """Missing messages prove nothing if the capture has gaps, or after the check's request has stopped a program."""
     if facts.record.is_cut_short or any(facts.summary.unread.get(code) for code in GAPS):
-        return _asked(found, _("But a part of the traffic could not be read."))
-    moment = max([found.time or 0.0, *(message.time for message in found.messages if message)])
+        return _asked(conclusion, _("But a part of the traffic could not be read."))
+    moment = max([conclusion.time or 0.0, *(message.time for message in conclusion.messages if message)])
     if (request := facts.harmful_request) and request.time < moment:
         return _asked(
-            found, _("But {name} stopped answering at a request of the check.", name=request.receiver), request
+            conclusion, _("But {name} stopped answering at a request of the check.", name=request.receiver), request
         )
-    return found
+    return conclusion
 
 
-def _unless_contradicted(rule: SystemRule, found: Conclusion, facts: Facts) -> Conclusion:
+def _unless_contradicted(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> Conclusion:
     """A finding that the tap has only inferred may be a race, unless it is frequent."""
     for finding in own_findings(facts):
         if (
@@ -140,42 +140,42 @@ def _unless_contradicted(rule: SystemRule, found: Conclusion, facts: Facts) -> C
             and (not finding.inferred or finding.count >= CASES_MIN)
         ):
             cited = [message for message in facts.messages if message.wire.id == finding.message]
-            return _asked(found, _("But the tap found: {finding}", finding=finding.text), *cited)
-    return found
+            return _asked(conclusion, _("But the tap found: {finding}", finding=finding.text), *cited)
+    return conclusion
 
 
-def _with_evidence(rule: SystemRule, found: Conclusion, facts: Facts, reading: Sequence[Row]) -> Conclusion:
+def _with_evidence(rule: SystemRule, conclusion: Conclusion, facts: Facts, reading: Sequence[Row]) -> Conclusion:
     """Give a question the rows that could answer it, and something to look at if its rule has cited nothing."""
-    if found.result != "no verdict":
-        return found
-    doubtful = [row for row in reading if row.basis in ("guessed", "unknown") and set(row.choices) & set(rule.reads)]
-    found = found._replace(rows=found.rows or [row.key for row in doubtful])
-    if any(found.messages) or found.lines:
-        return found
-    rows = [row for row in reading if row.messages and (row.key in found.rows or row.meaning in rule.reads)]
-    if outage := next((one for one in facts.outages if one.since == found.time), None):
-        return _with_work_of_survivors(found, facts, rows, outage)
-    return found._replace(messages=[row.messages[-1] for row in rows[:EXAMPLES_MAX]], lines=_logs(rule, found, facts))
+    if conclusion.result != "no verdict":
+        return conclusion
+    doubtful_rows = [row for row in reading if row.basis in ("guessed", "unknown") and set(row.choices) & set(rule.reads)]
+    conclusion = conclusion._replace(rows=conclusion.rows or [row.key for row in doubtful_rows])
+    if any(conclusion.messages) or conclusion.lines:
+        return conclusion
+    rows = [row for row in reading if row.messages and (row.key in conclusion.rows or row.meaning in rule.reads)]
+    if outage := next((candidate for candidate in facts.outages if candidate.since == conclusion.time), None):
+        return _with_work_of_survivors(conclusion, facts, rows, outage)
+    return conclusion._replace(messages=[row.messages[-1] for row in rows[:EXAMPLES_MAX]], lines=_logs(rule, conclusion, facts))
 
 
-def _with_work_of_survivors(found: Conclusion, facts: Facts, rows: Sequence[Row], outage: Outage) -> Conclusion:
+def _with_work_of_survivors(conclusion: Conclusion, facts: Facts, rows: Sequence[Row], outage: Outage) -> Conclusion:
     """A question about an outage is answered by what the other servers sent and printed after the death."""
-    firsts = (next((one for one in row.messages if outage.since < one.time < outage.until), None) for row in rows)
-    shown = sorted(filter(None, firsts), key=lambda message: message.number)[:EXAMPLES_MAX]
-    moment = shown[0].time if shown else outage.until
+    first_messages = (next((message for message in row.messages if outage.since < message.time < outage.until), None) for row in rows)
+    evidence = sorted(filter(None, first_messages), key=lambda message: message.number)[:EXAMPLES_MAX]
+    moment = evidence[0].time if evidence else outage.until
     lines = [
         line
         for name in facts.survivors_of(outage)[:EXAMPLES_MAX]
         for line in lines_around(facts, name, moment) or [_("{name} printed nothing.", name=name)]
     ]
-    return found._replace(messages=shown, lines=lines)
+    return conclusion._replace(messages=evidence, lines=lines)
 
 
-def _logs(rule: SystemRule, found: Conclusion, facts: Facts) -> list[str]:
+def _logs(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> list[str]:
     """Return lines from the logs of the containers that the question names, or else of those that its rule is about."""
     containers = [member.name for member in facts.record.members]
-    named = [name for name in containers if name in found.sentence]
-    concerned = named or [name for role in rule.about or ["server"] for name in facts.having(role)] or containers
+    named_containers = [name for name in containers if name in conclusion.sentence]
+    concerned = named_containers or [name for role in rule.about or ["server"] for name in facts.having(role)] or containers
     until = min(facts.now, facts.end)
     return [
         line
@@ -184,33 +184,33 @@ def _logs(rule: SystemRule, found: Conclusion, facts: Facts) -> list[str]:
     ]
 
 
-def _with_first_causes(found: dict[SystemRule, Conclusion]) -> dict[SystemRule, Conclusion]:
+def _with_first_causes(conclusion_by_rule: dict[SystemRule, Conclusion]) -> dict[SystemRule, Conclusion]:
     """A rule is not reached only if it says itself what it lacked, and the rule that demands this is broken or
     shows a failure."""
-    by_number = {rule.number: conclusion for rule, conclusion in found.items()}
+    by_number = {rule.number: conclusion for rule, conclusion in conclusion_by_rule.items()}
 
-    def causes(conclusion: Conclusion, passed: frozenset[str]) -> list[str]:
-        needs = [need for need in conclusion.needs if need in by_number and need not in passed]
-        broken = [need for need in needs if by_number[need].result == "wrong" or by_number[need].is_cause]
-        further = (
+    def causes(conclusion: Conclusion, visited: frozenset[str]) -> list[str]:
+        needs = [need for need in conclusion.needs if need in by_number and need not in visited]
+        broken_rules = [need for need in needs if by_number[need].result == "wrong" or by_number[need].is_cause]
+        indirect_causes = (
             cause
             for need in needs
             if by_number[need].result == "no verdict"
-            for cause in causes(by_number[need], passed | {need})
+            for cause in causes(by_number[need], visited | {need})
         )
-        return broken or list(dict.fromkeys(further))
+        return broken_rules or list(dict.fromkeys(indirect_causes))
 
-    for rule, conclusion in found.items():
+    for rule, conclusion in conclusion_by_rule.items():
         needs = causes(conclusion, frozenset([rule.number])) if conclusion.result == "no verdict" else []
         if "P1" in needs:  # the same words for all, so that a report lists these rules in one line
             sentence = _("This rule could not be tested, because a container crashed. P1 shows its error.")
-            found[rule] = Conclusion("not reached", sentence, needs=["P1"])
+            conclusion_by_rule[rule] = Conclusion("not reached", sentence, needs=["P1"])
         elif needs:
             sentence = f"{conclusion.sentence} " + _("This rule depends on {rules}.", rules=", ".join(needs))
-            found[rule] = conclusion._replace(result="not reached", sentence=sentence, needs=needs, is_cause=False)
+            conclusion_by_rule[rule] = conclusion._replace(result="not reached", sentence=sentence, needs=needs, is_cause=False)
         else:
-            found[rule] = conclusion._replace(needs=())
-    return found
+            conclusion_by_rule[rule] = conclusion._replace(needs=())
+    return conclusion_by_rule
 
 
 def own_findings(facts: Facts) -> list[FindingSummary]:
@@ -225,13 +225,13 @@ def own_findings(facts: Facts) -> list[FindingSummary]:
     ]
 
 
-def explanations(rule: SystemRule, found: Conclusion, facts: Facts) -> list[FindingSummary]:
+def explanations(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> list[FindingSummary]:
     """Return the tap's findings that explain a verdict. The rule about an outage may cite those from the outage."""
-    if found.result in ("ok", "not reached"):
+    if conclusion.result in ("ok", "not reached"):
         return []
     findings = own_findings(facts)
     if "availability" in rule.demands:
-        findings = [one for one in facts.summary.findings if VISITOR not in one.names and one.time < facts.end]
+        findings = [finding for finding in facts.summary.findings if VISITOR not in finding.names and finding.time < facts.end]
     return [finding for finding in findings if finding.code in rule.findings and _is_about(rule, finding, facts)]
 
 

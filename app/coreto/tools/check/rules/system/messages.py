@@ -68,8 +68,8 @@ def _crash(facts: Facts) -> Conclusion:
 
 
 def speaks_zeromq(facts: Facts) -> Conclusion:
-    own = [message for message in facts.messages if VISITOR not in (message.author, message.receiver)]
-    return checked(own) if own else question(_("No ZeroMQ message was seen."), lines=facts.summary.problems)
+    group_messages = [message for message in facts.messages if VISITOR not in (message.author, message.receiver)]
+    return checked(group_messages) if group_messages else question(_("No ZeroMQ message was seen."), lines=facts.summary.problems)
 
 
 def has_replicas(facts: Facts) -> Conclusion:
@@ -92,13 +92,13 @@ def _has_enough(facts: Facts, servers: int, bots: int, reason: str) -> Conclusio
     live_servers, live_bots = set(facts.servers) - facts.crashed, facts.bots.keys() - facts.crashed
     sentence = _("Servers: {servers}. Bots: {bots}.", servers=len(live_servers), bots=len(live_bots)) + reason
     counts = [(live_servers, servers, "server"), (live_bots, bots, "client")]
-    if all(len(found) >= wanted for found, wanted, _role in counts):
+    if all(len(live_names) >= minimum for live_names, minimum, _role in counts):
         return ok(sentence, cases=len(facts.record.members))
     failed = {entry.name for entry in facts.record.entries if entry.what == "exited" and entry.number}
     idle = {*facts.unexplained, *(set(facts.clients) - set(facts.bots) - facts.persons), *(failed & facts.persons)}
     idle |= facts.crashed
-    for found, wanted, role in counts:
-        if found and len({*found, *(name for name in idle if facts.presumed_role(name) in (role, "unknown"))}) < wanted:
+    for live_names, minimum, role in counts:
+        if live_names and len({*live_names, *(name for name in idle if facts.presumed_role(name) in (role, "unknown"))}) < minimum:
             lines = [names(member.name for member in facts.record.members)]
             return wrong(sentence, lines=lines, time=facts.began)
     hint = _("If some services start only with a profile, add --profile.")
@@ -108,14 +108,14 @@ def _has_enough(facts: Facts, servers: int, bots: int, reason: str) -> Conclusio
 def has_envelope(facts: Facts) -> Conclusion:
     examined = []
     for message, service, fields, is_request in _with_fields(facts):
-        data, called = message.value_of("data"), message.value_of("service")
-        if not isinstance(called, str) or not isinstance(data, dict):
+        data, sent_service = message.value_of("data"), message.value_of("service")
+        if not isinstance(sent_service, str) or not isinstance(data, dict):
             return wrong(_("{name} sent a message without 'service' and 'data'.", name=message.author), message)
-        if is_request and service and called != service:
+        if is_request and service and sent_service != service:
             sentence = _(
                 "{name} calls the service '{called}'. The assignment calls it '{service}'.",
                 name=message.author,
-                called=called,
+                called=sent_service,
                 service=service,
             )
             return wrong(sentence, message)
@@ -134,62 +134,62 @@ def _refuses_well_formed(facts: Facts) -> Conclusion | None:
     under other names, which no message shows. A name that is taken, or an unknown recipient, is a fair reason."""
     for service, rule in (("login", "P5"), ("channel", ""), ("publish", "P14"), ("message", "P15")):
         calls = [call for call in facts.calls if call.reply and call.request.value_of("service") == service]
-        own = [call for call in calls if call.request.sender == VISITOR and call.channel != NOBODY]
-        is_taken = service == "channel" and all(call.channel in facts.listed_channels for call in own)
-        if len(own) >= CASES_MIN and all(call.is_refused for call in calls) and not is_taken:
+        checker_calls = [call for call in calls if call.request.sender == VISITOR and call.channel != NOBODY]
+        is_taken = service == "channel" and all(call.channel in facts.listed_channels for call in checker_calls)
+        if len(checker_calls) >= CASES_MIN and all(call.is_refused for call in calls) and not is_taken:
             sentence = _(
                 "The servers refused all {count} requests for '{service}' that had the fields of the assignment. "
-                "Do they expect other names?", count=len(own), service=service,
+                "Do they expect other names?", count=len(checker_calls), service=service,
             )  # fmt: skip
-            return question(sentence, own[0].request, own[0].reply, needs=rule)._replace(is_cause=True)
+            return question(sentence, checker_calls[0].request, checker_calls[0].reply, needs=rule)._replace(is_cause=True)
     return None
 
 
 def _with_fields(facts: Facts) -> Iterator[tuple[Message, str, tuple[str, ...], bool]]:
     """Yield each request and reply with the service that it should have, its fields, and whether it is a request."""
     requests = [*(call.request for calls in facts.bots.values() for call in calls), *facts.reference_requests]
-    used = {(request.sender, str(request.value_of("service"))) for request in requests}
+    used_services = {(request.sender, str(request.value_of("service"))) for request in requests}
     for request in requests:
-        if request.is_transparent and ((service := _due_service(facts, request, used)) or request.sender in facts.bots):
+        if request.is_transparent and ((service := _due_service(facts, request, used_services)) or request.sender in facts.bots):
             yield request, service, REQUEST_FIELDS.get(service, ()), True
-    pairs = [(one.request, one.reply) for served in facts.served.values() for one in served]
+    pairs = [(served_call.request, served_call.reply) for served_calls in facts.served.values() for served_call in served_calls]
     pairs += [(request, facts.replies.get(request.number)) for request in facts.reference_requests]
     for request, reply in pairs:
         if reply is not None and reply.is_transparent and request.wire.kind in REPLY_FIELDS:
             yield reply, request.wire.kind, REPLY_FIELDS[request.wire.kind], False
 
 
-def _due_service(facts: Facts, request: Message, used: set[tuple[str, str]]) -> str:
+def _due_service(facts: Facts, request: Message, used_services: set[tuple[str, str]]) -> str:
     """A request with a name of its own is an addition if its sender also uses the assignment's name for that purpose.
     Servers may also ask the reference for more than the assignment names."""
-    called, due = str(request.value_of("service")), SERVICES.get(facts.purpose(request), "")
-    if called in SERVICES.values():
-        return called
+    sent_service, expected_service = str(request.value_of("service")), SERVICES.get(facts.purpose(request), "")
+    if sent_service in SERVICES.values():
+        return sent_service
     is_further = request.receiver == facts.reference and facts.meaning.reason(request.wire) != "first"
-    is_addition = is_further and not says("list" if due == "list" else "heartbeat", called)
-    return "" if (request.sender, due) in used or is_addition else due
+    is_addition = is_further and not says("list" if expected_service == "list" else "heartbeat", sent_service)
+    return "" if (request.sender, expected_service) in used_services or is_addition else expected_service
 
 
 def has_format(facts: Facts) -> Conclusion:
-    allowed: set[str] = {*facts.edition.formats}
-    allowed |= {name for name, one in FORMATS.items() if one.is_binary} if "binary" in allowed else set()
+    allowed_formats: set[str] = {*facts.edition.formats}
+    allowed_formats |= {name for name, payload_format in FORMATS.items() if payload_format.is_binary} if "binary" in allowed_formats else set()
     scope = scope_of(facts, facts.specified)
     messages = [message for message in scope.demanded if message.wire.format != "empty"]
-    others = [message for message in messages if message.wire.format not in allowed]
-    if certain := _of_certain_format(others, len(messages)):
-        return wrong(_in_format(certain), *examples(facts, certain))
-    if len(others) > len(messages) / 10:
-        sentence = _("Coreto does not know the format of {count} messages.", count=len(others))
-        return question(sentence, *examples(facts, others))
+    in_other_formats = [message for message in messages if message.wire.format not in allowed_formats]
+    if offending := _of_certain_format(in_other_formats, len(messages)):
+        return wrong(_in_format(offending), *examples(facts, offending))
+    if len(in_other_formats) > len(messages) / 10:
+        sentence = _("Coreto does not know the format of {count} messages.", count=len(in_other_formats))
+        return question(sentence, *examples(facts, in_other_formats))
     if not messages:
         return checked(messages)
     messages += [message for message in scope.further if message.wire.format != "empty"]
-    others = [message for message in messages if message.wire.format not in allowed]
-    if certain := _of_certain_format(others, len(messages)):
-        return not_clearly_demanded(_in_format(certain), *examples(facts, certain))
-    counts = Counter(message.wire.format for message in messages if message.wire.format in allowed)
+    in_other_formats = [message for message in messages if message.wire.format not in allowed_formats]
+    if offending := _of_certain_format(in_other_formats, len(messages)):
+        return not_clearly_demanded(_in_format(offending), *examples(facts, offending))
+    counts = Counter(message.wire.format for message in messages if message.wire.format in allowed_formats)
     sentence = ", ".join(f"{format_}: {count}" for format_, count in counts.most_common()) + "."
-    left_out = [_("messages of an uncertain format ({count})", count=len(others))] if others else []
+    left_out = [_("messages of an uncertain format ({count})", count=len(in_other_formats))] if in_other_formats else []
     return ok(sentence, messages[0], cases=counts.total())._replace(left_out=[*left_out, *signals_left_out(scope)])
 
 
@@ -201,30 +201,30 @@ def _in_format(messages: list[Message]) -> str:
 
 def _of_certain_format(messages: list[Message], total: int) -> list[Message]:
     """A short Protobuf message can consist of letters and line breaks, and look like text. Anything can be Protobuf."""
-    decoded = [one for one in messages if one.wire.format not in ("text", "bytes", "protobuf")]
-    if structured := [one for one in decoded if isinstance(one.wire.value, dict | list)]:
+    decoded = [message for message in messages if message.wire.format not in ("text", "bytes", "protobuf")]
+    if structured := [message for message in decoded if isinstance(message.wire.value, dict | list)]:
         return structured
-    texts = [one for one in messages if one.wire.format == "text" and min(one.body, default=0) >= 0x20]
+    texts = [message for message in messages if message.wire.format == "text" and min(message.body, default=0) >= 0x20]
     if len(texts) >= CASES_MIN:
         return texts
-    protobuf = [one for one in messages if one.wire.format == "protobuf"]
+    protobuf = [message for message in messages if message.wire.format == "protobuf"]
     return protobuf if len(protobuf) > total / 2 else []
 
 
 def has_timestamps(facts: Facts) -> Conclusion:
     # The edition with fixed names leaves the shape of a channel's publication open.
-    free = set(facts.posts) if facts.has_fixed_names else set()
-    demanded = [message for message in facts.specified if message not in free]
+    exempt_messages = set(facts.posts) if facts.has_fixed_names else set()
+    demanded = [message for message in facts.specified if message not in exempt_messages]
     template = N_("Messages without a timestamp: {count} of {total}, from {names}.")
-    if (found := has_field(facts, scope_of(facts, demanded), _lacks_time, template)).result == "wrong":
-        return found
+    if (conclusion := has_field(facts, scope_of(facts, demanded), _lacks_time, template)).result == "wrong":
+        return conclusion
     for server in facts.servers:
-        copies = [one for one in facts.answered(server) if one.call.mark and one.call.purpose == "publish"]
-        if len(copies) > 2 * CASES_MIN and all(one.reply and _echoes_time(one.request, one.reply) for one in copies):
+        checker_posts = [served_call for served_call in facts.answered(server) if served_call.call.mark and served_call.call.purpose == "publish"]
+        if len(checker_posts) > 2 * CASES_MIN and all(served_call.reply and _echoes_time(served_call.request, served_call.reply) for served_call in checker_posts):
             sentence = _("{name} repeats the timestamp of the request in its reply, even if that is seconds old.",
                          name=server)  # fmt: skip
-            return wrong(sentence, copies[-1].request, copies[-1].reply, fix=_("read the clock anew for each message"))
-    return _frozen([message for message in demanded if message.is_transparent]) or found
+            return wrong(sentence, checker_posts[-1].request, checker_posts[-1].reply, fix=_("read the clock anew for each message"))
+    return _frozen([message for message in demanded if message.is_transparent]) or conclusion
 
 
 def _lacks_time(message: Message) -> bool:
@@ -249,23 +249,23 @@ def _echoes_time(request: Message, reply: Message) -> bool:
 def _frozen(messages: list[Message]) -> Conclusion | None:
     """Conclude if a program keeps one timestamp for long, in messages at several moments. A single message may have
     waited before it left, and a float of 32 bits has steps of two minutes."""
-    sent: dict[tuple[str, frozenset[object]], list[Message]] = defaultdict(list)
+    messages_by_timestamp: dict[tuple[str, frozenset[object]], list[Message]] = defaultdict(list)
     for message in messages:
         times, request = _precise_times(message), message.wire.request
         if times and message.pattern != "publication" and not (request and times <= _precise_times(Message(request))):
-            sent[message.author, times].append(message)
-    for (name, times), same in sent.items():
+            messages_by_timestamp[message.author, times].append(message)
+    for (name, times), alike_messages in messages_by_timestamp.items():
         is_coarse = any(isinstance(value, float) and value % 128 == 0 for value in times)
         moments = {
-            message.time // (FROZEN_SECONDS / 5) for message in {message.body: message for message in same}.values()
+            message.time // (FROZEN_SECONDS / 5) for message in {message.body: message for message in alike_messages}.values()
         }
-        is_only = all(other == times for author, other in sent if author == name)
+        is_only = all(other_times == times for author, other_times in messages_by_timestamp if author == name)
         if not is_coarse and len(moments) >= (CASES_MIN if is_only else CASES_MIN + 2):
-            seconds = round(same[-1].time - same[0].time)
+            seconds = round(alike_messages[-1].time - alike_messages[0].time)
             return wrong(
                 _("{name} sent the same timestamp for {seconds} s.", name=name, seconds=seconds),
-                same[0],
-                same[-1],
+                alike_messages[0],
+                alike_messages[-1],
                 fix=_("read the clock anew for each message"),
             )
     return None

@@ -39,15 +39,15 @@ def has_ranks(facts: Facts) -> Conclusion:
     if not facts.servers or not facts.reference:
         return _without_reference(facts)
     replies = {server: facts.replies_to(requests) for server, requests in facts.to_reference.items()}
-    found = [_without_rank(facts, server, replies[server]) for server in facts.servers if server not in facts.ranks]
+    failures = [_without_rank(facts, server, replies[server]) for server in facts.servers if server not in facts.ranks]
     owners: dict[int, str] = {}
     for server, rank in facts.ranks.items():
         if (other := owners.setdefault(rank, server)) != server:
             sentence = _("Two servers got the rank {rank}: {names}.", rank=rank, names=names((server, other)))
-            found.append(wrong(sentence, replies[other][0], replies[server][0]))
+            failures.append(wrong(sentence, replies[other][0], replies[server][0]))
     ranks = ", ".join(f"{server}: {rank}" for server, rank in facts.ranks.items())
-    return worst(found) or ok(
-        _("Ranks: {ranks}.", ranks=ranks), *(own[0] for own in replies.values() if own), cases=len(facts.ranks)
+    return worst(failures) or ok(
+        _("Ranks: {ranks}.", ranks=ranks), *(server_replies[0] for server_replies in replies.values() if server_replies), cases=len(facts.ranks)
     )
 
 
@@ -79,11 +79,11 @@ def _without_rank(facts: Facts, server: str, replies: list[Message]) -> Conclusi
 def _numbers(facts: Facts, reply: Message) -> list[Leaf]:
     """Return what could be a rank, however it is written."""
     clock, kind, servers = facts.meaning.clock(reply.wire), facts.meaning.kind(reply.wire), facts.meaning.server_names()
-    plain = [
+    candidate_leaves = [
         leaf for leaf in reply.leaves if leaf != clock and leaf not in reply.content.times and str(leaf.value) != kind
     ]
-    words = [(leaf, word) for leaf in plain for word in words_in(str(leaf.value)) if word not in servers]
-    return [leaf for leaf, word in words if is_counter(leaf.value) or word.isdigit()]
+    leaf_words = [(leaf, word) for leaf in candidate_leaves for word in words_in(str(leaf.value)) if word not in servers]
+    return [leaf for leaf, word in leaf_words if is_counter(leaf.value) or word.isdigit()]
 
 
 def keeps_list(facts: Facts) -> Conclusion:
@@ -93,8 +93,8 @@ def keeps_list(facts: Facts) -> Conclusion:
         return question(_("No list of servers was recognised."), needs="P24")
     if flaw := worst(_lists_twice(facts, reply) for reply in lists) or _lists_no_ranks(facts, lists):
         return flaw
-    found = [_after_death(facts, outage) for outage in facts.outages if facts.survivors_of(outage)]
-    best = next((one for one in found if one and one.result == "ok"), None) or worst(found)
+    conclusions = [_after_death(facts, outage) for outage in facts.outages if facts.survivors_of(outage)]
+    best = next((conclusion for conclusion in conclusions if conclusion and conclusion.result == "ok"), None) or worst(conclusions)
     sentence = _("The dead server was not seen to leave the list. The assignment sets no time limit for that.")
     return best or question(sentence, lists[-1], needs="P3 P26")
 
@@ -108,9 +108,9 @@ def _lists_twice(facts: Facts, reply: Message) -> Conclusion | None:
 
 
 def _lists_no_ranks(facts: Facts, lists: list[Message]) -> Conclusion | None:
-    asked = [reply for reply in lists if facts.purpose(reply) == "servers"]
-    if asked and all(reply.is_transparent and not _numbers(facts, reply) for reply in lists):
-        return wrong(_("The list has names, but no ranks."), asked[-1], fix=_("list each server's rank with its name"))
+    requested_lists = [reply for reply in lists if facts.purpose(reply) == "servers"]
+    if requested_lists and all(reply.is_transparent and not _numbers(facts, reply) for reply in lists):
+        return wrong(_("The list has names, but no ranks."), requested_lists[-1], fix=_("list each server's rank with its name"))
     return None
 
 
@@ -118,41 +118,41 @@ def _after_death(facts: Facts, outage: Outage) -> Conclusion | None:
     if (removal := facts.removal(outage)) is not None:
         seconds = round(removal.time - outage.since)
         return ok(_("{name} left the list {seconds} s after its death.", name=outage.name, seconds=seconds), removal)
-    during = [reply for _request, reply in facts.listings if outage.since < reply.time < outage.until]
-    if not during or outage.name not in facts.meaning.servers_in(during[-1].wire):
+    outage_lists = [reply for _request, reply in facts.listings if outage.since < reply.time < outage.until]
+    if not outage_lists or outage.name not in facts.meaning.servers_in(outage_lists[-1].wire):
         return None
-    seconds = round(during[-1].time - outage.since)
+    seconds = round(outage_lists[-1].time - outage.since)
     sentence = _("{name} was still on the list {seconds} s after its death.", name=outage.name, seconds=seconds)
-    if any(leaf.is_listed and (leaf.value is False or says("down", str(leaf.value))) for leaf in during[-1].leaves):
-        return Conclusion("differs", sentence + " " + _("The list marks it as unavailable."), during[-1:])
-    return wrong(sentence, during[-1]) if seconds >= LISTED_SECONDS - 5 else None
+    if any(leaf.is_listed and (leaf.value is False or says("down", str(leaf.value))) for leaf in outage_lists[-1].leaves):
+        return Conclusion("differs", sentence + " " + _("The list marks it as unavailable."), outage_lists[-1:])
+    return wrong(sentence, outage_lists[-1]) if seconds >= LISTED_SECONDS - 5 else None
 
 
 def interval(
-    facts: Facts, server: str, sent: Sequence[Message], wanted: int, span: tuple[float, float]
+    facts: Facts, server: str, messages: Sequence[Message], demanded_interval: int, span: tuple[float, float]
 ) -> Conclusion | None:
-    """Conclude if a server does not send something every `wanted` messages. Groups disagree on which messages count,
+    """Conclude if a server does not send something every `demanded_interval` messages. Groups disagree on which messages count,
     and on whether the last one does, so this counts the fewest."""
-    intervals = intervals_of(facts, server, sent, span)
-    longest = max((one.publications for one in intervals), default=0)
-    fix = _("count the clients' messages, and send one every {count}", count=wanted)
+    intervals = intervals_of(facts, server, messages, span)
+    longest = max((gap.publications for gap in intervals), default=0)
+    fix = _("count the clients' messages, and send one every {count}", count=demanded_interval)
     if seconds := timer_seconds(intervals):
-        counts = [one.requests for one in intervals]
+        counts = [gap.requests for gap in intervals]
         sentence = _("{name} goes by a timer: it sends one every {seconds} s, whether {few} or {many} requests came.",
                      name=server, seconds=round(seconds, 1), few=min(counts), many=max(counts))  # fmt: skip
-        return (wrong if longest > wanted + 1 else differs)(sentence, *sent[1:3], fix=fix)
-    usual = regular(intervals)
-    if usual and (count := round(median(one.requests for one in usual))) > wanted + 1:
+        return (wrong if longest > demanded_interval + 1 else differs)(sentence, *messages[1:3], fix=fix)
+    usual_intervals = regular(intervals)
+    if usual_intervals and (count := round(median(gap.requests for gap in usual_intervals))) > demanded_interval + 1:
         sentence = _("{name} sends one every {count} client messages.", name=server, count=count)
-        if sum(one.publications > wanted + 1 for one in usual) >= 2:
-            return wrong(sentence, *sent[1:3], fix=fix)
-        if any(abs(one.publications - wanted) > 1 for one in usual):
-            return question(sentence, *sent[1:3])
-    if longest > 2 * wanted + 1:
+        if sum(gap.publications > demanded_interval + 1 for gap in usual_intervals) >= 2:
+            return wrong(sentence, *messages[1:3], fix=fix)
+        if any(abs(gap.publications - demanded_interval) > 1 for gap in usual_intervals):
+            return question(sentence, *messages[1:3])
+    if longest > 2 * demanded_interval + 1:
         sentence = _(
             "{name} does not go by the number of messages: it let {count} pass without one.", name=server, count=longest
         )
-        return differs(sentence, *sent[1:3], fix=fix)
+        return differs(sentence, *messages[1:3], fix=fix)
     return None
 
 
@@ -163,42 +163,42 @@ def beats(facts: Facts) -> Conclusion:
 
 
 def _beats(facts: Facts, server: str) -> Conclusion:
-    wanted, sent = facts.edition.numbers.heartbeat_messages, facts.heartbeats(server)
+    demanded_interval, heartbeats = facts.edition.numbers.heartbeat_messages, facts.heartbeats(server)
     end = min((outage.since for outage in facts.outages if outage.name == server), default=facts.time_of("cut"))
     end = min([end, *(entry.time for entry in facts.exits if entry.name == facts.reference)])
-    earlier = [heartbeat for heartbeat in sent if heartbeat.time < end]
-    pace = interval(facts, server, sent, wanted, facts.fault_free_spans[0]) if wanted else None
+    earlier = [heartbeat for heartbeat in heartbeats if heartbeat.time < end]
+    pace = interval(facts, server, heartbeats, demanded_interval, facts.fault_free_spans[0]) if demanded_interval else None
     silence = _falls_silent(facts, server, earlier, end)
     if silence and silence.result == "wrong":
         return silence
-    if not pace and max(len(earlier), len(sent) - len(earlier)) < 2:
+    if not pace and max(len(earlier), len(heartbeats) - len(earlier)) < 2:
         return question(_("Not every server was seen to send a heartbeat."), needs="P4 P24")
-    sentence = _("Heartbeats of {name}: {count}.", name=server, count=len(sent))
-    return pace or silence or ok(sentence, sent[0], cases=len(sent))
+    sentence = _("Heartbeats of {name}: {count}.", name=server, count=len(heartbeats))
+    return pace or silence or ok(sentence, heartbeats[0], cases=len(heartbeats))
 
 
-def _falls_silent(facts: Facts, server: str, sent: list[Message], end: float) -> Conclusion | None:
+def _falls_silent(facts: Facts, server: str, heartbeats: list[Message], end: float) -> Conclusion | None:
     """Judge the work that a server did after its last heartbeat."""
-    wanted, since = facts.edition.numbers.heartbeat_messages, sent[-1].time if sent else 0.0
-    served = facts.answered(server, since, end)
-    if len(served) < 3 * (wanted or 1):
+    demanded_interval, since = facts.edition.numbers.heartbeat_messages, heartbeats[-1].time if heartbeats else 0.0
+    served_calls = facts.answered(server, since, end)
+    if len(served_calls) < 3 * (demanded_interval or 1):
         return None
-    seconds = served[-1].request.time - served[0].request.time
+    seconds = served_calls[-1].request.time - served_calls[0].request.time
     sentence = _("{name} answered {count} requests in {seconds} s, and sent no heartbeat to the reference.",
-                 name=server, count=len(served), seconds=round(seconds))  # fmt: skip
+                 name=server, count=len(served_calls), seconds=round(seconds))  # fmt: skip
     requests = [request for request in facts.to_reference[server] if request.time < end - 1]
-    is_overdue = seconds > _patience(facts, server, sent)
+    is_overdue = seconds > _patience(facts, server, heartbeats)
     if is_overdue and len(facts.replies_to(requests)) == len(requests):
-        unread = [one for one in facts.to_reference[server] if not facts.purpose(one) and one.time > since]
-        return wrong(sentence, *sent[-1:], served[-1].reply, unless=unread[1:])
-    return question(sentence, *sent[-1:], served[-1].reply) if is_overdue or wanted else None
+        unread = [message for message in facts.to_reference[server] if not facts.purpose(message) and message.time > since]
+        return wrong(sentence, *heartbeats[-1:], served_calls[-1].reply, unless=unread[1:])
+    return question(sentence, *heartbeats[-1:], served_calls[-1].reply) if is_overdue or demanded_interval else None
 
 
-def _patience(facts: Facts, server: str, sent: list[Message]) -> float:
+def _patience(facts: Facts, server: str, heartbeats: list[Message]) -> float:
     """Return the seconds after which a heartbeat is overdue. One that goes by a timer may still come."""
-    wanted = facts.edition.numbers.heartbeat_messages
-    if wanted and not facts.heartbeats(server):
+    demanded_interval = facts.edition.numbers.heartbeat_messages
+    if demanded_interval and not facts.heartbeats(server):
         return 0.0
-    gaps = [gap for gap in facts.gaps(server, [*facts.to_reference[server][:1], *sent], (0.0, facts.now)) if gap]
-    counts_messages = wanted and gaps and all(abs(gap - wanted) <= 1 for gap in gaps)
+    gaps = [gap for gap in facts.gaps(server, [*facts.to_reference[server][:1], *heartbeats], (0.0, facts.now)) if gap]
+    counts_messages = demanded_interval and gaps and all(abs(gap - demanded_interval) <= 1 for gap in gaps)
     return HEARTBEAT_SECONDS / 6 if counts_messages else HEARTBEAT_SECONDS

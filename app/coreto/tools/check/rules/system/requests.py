@@ -21,8 +21,8 @@ from coreto.tools.compose.plan import VISITOR
 
 
 def answers(facts: Facts) -> Conclusion:
-    if found := worst(_leaves_unanswered(facts, server) for server in facts.servers) or _hangs(facts):
-        return found
+    if failure := worst(_leaves_unanswered(facts, server) for server in facts.servers) or _hangs(facts):
+        return failure
     counts = {server: len(facts.answered(server)) for server in facts.servers}
     if not any(counts.values()):
         return question(_("No server was seen to answer a client."), *(call.request for call in facts.calls[:1]))
@@ -35,35 +35,35 @@ def answers(facts: Facts) -> Conclusion:
 def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
     """Only a bot's request counts, only if nobody else answered it, and only if the server had time and was alive."""
     end = min([facts.first_fault_time, facts.now, *(entry.time for entry in facts.exits if entry.name == server)])
-    ignored = [one for one in facts.served[server] if not one.reply and not one.call.reply and one.request.time < end]
-    of_bots = [one for one in ignored if one.request.author != VISITOR and end - one.request.time > SETTLE_SECONDS / 2]
-    if not of_bots:
+    ignored = [served_call for served_call in facts.served[server] if not served_call.reply and not served_call.call.reply and served_call.request.time < end]
+    ignored_bot_requests = [served_call for served_call in ignored if served_call.request.author != VISITOR and end - served_call.request.time > SETTLE_SECONDS / 2]
+    if not ignored_bot_requests:
         return None
-    first, answered = of_bots[0], facts.answered(server, until=end)
+    first, answered = ignored_bot_requests[0], facts.answered(server, until=end)
     lines = last_lines(facts, server, first.request.time)
     if not answered:
         return wrong(_("{name} received requests, and answered none.", name=server), first.request, lines=lines)
     sentence = _("Requests that {name} never answered: {count}.", name=server, count=len(ignored))
     has_stopped = answered[-1].request.time < first.request.time < end - SETTLE_SECONDS
-    ignores_this_kind = len(ignored) > 1 and first.call.purpose not in {one.call.purpose for one in answered}
-    if has_stopped or ignores_this_kind or len(of_bots) >= max(CASES_MIN, len(answered) / 3):
+    ignores_this_kind = len(ignored) > 1 and first.call.purpose not in {served_call.call.purpose for served_call in answered}
+    if has_stopped or ignores_this_kind or len(ignored_bot_requests) >= max(CASES_MIN, len(answered) / 3):
         return wrong(sentence, first.request, lines=lines)
-    return fragile(sentence, first.request, lines=lines) if len(of_bots) >= CASES_MIN else None
+    return fragile(sentence, first.request, lines=lines) if len(ignored_bot_requests) >= CASES_MIN else None
 
 
 def _hangs(facts: Facts) -> Conclusion | None:
     """Conclude if a server answered a bot's last request long before any fault, and the reply never arrived."""
-    lasts = {calls[-1] for name, calls in facts.bots.items() if name not in facts.gone}
+    last_calls = {calls[-1] for name, calls in facts.bots.items() if name not in facts.gone}
     until = min(facts.first_fault_time, facts.now) - SETTLE_SECONDS / 2
     for server in facts.servers:
-        for one in facts.answered(server, until=until):
-            if one.call in lasts and not one.call.reply:
+        for served_call in facts.answered(server, until=until):
+            if served_call.call in last_calls and not served_call.call.reply:
                 sentence = _(
                     "The reply of {server} never reached {name}, which then waited for ever.",
                     server=server,
-                    name=one.call.request.sender,
+                    name=served_call.call.request.sender,
                 )
-                return wrong(sentence, one.request, one.reply, fix=_("pass every reply on, with all its frames"))
+                return wrong(sentence, served_call.request, served_call.reply, fix=_("pass every reply on, with all its frames"))
     return None
 
 
@@ -79,18 +79,18 @@ def _login(facts: Facts, bot: str) -> Conclusion | None:
         return wrong(sentence, calls[0].request, unless=[call.request for call in calls if not call.purpose])
     if not any(call.reply for call in logins):
         return question(_("No login of {name} with a reply was recognised.", name=bot), calls[0].request, needs="P4")
-    first = logins[0]
-    if earlier := facts.sent_by(bot, "publish", "create", until=first.time):
-        return wrong(_("{name} used the service before its login.", name=bot), earlier[0].request, first.request)
+    first_login = logins[0]
+    if earlier_calls := facts.sent_by(bot, "publish", "create", until=first_login.time):
+        return wrong(_("{name} used the service before its login.", name=bot), earlier_calls[0].request, first_login.request)
     if any(call.is_accepted for call in logins):
         return None
-    later = [call for call in calls if call.time > first.time and call.is_accepted]
-    if len(logins) > 1 or not first.is_refused or not later:
+    later_calls = [call for call in calls if call.time > first_login.time and call.is_accepted]
+    if len(logins) > 1 or not first_login.is_refused or not later_calls:
         return question(_("No login of {name} was seen to succeed.", name=bot), logins[-1].request, logins[-1].reply)
     sentence = _("The login of {name} was refused, and it went on without another try.", name=bot)
     # The edition with fixed names does not say what a client does after an error.
     conclude = differs if facts.has_fixed_names else wrong
-    return conclude(sentence, first.request, first.reply, later[0].request, fix=_("repeat a login that is refused"))
+    return conclude(sentence, first_login.request, first_login.reply, later_calls[0].request, fix=_("repeat a login that is refused"))
 
 
 def lists_channels(facts: Facts) -> Conclusion:
@@ -116,20 +116,20 @@ def lists_channels(facts: Facts) -> Conclusion:
 
 def _refuses_channels(facts: Facts) -> Conclusion | None:
     calls = facts.calls_for("create", facts.first_fault_time)
-    new = [call for call in calls if call.request.sender != VISITOR and call.channel not in facts.listed_channels]
-    if new and len(calls) >= CASES_MIN and all(call.is_refused for call in calls):
+    calls_for_new_channels = [call for call in calls if call.request.sender != VISITOR and call.channel not in facts.listed_channels]
+    if calls_for_new_channels and len(calls) >= CASES_MIN and all(call.is_refused for call in calls):
         sentence = _("The servers refused every request to create a channel.")
-        return wrong(sentence, new[0].request, new[0].reply, fix=_("read in the reply why the server refused"))
+        return wrong(sentence, calls_for_new_channels[0].request, calls_for_new_channels[0].reply, fix=_("read in the reply why the server refused"))
     return None
 
 
 def lists_users(facts: Facts) -> Conclusion:
     logins = [call for call in facts.calls_for("login") if call.user == PERSON and call.is_accepted]
-    asked = [call for call in facts.calls_for("users") if call.request.sender == VISITOR and call.reply]
-    for call in asked:
+    users_calls = [call for call in facts.calls_for("users") if call.request.sender == VISITOR and call.reply]
+    for call in users_calls:
         if call.reply and call.reply.contains(PERSON):
             return ok(_("A user who logged in is then listed."), call.reply)
-    if logins and len(asked) >= 2 * len(facts.servers):
+    if logins and len(users_calls) >= 2 * len(facts.servers):
         sentence = _("{name} logged in, but no reply to 'users' lists that name.", name=PERSON)
-        return wrong(sentence, logins[0].reply, asked[-1].reply)
+        return wrong(sentence, logins[0].reply, users_calls[-1].reply)
     return question(_("The check's own login and 'users' were not answered."), needs="P4 P8")

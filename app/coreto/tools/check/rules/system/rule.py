@@ -77,27 +77,27 @@ def too_few_servers() -> Conclusion:
     return question(_("This needs at least two servers."), needs="P3")
 
 
-def worst(found: Iterable[Conclusion | None]) -> Conclusion | None:
+def worst(candidates: Iterable[Conclusion | None]) -> Conclusion | None:
     """Return the gravest of several conclusions, so that what one program does hides nothing of another. If all
     are ok, it covers the cases of all."""
-    every = [one for one in found if one]
-    gravest = min(every, key=lambda one: _GRAVITY.index(one.result), default=None)
+    conclusions = [conclusion for conclusion in candidates if conclusion]
+    gravest = min(conclusions, key=lambda conclusion: _GRAVITY.index(conclusion.result), default=None)
     if gravest is None or gravest.result != "ok":
         return gravest
-    left_out = dict.fromkeys(what for one in every for what in one.left_out)
-    return gravest._replace(cases=sum(one.cases for one in every), left_out=list(left_out))
+    left_out = dict.fromkeys(part for conclusion in conclusions for part in conclusion.left_out)
+    return gravest._replace(cases=sum(conclusion.cases for conclusion in conclusions), left_out=list(left_out))
 
 
-def checked(messages: Sequence[Message | None], least: int = 1, needs: str = "") -> Conclusion:
+def checked(messages: Sequence[Message | None], cases_min: int = 1, needs: str = "") -> Conclusion:
     """Conclude that a rule holds in these messages, if there are enough of them."""
-    if len(messages) < least:
+    if len(messages) < cases_min:
         return question(_("Too few messages could be examined."), *messages, needs=needs)
     return ok("", messages[0], cases=len(messages))
 
 
-def names(several: Iterable[str]) -> str:
-    listed = sorted(set(several))
-    return ", ".join(listed[:NAMES_SHOWN]) + (", …" if len(listed) > NAMES_SHOWN else "")
+def names(items: Iterable[str]) -> str:
+    sorted_names = sorted(set(items))
+    return ", ".join(sorted_names[:NAMES_SHOWN]) + (", …" if len(sorted_names) > NAMES_SHOWN else "")
 
 
 def last_lines(facts: Facts, name: str, until: float, count: int = 6) -> list[str]:
@@ -105,8 +105,8 @@ def last_lines(facts: Facts, name: str, until: float, count: int = 6) -> list[st
 
 
 def lines_around(facts: Facts, name: str, time: float, count: int = 3) -> list[str]:
-    place = len(facts.log(name, time))
-    return [f"{name} | {entry.text}" for entry in facts.log(name)[max(place - count, 0) : place + count]]
+    index = len(facts.log(name, time))
+    return [f"{name} | {entry.text}" for entry in facts.log(name)[max(index - count, 0) : index + count]]
 
 
 def doubt(facts: Facts) -> Conclusion | None:

@@ -34,50 +34,50 @@ def displays(facts: Facts) -> Conclusion:
     )
 
 
-def _display(facts: Facts, printed: Printed) -> Conclusion:
-    name, shown, missing, _waiting = printed
-    if len(missing) >= max(CASES_MIN, MISSING_SHARE * (len(shown) + len(missing))):
-        if not shown and _prints_for_others(facts, name):
+def _display(facts: Facts, printout: Printed) -> Conclusion:
+    name, in_log, missing, _waiting = printout
+    if len(missing) >= max(CASES_MIN, MISSING_SHARE * (len(in_log) + len(missing))):
+        if not in_log and _prints_for_others(facts, name):
             sentence = _("{name} prints other bots' messages, but none of the check's.", name=name)
             return question(sentence, missing[0], lines=lines_around(facts, name, missing[0].time))
         sentence = _("{name} received {total} of the check's messages, and printed {count}.", name=name,
-                     total=len(shown) + len(missing), count=len(shown))  # fmt: skip
-        return _unprinted(facts, printed, sentence)
-    if not shown:
+                     total=len(in_log) + len(missing), count=len(in_log))  # fmt: skip
+        return _unprinted(facts, printout, sentence)
+    if not in_log:
         return question(_("Too few of the check's messages reached {name}.", name=name), needs="P13 P14 P16")
-    return _incomplete(facts, printed) or ok(
-        _("{name} printed {count} of the check's messages.", name=name, count=len(shown)),
-        shown[0],
-        cases=len(shown) + len(missing),
+    return _incomplete(facts, printout) or ok(
+        _("{name} printed {count} of the check's messages.", name=name, count=len(in_log)),
+        in_log[0],
+        cases=len(in_log) + len(missing),
     )
 
 
-def _unprinted(facts: Facts, printed: Printed, sentence: str) -> Conclusion:
-    lines = lines_around(facts, printed.name, printed.missing[0].time)
-    if not printed_messages.is_whole(facts, printed.name):
-        return question(sentence + " " + _("But it printed so much that lines were left out."), printed.missing[0])
-    if not any(entry.time > printed.missing[0].time for entry in facts.log(printed.name)):
+def _unprinted(facts: Facts, printout: Printed, sentence: str) -> Conclusion:
+    lines = lines_around(facts, printout.name, printout.missing[0].time)
+    if not printed_messages.is_whole(facts, printout.name):
+        return question(sentence + " " + _("But it printed so much that lines were left out."), printout.missing[0])
+    if not any(entry.time > printout.missing[0].time for entry in facts.log(printout.name)):
         sentence += " " + _("Nothing more came out of it: its output may be waiting in a buffer.")
-        return wrong(sentence, printed.missing[0], lines=lines)
-    return wrong(sentence, printed.missing[0], lines=lines, fix=_("print these messages too, with all their fields"))
+        return wrong(sentence, printout.missing[0], lines=lines)
+    return wrong(sentence, printout.missing[0], lines=lines, fix=_("print these messages too, with all their fields"))
 
 
 def _prints_for_others(facts: Facts, name: str) -> bool:
     """Whether a bot printed a text that only others sent. Then it may only be slow."""
-    own = {call.text for call in facts.bots[name]}
+    own_texts = {call.text for call in facts.bots[name]}
     output = "\n".join(entry.text for entry in facts.log(name))
-    return any(len(text) > 5 and text in output for text in {call.text for call in facts.calls_for("publish")} - own)
+    return any(len(text) > 5 and text in output for text in {call.text for call in facts.calls_for("publish")} - own_texts)
 
 
-def _incomplete(facts: Facts, printed: Printed) -> Conclusion | None:
+def _incomplete(facts: Facts, printout: Printed) -> Conclusion | None:
     """Conclude if no printed publication has its channel and two times."""
-    lines = [entry.text for entry in facts.log(printed.name)]
+    lines = [entry.text for entry in facts.log(printout.name)]
     texts = {call.mark for call in facts.calls_for("publish")}
     marks = [texts.intersection(MARK.findall(line)) for line in lines]
     is_one_line = sum(bool(one and other and one != other) for one, other in pairwise(marks)) >= CASES_MIN
     is_one_line = is_one_line or all(len(_TIME.findall(line)) > 1 for line in compress(lines, marks))
     near, best = 0 if is_one_line else NEAR_LINES, (False, 0)
-    for message in printed.shown[:20]:
+    for message in printout.shown[:20]:
         own = set(marks_in(message)) - set(MARK.findall(message.wire.topic))
         places = [place for place, found in enumerate(marks) if found & own]
         text = "\n".join(
@@ -90,54 +90,54 @@ def _incomplete(facts: Facts, printed: Printed) -> Conclusion | None:
     if best == (True, 2):
         return None
     what = _("its channel") if not best[0] else _("the times of sending and of receipt")
-    example = next(line for line, found in zip(lines, marks, strict=True) if found & set(marks_in(printed.shown[0])))
-    sentence = _("{name} prints a publication without {what}.", name=printed.name, what=what)
+    example = next(line for line, found in zip(lines, marks, strict=True) if found & set(marks_in(printout.shown[0])))
+    sentence = _("{name} prints a publication without {what}.", name=printout.name, what=what)
     return wrong(
-        sentence, printed.shown[0], lines=[f"{printed.name} | {example}"], fix=_("also print {what}", what=what)
+        sentence, printout.shown[0], lines=[f"{printout.name} | {example}"], fix=_("also print {what}", what=what)
     )
 
 
 def prints_messages(facts: Facts) -> Conclusion:
-    every = list(printed_messages.exchanges(facts))
-    if found := worst(_exchange(facts, printed) for printed in every):
-        return found
+    printouts = list(printed_messages.exchanges(facts))
+    if failure := worst(_exchange(facts, printout) for printout in printouts):
+        return failure
     unseen = {*facts.bots, *(server for server in facts.servers if facts.answered(server))} - {
-        one.name for one in every if one.shown
+        result.name for result in printouts if result.shown
     }
     if unseen or not facts.bots or not facts.servers:
         return question(_("Too few messages could be examined."), needs="P4")
-    clocks = list(printed_messages.clock_values(facts))
-    if found := worst(_lacks_clock_values(facts, printed) for printed in clocks):
-        return found
-    examined = {(one.name, message) for one in (*every, *clocks) for message in (*one.shown, *one.missing)}
+    clock_printouts = list(printed_messages.clock_values(facts))
+    if failure := worst(_lacks_clock_values(facts, printout) for printout in clock_printouts):
+        return failure
+    examined = {(result.name, message) for result in (*printouts, *clock_printouts) for message in (*result.shown, *result.missing)}
     count = sum(len(printed_messages.handled_by(facts, name)) for name in (*facts.bots, *facts.servers)) - len(examined)
     left_out = [_("messages with nothing certain to look for in a log ({count})", count=count)] if count > 0 else []
-    first = next(message for printed in every for message in printed.shown)
+    first = next(message for printout in printouts for message in printout.shown)
     return ok("", first, cases=len(examined))._replace(left_out=left_out)
 
 
-def _is_mostly_missing(printed: Printed) -> bool:
-    total = len(printed.shown) + len(printed.missing)
-    return len(printed.missing) >= max(CASES_MIN, 2 * MISSING_SHARE * total)
+def _is_mostly_missing(printout: Printed) -> bool:
+    total = len(printout.shown) + len(printout.missing)
+    return len(printout.missing) >= max(CASES_MIN, 2 * MISSING_SHARE * total)
 
 
-def _lacks_clock_values(facts: Facts, printed: Printed) -> Conclusion | None:
+def _lacks_clock_values(facts: Facts, printout: Printed) -> Conclusion | None:
     """Groups disagree on whether a clock is content, and on whether the demand covers more than the chat."""
-    name, shown, missing, _waiting = printed
-    if not _is_mostly_missing(printed):
+    name, in_log, missing, _waiting = printout
+    if not _is_mostly_missing(printout):
         return None
     sentence = _(
         "The log of {name} lacks the logical clock of {count} of {total} messages like this one: it prints them in "
-        "part, or not at all.", name=name, count=len(missing), total=len(shown) + len(missing),
+        "part, or not at all.", name=name, count=len(missing), total=len(in_log) + len(missing),
     )  # fmt: skip
     lines, fix = lines_around(facts, name, missing[0].time), _("print these messages too, with all their fields")
     return Conclusion("differs", sentence, missing[:1], lines, fix=fix)
 
 
-def _exchange(facts: Facts, printed: Printed) -> Conclusion | None:
-    name, shown, missing, _waiting = printed
-    if not missing or (shown and not _is_mostly_missing(printed)):
+def _exchange(facts: Facts, printout: Printed) -> Conclusion | None:
+    name, in_log, missing, _waiting = printout
+    if not missing or (in_log and not _is_mostly_missing(printout)):
         return None
     sentence = _("The log of {name} lacks the content of {count} of {total} messages like this one.", name=name,
-                 count=len(missing), total=len(shown) + len(missing))  # fmt: skip
-    return _unprinted(facts, printed, sentence)
+                 count=len(missing), total=len(in_log) + len(missing))  # fmt: skip
+    return _unprinted(facts, printout, sentence)

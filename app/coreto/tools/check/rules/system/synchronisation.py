@@ -70,20 +70,20 @@ def _asks_through_the_broker(facts: Facts, requests: list[Message]) -> Conclusio
 
 
 def _asks_too_rarely(facts: Facts, server: str, requests: list[Message]) -> Conclusion | None:
-    wanted, span = facts.edition.numbers.sync_messages or 1, facts.synchronised_span
+    demanded_interval, span = facts.edition.numbers.sync_messages or 1, facts.synchronised_span
     coordinator = facts.coordinator(span[1])
     involved = [request for request in requests if server in (request.author, request.receiver)]
     if not involved:
-        is_left_out = all(server not in (one.author, one.receiver) for one in facts.time_requests)
-        found = _works_without_asking(facts, server, span[0], is_certain=is_left_out)
-        return found or question(_("No exchange of the time was seen for {names}.", names=server), requests[0])
-    sent = [request for request in involved if request.author == server]
-    if server == coordinator or not sent:  # the coordinator may poll, as in Berkeley's algorithm
+        is_left_out = all(server not in (request.author, request.receiver) for request in facts.time_requests)
+        failure = _works_without_asking(facts, server, span[0], is_certain=is_left_out)
+        return failure or question(_("No exchange of the time was seen for {names}.", names=server), requests[0])
+    sent_requests = [request for request in involved if request.author == server]
+    if server == coordinator or not sent_requests:  # the coordinator may poll, as in Berkeley's algorithm
         return None
-    counts_messages = 0 < max(facts.gaps(server, sent, span), default=0) <= wanted + 1
-    found = interval(facts, server, [request for request in sent if request.receiver == coordinator], wanted, span)
-    is_certain = counts_messages or _keeps_its_coordinator(facts, sent[-1])
-    return found or _works_without_asking(facts, server, involved[-1].time, is_certain=is_certain)
+    counts_messages = 0 < max(facts.gaps(server, sent_requests, span), default=0) <= demanded_interval + 1
+    failure = interval(facts, server, [request for request in sent_requests if request.receiver == coordinator], demanded_interval, span)
+    is_certain = counts_messages or _keeps_its_coordinator(facts, sent_requests[-1])
+    return failure or _works_without_asking(facts, server, involved[-1].time, is_certain=is_certain)
 
 
 def _keeps_its_coordinator(facts: Facts, request: Message) -> bool:
@@ -91,41 +91,41 @@ def _keeps_its_coordinator(facts: Facts, request: Message) -> bool:
     since, until = facts.synchronised_span
     elections = (*facts.election_calls, *facts.on_servers)
     return request in facts.time_exchanges(since, until) and not any(
-        request.time < one.time < until for one in elections
+        request.time < message.time < until for message in elections
     )
 
 
 def _works_without_asking(facts: Facts, server: str, since: float, *, is_certain: bool) -> Conclusion | None:
-    served = facts.answered(server, since, facts.synchronised_span[1])
-    count = sum(one.call.purpose in ("publish", "list") for one in served)
+    served_calls = facts.answered(server, since, facts.synchronised_span[1])
+    count = sum(served_call.call.purpose in ("publish", "list") for served_call in served_calls)
     if count < 3 * (facts.edition.numbers.sync_messages or 1):
         return None
     sentence = _(
         "{name} answered {count} requests, and did not ask the coordinator for the time.", name=server, count=count
     )
     if not is_certain:
-        return question(sentence, served[-1].reply)
-    return wrong(sentence, served[-1].reply, unless=[one for one in _recurring_unread(facts) if one.author == server])
+        return question(sentence, served_calls[-1].reply)
+    return wrong(sentence, served_calls[-1].reply, unless=[message for message in _recurring_unread(facts) if message.author == server])
 
 
 def _corrects_its_clock(facts: Facts, requests: list[Message]) -> Conclusion:
     """A server may keep its corrected clock out of its timestamps, so one that stays behind is only a question."""
     sentence = _("Requests for the time: {count}.", count=len(requests)) + " "
-    if not (found := reactions(facts)):
+    if not (follower_reactions := reactions(facts)):
         sentence += _("Whether the servers correct their clocks was not tested.")
         return ok(sentence, requests[-1], *facts.replies_to(requests)[-1:], cases=len(requests))
-    if unmoved := [one for one in found if not one.has_moved]:
+    if unmoved := [reaction for reaction in follower_reactions if not reaction.has_moved]:
         sentence += _(
             "The check put the coordinator's time forward, but the timestamps of {names} did not follow. "
             "Does the code use the time that it receives?",
-            names=names(one.reply.receiver for one in unmoved),
+            names=names(reaction.reply.receiver for reaction in unmoved),
         )
         return question(sentence, unmoved[0].reply, unmoved[0].later)
     sentence += _(
         "The check put the coordinator's time forward, and the timestamps of {names} followed.",
-        names=names(one.reply.receiver for one in found),
+        names=names(reaction.reply.receiver for reaction in follower_reactions),
     )
-    return ok(sentence, found[0].reply, found[0].later, cases=len(requests))
+    return ok(sentence, follower_reactions[0].reply, follower_reactions[0].later, cases=len(requests))
 
 
 def _never_asks(facts: Facts) -> Conclusion:
@@ -139,17 +139,17 @@ def _never_asks(facts: Facts) -> Conclusion:
     if counts[-2] < 3 * (facts.edition.numbers.sync_messages or 1):
         return question(_("No request for the time was recognised."), needs="P4")
     unread = _recurring_unread(facts)
-    if upward := [request for request in facts.reference_requests if facts.purpose(request) == "time"]:
+    if reference_requests := [request for request in facts.reference_requests if facts.purpose(request) == "time"]:
         return wrong(
-            _("The servers ask the reference for the time, and never the coordinator."), upward[0], unless=unread
+            _("The servers ask the reference for the time, and never the coordinator."), reference_requests[0], unless=unread
         )
     sentence = _("The servers answered {count} requests, and none asked another for the time.", count=sum(counts))
-    if rivals := facts.rivals(facts.first_fault_time):
+    if claimants := facts.rivals(facts.first_fault_time):
         sentence += " " + _("Each of these announced itself as the coordinator: {names}. If one missed the "
                             "announcement of another by chance, the next run may end differently.",
-                            names=names(rivals))  # fmt: skip
+                            names=names(claimants))  # fmt: skip
         return wrong(
-            sentence, *list(rivals.values())[:2], unless=unread, fix=_("let each server accept the announced winner")
+            sentence, *list(claimants.values())[:2], unless=unread, fix=_("let each server accept the announced winner")
         )
     return wrong(sentence, time=min(facts.first_fault_time, facts.now), unless=unread)
 
@@ -157,5 +157,5 @@ def _never_asks(facts: Facts) -> Conclusion:
 def _recurring_unread(facts: Facts) -> list[Message]:
     """What is sent only when a server starts or dies is no request that recurs every few messages."""
     since = facts.began + QUIET_SECONDS / 3
-    unread = [one for one in facts.unread_peer_messages if since < one.time < facts.first_fault_time]
+    unread = [message for message in facts.unread_peer_messages if since < message.time < facts.first_fault_time]
     return unread if len(unread) > len(facts.servers) else []
