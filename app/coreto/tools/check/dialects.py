@@ -39,13 +39,23 @@ FIELDS: dict[str, tuple[str, ...]] = {
 }
 """The fields of each service in the students' assignment, except `timestamp` and `clock`."""
 WRITES = ("publish", "message")
-STATUSES = {"login": ("sucesso", "erro"), "channel": ("sucesso", "erro"), "publish": ("OK", "erro"),
-            "message": ("OK", "erro")}  # fmt: skip
+STATUSES = {
+    "login": ("sucesso", "erro"),
+    "channel": ("sucesso", "erro"),
+    "publish": ("OK", "erro"),
+    "message": ("OK", "erro"),
+}
+"""The status for success and the status for an error, for each service that has a status."""
 REPLY_DIALECTS: tuple[Values, ...] = (
-    {"replies": {"keys": {"users": "lista", "channels": "lista"}, "success": "success",
-                 "top": ["users", "channels", "message", "status"]}},
+    {
+        "replies": {
+            "keys": {"users": "lista", "channels": "lista"},
+            "success": "success",
+            "top": ["users", "channels", "message", "status"],
+        }
+    },
     *({"replies": {"status": {"sucesso": word, "OK": word}}} for word in ("sucesso", "OK", "ok", "success")),
-)  # fmt: skip
+)
 """Replies that a client may expect instead of those in the assignment."""
 JOINING: Values = {"replies": {"accepted": ["channel_exists"]}}
 """For a client that joins a channel with the request that creates it."""
@@ -97,9 +107,15 @@ def listed_names(reply: Content) -> list[str] | None:
     """Return the names in the first list of a reply, whatever its key and its entries are; None if it has no list."""
     for value in {**reply.data, **reply.fields}.values():
         if isinstance(value, list):
-            rows = (row.values() if isinstance(row, dict) else row if isinstance(row, list) else [row] for row in value)
-            return [name for row in rows for name in row if isinstance(name, str)]
+            return [name for row in value for name in _cells(row) if isinstance(name, str)]
     return None
+
+
+def _cells(row: object) -> list[object]:
+    """Return the values in one entry of a list, which may be a map, a list or a single value."""
+    if isinstance(row, dict):
+        return list(row.values())
+    return row if isinstance(row, list) else [row]
 
 
 def with_synonyms(data: Mapping[str, object]) -> dict[str, object]:
@@ -110,9 +126,10 @@ def with_synonyms(data: Mapping[str, object]) -> dict[str, object]:
 
 def server_name(data: Mapping[Any, Any]) -> str:
     """Return the name in a request to the reference, or an empty string if it has none."""
-    return next(
-        (str(data[key]) for key in ("user", *_REQUEST_SYNONYMS["user"], "server_name", "id") if key in data), ""
-    )
+    for key in ("user", *_REQUEST_SYNONYMS["user"], "server_name", "id"):
+        if key in data:
+            return str(data[key])
+    return ""
 
 
 def coordinator_in(message: Message) -> str:
@@ -144,7 +161,9 @@ def learn(dialect: Requests, request: Content) -> Requests:
     if service not in FIELDS or _is_understood(service, request.data):
         return dialect
     missing_fields = [field for field in FIELDS[service] if field not in request.data]
-    other_keys = [key for key in request.data if isinstance(key, str) and key not in (*FIELDS[service], "timestamp", "clock")]
+    other_keys = [
+        key for key in request.data if isinstance(key, str) and key not in (*FIELDS[service], "timestamp", "clock")
+    ]
     guessed_keys = {key: field for field in missing_fields for key in other_keys if _fits(_FIELDS[field], key)}
     return msgspec.structs.replace(dialect, keys={**guessed_keys, **dialect.keys})
 
@@ -193,18 +212,28 @@ def name_keys(values: Values, publication: Publication, output: str) -> Values:
 
 
 def _reply_words(exchange: Exchange) -> Values:
-    status, keys, top_level_keys, success = dict[str, str](), dict[str, str](), set[str](), ""
+    """Return the table `[replies]` of a dialect: the statuses and keys with which a server's replies differ."""
+    statuses: dict[str, str] = {}
+    list_keys: dict[str, str] = {}
+    top_level_keys: set[str] = set()
+    success_key = ""
     for call in exchange.calls("broker", asked_by_program=False):
-        service, data = body_of(call.asked).service, body_of(call.answer).data if call.answer else {}
-        sent_status = data.get("status")
-        if call.answer and isinstance(sent_status, str) and service in STATUSES and sent_status not in STATUSES[service]:
-            status[STATUSES[service][0] if outcome_of(body_of(call.answer)) else "erro"] = sent_status
-        if service in ("users", "channels") and service not in data:
-            keys.update((service, key) for key, value in data.items() if isinstance(value, list))
-        fields = body_of(call.answer).fields if call.answer else {}
-        top_level_keys |= {key for key in ("users", "channels", "status") if key in fields and key not in data}
-        success = "success" if "success" in {**fields, **data} else success
-    return {"status": status, "keys": keys, "top": sorted(top_level_keys), "success": success}
+        if not call.answer:
+            continue
+        service = body_of(call.asked).service
+        reply = body_of(call.answer)
+        sent_status = reply.data.get("status")
+        if isinstance(sent_status, str) and service in STATUSES and sent_status not in STATUSES[service]:
+            expected_status = STATUSES[service][0] if outcome_of(reply) else "erro"
+            statuses[expected_status] = sent_status
+        if service in ("users", "channels") and service not in reply.data:
+            list_keys.update((service, key) for key, value in reply.data.items() if isinstance(value, list))
+        top_level_keys |= {
+            key for key in ("users", "channels", "status") if key in reply.fields and key not in reply.data
+        }
+        if "success" in reply.fields or "success" in reply.data:
+            success_key = "success"
+    return {"status": statuses, "keys": list_keys, "top": sorted(top_level_keys), "success": success_key}
 
 
 def _wanted_keys(exchange: Exchange) -> Values:
@@ -212,22 +241,30 @@ def _wanted_keys(exchange: Exchange) -> Values:
     keys: dict[str, str] = {}
     for action in exchange.acts("manner"):
         for field in FIELDS.get(action.words["service"], ()):
-            keys |= {key: field for key in _REQUEST_SYNONYMS[field] if f"'{key}'" in action.words["said"] and key != "user"}
+            for key in _REQUEST_SYNONYMS[field]:
+                if f"'{key}'" in action.words["said"] and key != "user":
+                    keys[key] = field
     return {"keys": keys}
 
 
 def _publication_words(exchange: Exchange) -> Values:
+    """Return the table `[publications]` of a dialect: the format, keys and services that a server publishes with."""
     dialect: Values = {"keys": {}, "services": {}}
     for action in exchange.acts("published"):
-        publications = exchange.publications(action.words["token"])
-        for content in (body_of(message) for message in publications if topic_of(message) == action.words["topic"]):
+        token = action.words["token"]
+        for publication in exchange.publications(token):
+            if topic_of(publication) != action.words["topic"]:
+                continue
+            content = body_of(publication)
             fields = content.data | {key: value for key, value in content.fields.items() if key != "data"}
-            text_key = next((key for key, value in fields.items() if action.words["token"] in str(value)), "")
-            if text_key:
-                dialect["format"] = content.encoding
-                dialect["keys"] |= {"message": text_key} if text_key != "message" else {}
-                if content.service not in ("", action.words["service"]):
-                    dialect["services"][action.words["service"]] = content.service
+            text_key = next((key for key, value in fields.items() if token in str(value)), "")
+            if not text_key:
+                continue
+            dialect["format"] = content.encoding
+            if text_key != "message":
+                dialect["keys"]["message"] = text_key
+            if content.service not in ("", action.words["service"]):
+                dialect["services"][action.words["service"]] = content.service
     return dialect
 
 
@@ -240,8 +277,11 @@ def propose(exchange: Exchange) -> str:
     request_dialect = Requests()
     for message in exchange.messages("broker", sent=True, program="client"):
         request_dialect = learn(request_dialect, body_of(message))
-    values: list[Values] = [json.loads(act.words["dialect"]) for act in exchange.happenings
-                            if isinstance(act, Act) and "dialect" in act.words]  # fmt: skip
+    values: list[Values] = [
+        json.loads(entry.words["dialect"])
+        for entry in exchange.happenings
+        if isinstance(entry, Act) and "dialect" in entry.words
+    ]
     values.append({"requests": msgspec.to_builtins(request_dialect)})
     if exchange.acts("copy"):
         values.append({"requests": _wanted_keys(exchange)})

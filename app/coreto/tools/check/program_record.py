@@ -42,7 +42,7 @@ class Message(Happening, frozen=True, kw_only=True, tag="message"):
     connection: str = ""
     withheld: bool = False
     """Whether the checker kept the message instead of forwarding it."""
-    meant: bytes = b""
+    meant: bytes = msgspec.field(default=b"", name="meant")
     """The request with the assignment's names for services and fields, if the program used others."""
 
 
@@ -69,7 +69,7 @@ class Ended(Happening, frozen=True, kw_only=True, tag="ended"):
     """The exit of a program. `reason` is empty if the checker stopped the program on purpose."""
 
     reason: str = ""
-    is_ours: bool = False
+    is_ours: bool = msgspec.field(default=False, name="is_ours")
     """Whether the check's limits or environment may be the cause. Such an exit is no fault of the program."""
 
 
@@ -77,7 +77,8 @@ class Act(Happening, frozen=True, kw_only=True, tag="act"):
     """An action or observation by the checker, recorded for the rules."""
 
     name: str
-    words: dict[str, str] = {}
+    words: dict[str, str] = msgspec.field(default_factory=dict, name="words")
+    """Named values that the rules read, such as the `token` in a test message."""
     evidence: tuple[Message, ...] = ()
 
 
@@ -127,14 +128,19 @@ def content_of(raw: bytes) -> Content:
 def body_of(message: Message) -> Content:
     """Return the content of a message. For a publication, the topic is left out."""
     frames = message.frames or (b"",)
-    return content_of(topic_and_body(frames)[1] if message.hop == "proxy" and len(frames) == 1 else frames[-1])
+    is_single_frame_publication = message.hop == "proxy" and len(frames) == 1
+    return content_of(topic_and_body(frames)[1] if is_single_frame_publication else frames[-1])
 
 
 def meaning_of(message: Message) -> Content:
     """Return the content of a request, with the assignment's names for services and fields."""
     content = content_of(message.meant) if message.meant else body_of(message)
     data = content.data
-    aliased_fields = {field: data[key] for field, keys in ALIASES.items() for key in keys if key in data and field not in data}
+    aliased_fields = {}
+    for field, aliases in ALIASES.items():
+        for alias in aliases:
+            if alias in data and field not in data:
+                aliased_fields[field] = data[alias]
     return Content(content.encoding, content.fields, data | aliased_fields) if aliased_fields else content
 
 
@@ -159,7 +165,7 @@ def number_at(content: Content, key: str = "clock") -> int | None:
 class Exchange(msgspec.Struct, frozen=True):
     """The whole record of a check, in order."""
 
-    happenings: tuple[AnyHappening, ...] = ()
+    happenings: tuple[AnyHappening, ...] = msgspec.field(default=(), name="happenings")
 
     def messages(self, hop: Hop, *, sent: bool, program: str = "") -> list[Message]:
         """Return the messages that programs sent to the role `hop`, for example to the broker. If `sent` is false,
@@ -167,9 +173,7 @@ class Exchange(msgspec.Struct, frozen=True):
         return [
             entry
             for entry in self.happenings
-            if isinstance(entry, Message)
-            and (entry.hop, entry.sent) == (hop, sent)
-            and program in ("", entry.program)
+            if isinstance(entry, Message) and (entry.hop, entry.sent) == (hop, sent) and program in ("", entry.program)
         ]
 
     def calls(self, hop: Hop, *, asked_by_program: bool = True) -> list[Call]:
@@ -201,7 +205,11 @@ class Exchange(msgspec.Struct, frozen=True):
     def topics(self) -> list[str]:
         """Return every prefix that the client has subscribed to since its latest start."""
         since = self.started
-        return [entry.topic for entry in self.happenings if isinstance(entry, Subscribed) and entry.on and entry.time >= since]
+        return [
+            entry.topic
+            for entry in self.happenings
+            if isinstance(entry, Subscribed) and entry.on and entry.time >= since
+        ]
 
     def typed(self) -> list[str]:
         return [entry.text for entry in self.happenings if isinstance(entry, Typed)]

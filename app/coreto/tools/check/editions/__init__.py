@@ -121,7 +121,11 @@ def read_edition(name: str, part: int | None = None) -> Edition:
         if not path.is_file():
             built_in_names = ", ".join(BUILT_IN)
             raise EditionError(
-                _("There is no edition {name}. Choose {known}, or give the path of a file.", name=name, known=built_in_names)
+                _(
+                    "There is no edition {name}. Choose {known}, or give the path of a file.",
+                    name=name,
+                    known=built_in_names,
+                )
             )
         edition = _own(read_toml_file(path, BYTES_MAX), path.stem)
     except TomlError as error:
@@ -162,7 +166,8 @@ def _own(file: TomlFile, name: str) -> Edition:
     file_values = file.values
     base_settings = {key: file_values[key] for key in _Base.__struct_fields__ if key in file_values}
     file.refuse(differences(base_settings, _Base))
-    based_on, without = base_settings.get("based_on"), base_settings.get("without", ())
+    based_on = base_settings.get("based_on")
+    without = base_settings.get("without", ())
     if based_on is not None and str(based_on) not in BUILT_IN:
         file.refuse([(("based_on",), _("based_on must be one of: {known}", known=", ".join(BUILT_IN)))])
     file.refuse(_unknown((("without", index), demand) for index, demand in enumerate(without)))
@@ -186,13 +191,18 @@ def _unknown(demands: Iterable[tuple[Key, str]]) -> Iterator[Difference]:
     known_demands = sorted({demand for name in BUILT_IN for demand in _built_in(name)["demands"]})
     for key, demand in demands:
         if demand not in known_demands:
-            yield key, _("Coreto cannot check a demand named {name}. It knows: {known}", name=printable(demand),
-                         known=", ".join(known_demands))  # fmt: skip
+            problem = _(
+                "Coreto cannot check a demand named {name}. It knows: {known}",
+                name=printable(demand),
+                known=", ".join(known_demands),
+            )
+            yield key, problem
 
 
 def _mistakes(data: dict[str, Any]) -> Iterator[Difference]:
-    """Yield what cannot be meant in values of the right types."""
-    parts, demands = data["parts"], data["demands"]
+    """Yield the mistakes in a file whose values all have the right types."""
+    parts = data["parts"]
+    demands = data["demands"]
     yield from _unknown((("demands", name), name) for name in demands)
     if data.get("formats") == []:
         yield ("formats",), _("formats is empty")
@@ -212,4 +222,6 @@ def _mistakes(data: dict[str, Any]) -> Iterator[Difference]:
 
 
 def _in_language(text: Text) -> str:
-    return text if isinstance(text, str) else text.get(language()) or next(iter(text.values()))
+    if isinstance(text, str):
+        return text
+    return text.get(language()) or next(iter(text.values()))

@@ -59,29 +59,44 @@ def _names_fields(exchange: Exchange) -> Iterator[Finding]:
     requests = _requests(exchange)
     used_services = {body_of(message).service for message in requests}
     for message in requests:
-        service, intended_service = body_of(message).service, _service(message)
+        service = body_of(message).service
+        intended_service = _service(message)
         if intended_service in FIELDS and intended_service not in used_services:
-            sentence = _("The assignment calls this service '{right}', not '{service}'.", right=intended_service,
-                         service=printable(service))  # fmt: skip
+            sentence = _(
+                "The assignment calls this service '{right}', not '{service}'.",
+                right=intended_service,
+                service=printable(service),
+            )
             yield Finding(sentence, (message,), "service")
         elif service not in READERS:
-            sentence = _("The assignment has no service '{service}': the servers of other groups do not know it.",
-                         service=printable(service))  # fmt: skip
+            sentence = _(
+                "The assignment has no service '{service}': the servers of other groups do not know it.",
+                service=printable(service),
+            )
             yield Finding(sentence, (message,), "service", "differs")
         yield from _field_problems(message)
 
 
 def _field_problems(message: Message) -> Iterator[Finding]:
-    service, data = body_of(message).service, body_of(message).data
+    service = body_of(message).service
+    data = body_of(message).data
     for field in FIELDS.get(service, ()):
         if field not in data:
             sent_fields = ", ".join(f"'{printable(key)}'" for key in data) or _("none")
-            sentence = _("'{service}' needs the field '{field}'. Fields that you sent: {there}.", service=service,
-                         field=field, there=sent_fields)  # fmt: skip
+            sentence = _(
+                "'{service}' needs the field '{field}'. Fields that you sent: {there}.",
+                service=service,
+                field=field,
+                there=sent_fields,
+            )
             yield Finding(sentence, (message,), "data")
         elif not isinstance(data[field], str):
-            sentence = _("The field '{field}' of '{service}' must be text, but it is {kind}.", field=field,
-                         service=service, kind=type(data[field]).__name__)  # fmt: skip
+            sentence = _(
+                "The field '{field}' of '{service}' must be text, but it is {kind}.",
+                field=field,
+                service=service,
+                kind=type(data[field]).__name__,
+            )
             yield Finding(sentence, (message,), field)
 
 
@@ -155,8 +170,11 @@ def _rises(exchange: Exchange) -> Iterator[Finding]:
     pairs = [pair for pair in pairwise(calls) if _is_in_order(*pair)] or list(_next_on_connection(calls))
     if not pairs:
         raise NotSeenError
-    for before, after in ((before.asked, after.asked) for before, after in pairs):
-        first, second = number_at(body_of(before)), number_at(body_of(after))
+    for earlier, later in pairs:
+        before = earlier.asked
+        after = later.asked
+        first = number_at(body_of(before))
+        second = number_at(body_of(after))
         if first is not None and second is not None and second <= first:
             sentence = _(
                 "One request had the clock value {first}, and the next one had {second}.", first=first, second=second
@@ -173,7 +191,8 @@ def _rises(exchange: Exchange) -> Iterator[Finding]:
 
 def _is_in_order(before: Call, after: Call) -> bool:
     """Whether one process certainly sent these requests in this order. Two threads with a socket each may overtake."""
-    first, second = before.asked, after.asked
+    first = before.asked
+    second = after.asked
     is_one_process = first.connection.partition(":")[0] == second.connection.partition(":")[0]
     return first.connection == second.connection or (is_one_process and first.withheld)
 
@@ -196,7 +215,8 @@ def _follows_replies(exchange: Exchange) -> Iterator[Finding]:
     has_compared = False
     for before, after in _next_on_connection(calls):
         assert before.answer is not None
-        reply_clock, request_clock = number_at(body_of(before.answer)), number_at(body_of(after.asked))
+        reply_clock = number_at(body_of(before.answer))
+        request_clock = number_at(body_of(after.asked))
         if reply_clock is None or request_clock is None or reply_clock <= (number_at(body_of(before.asked)) or 0):
             continue
         has_compared = True
@@ -224,7 +244,11 @@ def _next_on_connection(calls: list[Call]) -> Iterator[tuple[Call, Call]]:
     for call in calls:
         sender = call.asked.connection.partition(":")[0] if has_connection_per_request else call.asked.connection
         previous_call = last_calls.get(sender)
-        if previous_call is not None and previous_call.answer is not None and previous_call.answer.time < call.asked.time:
+        if (
+            previous_call is not None
+            and previous_call.answer is not None
+            and previous_call.answer.time < call.asked.time
+        ):
             yield previous_call, call
         last_calls[sender] = call
 
@@ -249,7 +273,9 @@ def _follows_publications(exchange: Exchange) -> Iterator[Finding]:
         raise NotDueError  # a bot need not read publications
     for action in exchange.acts("lead shown"):
         publications = exchange.publications(action.words["token"])[:1]
-        later_requests = [request for request in _requests(exchange) if float(action.words["since"]) <= request.time <= action.time]
+        later_requests = [
+            request for request in _requests(exchange) if float(action.words["since"]) <= request.time <= action.time
+        ]
         publication_clock = number_at(body_of(publications[0])) if publications else None
         if publication_clock is None:
             raise NotDueError  # the client reads a format in which the place of the clock is unknown
@@ -323,20 +349,29 @@ C8 = Rule(
 
 
 def _subscribes(exchange: Exchange) -> Iterator[Finding]:
-    logins = [request for request in _requests(exchange) if _service(request) == "login" and request.time >= exchange.started]
+    logins = [
+        request for request in _requests(exchange) if _service(request) == "login" and request.time >= exchange.started
+    ]
     name = meaning_of(logins[-1]).data.get("user") if logins else None
     if not isinstance(name, str):
         raise NotSeenError
-    topics, working = exchange.topics(), exchange.acts("working")[0]
+    topics = exchange.topics()
+    working = exchange.acts("working")[0]
     if not is_covered(name, topics):
         if complaint := COMPLAINT.search(exchange.printed(logins[-1].time, working.time)):
             line = complaint.string[complaint.start() :].partition("\n")[0]
             raise NotSeenError(_("The client reported an error after its login: {line}", line=printable(line, 100)))
         topic_list = ", ".join(map(repr, topics)) or _("nothing")
-        yield Finding(_("You logged in as '{user}', but subscribed to: {there}.", user=printable(name), there=topic_list))
+        yield Finding(
+            _("You logged in as '{user}', but subscribed to: {there}.", user=printable(name), there=topic_list)
+        )
     for action in exchange.acts("joined")[-1:]:
         other_topics = set(topics) - {name, "servers"}
-        if not other_topics and not is_covered(action.words["channel"], topics) and not COMPLAINT.search(action.words["printed"]):
+        if (
+            not other_topics
+            and not is_covered(action.words["channel"], topics)
+            and not COMPLAINT.search(action.words["printed"])
+        ):
             yield Finding(_("The client joined a channel, but did not subscribe to it."))
     for action in exchange.acts("joins by creating"):
         sentence = _("The client joins a channel with 'channel', and gives up if the channel exists already.")
@@ -365,16 +400,28 @@ C9 = Rule(
 def bot_rounds(exchange: Exchange) -> list[list[Message]]:
     """Group the messages of the bot that was watched: each group holds consecutive messages to the same channel."""
     observations = exchange.acts("bot watched")
-    since, until = (float(observations[0].words["since"]), observations[0].time) if observations else (exchange.started, float("inf"))
-    posts = (request for request in _requests(exchange) if _service(request) == "publish" and since <= request.time <= until)
+    since = exchange.started
+    until = float("inf")
+    if observations:
+        since = float(observations[0].words["since"])
+        until = observations[0].time
+    posts = (
+        request for request in _requests(exchange) if _service(request) == "publish" and since <= request.time <= until
+    )
     return [list(burst) for _channel, burst in groupby(posts, lambda request: meaning_of(request).data.get("channel"))]
 
 
 def _goes_round(exchange: Exchange) -> Iterator[Finding]:
-    rounds, bot, observation = bot_rounds(exchange), exchange.acts("bot")[0], exchange.acts("bot watched")[0]
+    rounds = bot_rounds(exchange)
+    bot = exchange.acts("bot")[0]
+    observation = exchange.acts("bot watched")[0]
     burst = int(bot.words["burst"])
     existing_channels = {*bot.words["channels"].split(",")}
-    existing_channels |= {str(meaning_of(request).data.get("channel")) for request in _requests(exchange) if _service(request) == "channel"}
+    existing_channels |= {
+        str(meaning_of(request).data.get("channel"))
+        for request in _requests(exchange)
+        if _service(request) == "channel"
+    }
     for this_round, next_round in zip(rounds, [*rounds[1:], None], strict=False):
         name = meaning_of(this_round[0]).data.get("channel")
         placeholders = {"channel": printable(name), "count": len(this_round)}
@@ -384,10 +431,14 @@ def _goes_round(exchange: Exchange) -> Iterator[Finding]:
             sentence = _("The bot sent {count} messages to '{channel}' and then chose another channel.", **placeholders)
             yield Finding(sentence, (this_round[-1], next_round[0]), "channel")
         if isinstance(name, str) and burst and len(this_round) > ROUNDS_TO_ONE_MAX * burst:
-            sentence = _("The bot sent {count} messages to '{channel}' and never chose another channel.", **placeholders)
+            sentence = _(
+                "The bot sent {count} messages to '{channel}' and never chose another channel.", **placeholders
+            )
             yield Finding(sentence, (this_round[-1],), "channel")
     if observation.words["ended"]:
-        yield Finding(_("The bot must go on for ever. {reason}", reason=observation.words["ended"]), observation.evidence)
+        yield Finding(
+            _("The bot must go on for ever. {reason}", reason=observation.words["ended"]), observation.evidence
+        )
     if len(rounds) < 2:
         raise NotSeenError
 
@@ -410,13 +461,18 @@ C16 = Rule(
 
 def _reads_replies(exchange: Exchange) -> Iterator[Finding]:
     for action in exchange.acts("other replies"):
-        sentence = _("The client does not understand the reply to '{service}'. It works with replies in other words.",
-                     service=printable(_service(action.evidence[0])))  # fmt: skip
+        sentence = _(
+            "The client does not understand the reply to '{service}'. It works with replies in other words.",
+            service=printable(_service(action.evidence[0])),
+        )
         yield Finding(sentence, action.evidence, "status", blocks=False)
-    for action in exchange.acts("exited on reply") if not exchange.acts("joins by creating") else ():
-        if outcome_of(body_of(action.evidence[-1])) is not False:
-            sentence = _("The client stopped after a correct reply to '{service}'. {reason}",
-                         service=printable(_service(action.evidence[0])), reason=action.words["why"])  # fmt: skip
+    for action in exchange.acts("exited on reply"):
+        if not exchange.acts("joins by creating") and outcome_of(body_of(action.evidence[-1])) is not False:
+            sentence = _(
+                "The client stopped after a correct reply to '{service}'. {reason}",
+                service=printable(_service(action.evidence[0])),
+                reason=action.words["why"],
+            )
             yield Finding(sentence, action.evidence, blocks=not exchange.acts("working"))
     if not exchange.acts("working"):
         raise NotSeenError

@@ -33,8 +33,11 @@ def _together(exchange: Exchange, name: str) -> list[Act]:
 
 
 def _reports(exchange: Exchange) -> Iterator[Finding]:
-    action, requests = exchange.acts("listened")[0], exchange.messages("reference", sent=True)
-    heartbeat_names = [server_name(body_of(request).data) for request in requests if body_of(request).service == "heartbeat"]
+    action = exchange.acts("listened")[0]
+    requests = exchange.messages("reference", sent=True)
+    heartbeat_names = [
+        server_name(body_of(request).data) for request in requests if body_of(request).service == "heartbeat"
+    ]
     rank_requests = [request for request in requests if body_of(request).service == "rank"]
     if not requests:
         _require_certainty(action)
@@ -44,8 +47,10 @@ def _reports(exchange: Exchange) -> Iterator[Finding]:
     elif len(set(heartbeat_names)) == len(heartbeat_names):
         sentence = _("No copy of the server sent two heartbeats in {seconds} s.", **action.words)
         yield Finding(sentence, tuple(requests[-1:]), "service", demand="heartbeat", blocks=False)
-    for message in (request for request in requests if body_of(request).service in ("rank", "heartbeat")):
+    for message in requests:
         content = body_of(message)
+        if content.service not in ("rank", "heartbeat"):
+            continue
         for field, demand in (("user", "envelope"), ("clock", "clock-field")):
             if field not in content.data:
                 sentence = _(
@@ -74,8 +79,9 @@ S7 = Rule(
 def _corrects_clock(exchange: Exchange) -> Iterator[Finding]:
     for action in exchange.acts("clock"):
         if abs(float(action.words["after"])) > CLOCK_RIGHT:
-            yield Finding(_("The server's clock was {before} s off, and many messages later still {after} s.",
-                            **action.words))  # fmt: skip
+            yield Finding(
+                _("The server's clock was {before} s off, and many messages later still {after} s.", **action.words)
+            )
         return
     observations = _together(exchange, "time exchanged")
     if observations[0].words["how"] == "other":
@@ -83,7 +89,9 @@ def _corrects_clock(exchange: Exchange) -> Iterator[Finding]:
         yield Finding(sentence, result="differs")
     elif not observations[0].words["how"]:
         _require_certainty(observations[0])
-        requests = [request for request in exchange.messages("reference", sent=True) if body_of(request).service == "clock"]
+        requests = [
+            request for request in exchange.messages("reference", sent=True) if body_of(request).service == "clock"
+        ]
         if requests:
             yield Finding(_("The server asks the reference for the time, and never the coordinator."), (requests[0],))
         else:
@@ -114,8 +122,12 @@ def _elects(exchange: Exchange) -> Iterator[Finding]:
     names = [coordinator_in(message) for message in action.evidence]
     if not names:
         _require_certainty(action)
-        yield Finding(_("The checker killed {killed}. In {seconds} s, no other coordinator was announced on 'servers'.",
-                        **action.words))  # fmt: skip
+        yield Finding(
+            _(
+                "The checker killed {killed}. In {seconds} s, no other coordinator was announced on 'servers'.",
+                **action.words,
+            )
+        )
     elif not names[0]:
         sentence = _("The new coordinator was announced without the field 'coordinator'.")
         yield Finding(sentence, action.evidence, demand="envelope")

@@ -1,6 +1,6 @@
 """How the rules judge the record of one program.
 
-Their function looks at an `Exchange`. It yields a `Finding` for each way in which the program breaks the rule, the
+A rule's function reads an `Exchange`. It yields a `Finding` for each way in which the program breaks the rule, the
 clearest first. It raises `NotSeenError` if the check never reached the situation that the rule is about.
 """
 
@@ -56,16 +56,21 @@ def judge(
     kinds = {"", "bot" if exchange.acts("bot") else "person", "copies" if exchange.acts("several") else ""}
     verdicts: list[ProgramVerdict] = []
     failed_rules: set[str] = set()
-    for rule in (rule for rule in due_rules(rules, edition) if rule.only in kinds):
+    for rule in due_rules(rules, edition):
+        if rule.only not in kinds:
+            continue
         with contextlib.suppress(NotDueError):
             verdict, blocks = _verdict(rule, exchange, edition, failed_rules)
             verdicts.append(verdict)
-            failed_rules |= {rule.number} if blocks else set()
+            if blocks:
+                failed_rules.add(rule.number)
     chosen_verdicts = (verdict for verdict in verdicts if not only or verdict.rule in only)
     return tuple(sorted(chosen_verdicts, key=lambda verdict: int(verdict.rule[1:])))
 
 
-def _verdict(rule: ProgramRule, exchange: Exchange, edition: Edition, failed_rules: set[str]) -> tuple[ProgramVerdict, bool]:
+def _verdict(
+    rule: ProgramRule, exchange: Exchange, edition: Edition, failed_rules: set[str]
+) -> tuple[ProgramVerdict, bool]:
     """Return the verdict, and whether it keeps other rules from being judged."""
     ok_verdict: ProgramVerdict = Verdict(
         rule=rule.number, result="ok", title=_(rule.title), part=parts_of(rule.demands, edition)
@@ -77,10 +82,14 @@ def _verdict(rule: ProgramRule, exchange: Exchange, edition: Edition, failed_rul
         if rule.after and not exchange.acts(rule.after):
             raise NotSeenError
         finding = _worst(rule, exchange, edition)
-        if finding is None and any(rule.number in action.words["rules"].split(",") for action in exchange.acts("untried")):
+        if finding is None and any(
+            rule.number in action.words["rules"].split(",") for action in exchange.acts("untried")
+        ):
             return replace(ok_verdict, result="no verdict", cause=_why_not_seen(exchange)), False
     except NotSeenError as error:
-        return replace(ok_verdict, result="no verdict", cause=str(error) or _why_not_seen(exchange) or _(rule.unseen)), True
+        return replace(
+            ok_verdict, result="no verdict", cause=str(error) or _why_not_seen(exchange) or _(rule.unseen)
+        ), True
     if finding is None:
         return ok_verdict, False
     verdict = replace(

@@ -18,16 +18,18 @@ def _ranks(exchange: Exchange) -> Iterator[Finding]:
     yield from manner_findings(exchange)
     ranks: dict[str, tuple[int, Message]] = {}
     for action in exchange.acts("ranked"):
-        name, answer = action.words["name"], action.evidence[-1]
+        name = action.words["name"]
+        answer = action.evidence[-1]
         rank = number_at(body_of(answer), "rank")
         if rank is None:
             sentence = _("The rank of '{name}' is missing, or is not a whole number.", name=name)
             yield Finding(sentence, (answer,), "rank")
             return
-        earlier_ranking = ranks.get(name)
-        if earlier_ranking is not None and earlier_ranking[0] != rank:
-            sentence = _("'{name}' had rank {former}, and later {rank}.", name=name, former=earlier_ranking[0], rank=rank)
-            yield Finding(sentence, (earlier_ranking[1], answer), "rank")
+        if name in ranks:
+            former_rank, former_answer = ranks[name]
+            if former_rank != rank:
+                sentence = _("'{name}' had rank {former}, and later {rank}.", name=name, former=former_rank, rank=rank)
+                yield Finding(sentence, (former_answer, answer), "rank")
         for other_name, (other_rank, message) in ranks.items():
             if other_rank == rank and other_name != name:
                 sentence = _("'{name}' and '{other}' both got rank {rank}.", name=name, other=other_name, rank=rank)
@@ -60,14 +62,18 @@ def rows_of(reply: Content) -> list[list[object]] | None:
 
 
 def _values(row: object) -> list[object]:
-    values = [*row.keys(), *row.values()] if isinstance(row, dict) else row if isinstance(row, list) else [row]
+    if isinstance(row, dict):
+        values = [*row.keys(), *row.values()]
+    else:
+        values = row if isinstance(row, list) else [row]
     return [value for value in values if isinstance(value, str | int | float)]
 
 
 def _lists(exchange: Exchange) -> Iterator[Finding]:
     for action in exchange.acts("list"):
         reply = body_of(action.evidence[0])
-        rows, entries = rows_of(reply), reply.data.get("list")
+        rows = rows_of(reply)
+        entries = reply.data.get("list")
         if rows is None or not all(any(isinstance(value, int | float) for value in row) for row in rows):
             sentence = _(
                 "'list' must give the name and the rank of each server; it was {found}.", found=printable(entries)
@@ -80,14 +86,18 @@ def _lists(exchange: Exchange) -> Iterator[Finding]:
                 sentence = _("'{name}' is alive, but the reference does not list it.", name=name)
                 yield Finding(sentence, action.evidence, "list")
             if count > 1:
-                yield Finding(_("'{name}' is in the list {count} times.", name=name, count=count), action.evidence, "list")
+                yield Finding(
+                    _("'{name}' is in the list {count} times.", name=name, count=count), action.evidence, "list"
+                )
         if entries is None:
             yield Finding(_("The reply to 'list' has no field 'list' in 'data'."), action.evidence, demand="envelope")
         elif not all(isinstance(row, dict) and {"name", "rank"} <= set(row) for row in entries):
             sentence = _("Other references give each server as a map with 'name' and 'rank'.")
             yield Finding(sentence, action.evidence, "list", "differs")
     for action in exchange.acts("never removed"):
-        sentence = _("'{name}' has sent no heartbeat for {seconds} s, but the reference still lists it.", **action.words)
+        sentence = _(
+            "'{name}' has sent no heartbeat for {seconds} s, but the reference still lists it.", **action.words
+        )
         yield Finding(sentence, action.evidence, "list")
 
 

@@ -128,7 +128,9 @@ def due_rules(rules: Iterable[Rule[J_co]], edition: Edition) -> list[Rule[J_co]]
     """Return the rules that have a demand in this edition, and the advice that belongs to them."""
     applicable: dict[str, Rule[J_co]] = {}
     for rule in rules:
-        is_advice = not rule.demands and applicable.keys() >= set(rule.needs) and rule.advice_for in ("", *edition.demands)
+        is_advice = (
+            not rule.demands and applicable.keys() >= set(rule.needs) and rule.advice_for in ("", *edition.demands)
+        )
         if (is_advice or edition.demands.keys() & set(rule.demands)) and rule.unless not in edition.demands:
             applicable[rule.number] = rule
     return list(applicable.values())

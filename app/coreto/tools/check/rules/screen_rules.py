@@ -32,25 +32,31 @@ def is_shown(output: str, action: Act) -> bool:
 
 def _shows(exchange: Exchange) -> Iterator[Finding]:
     test_messages = exchange.acts("said")
-    first, last = test_messages[0], test_messages[-1]
+    first = test_messages[0]
+    last = test_messages[-1]
     if shown_messages := [action for action in test_messages if is_shown(_printed_after(exchange, action), action)]:
-        output, text = _printed_after(exchange, shown_messages[0]), shown_messages[0].words["text"]
+        output = _printed_after(exchange, shown_messages[0])
+        text = shown_messages[0].words["text"]
         if missing_words := [word for word in text.split() if word not in output]:
             sentence = _("The message appeared without '{missing}'.", missing=missing_words[0])
             yield Finding(sentence, _about(exchange, shown_messages[0]), result="fragile")
         return
-    output, evidence = _printed_after(exchange, first), _about(exchange, first)
+    output = _printed_after(exchange, first)
+    evidence = _about(exchange, first)
     for action in exchange.acts("understood"):
         if action.words["format"] != "msgpack":
-            sentence = _("The client cannot read a publication in MessagePack. It shows one in this format: {format}.",
-                         format=action.words["format"])  # fmt: skip
+            sentence = _(
+                "The client cannot read a publication in MessagePack. It shows one in this format: {format}.",
+                format=action.words["format"],
+            )
             yield Finding(sentence, evidence, demand="format", blocks=False)
         else:
             yield Finding(
                 _("The client shows publications only with its own names for their fields."), result="differs"
             )
         return
-    user, token = last.words["user"], last.words["token"]
+    user = last.words["user"]
+    token = last.words["token"]
     line = next((line for line in _printed_after(exchange, last).splitlines() if token in line), "")
     if is_raw(output):
         yield Finding(_("The client printed the bytes of a publication without decoding them."), evidence)
@@ -60,8 +66,12 @@ def _shows(exchange: Exchange) -> Iterator[Finding]:
         text = _one_line(last.words["text"])
         yield Finding(_("{user} wrote '{text}', but the message did not appear.", user=user, text=text), evidence)
     else:
-        raise NotSeenError(_("The client showed no publication, in none of the formats that Coreto knows. The "
-                             "assignment leaves that format open: try the client with its own server."))  # fmt: skip
+        raise NotSeenError(
+            _(
+                "The client showed no publication, in none of the formats that Coreto knows. The "
+                "assignment leaves that format open: try the client with its own server."
+            )
+        )
 
 
 def _printed_after(exchange: Exchange, action: Act) -> str:
@@ -108,7 +118,9 @@ def _compares_topics(exchange: Exchange) -> Iterator[Finding]:
             topic=action.words["topic"],
         )
         yield Finding(sentence, _about(exchange, action))
-    if not any(next_message.words["token"] in exchange.printed(action.time) for next_message in exchange.acts("after aside")):
+    if not any(
+        next_message.words["token"] in exchange.printed(action.time) for next_message in exchange.acts("after aside")
+    ):
         raise NotSeenError  # until the next message for the user appears, this one may still arrive
 
 
@@ -133,7 +145,9 @@ C11 = Rule(
 def _tells_errors(exchange: Exchange) -> Iterator[Finding]:
     action = exchange.acts("refused")[-1]
     output = exchange.printed(action.evidence[0].time, action.time).replace(action.words["text"], "")
-    if not COMPLAINT.search(output) and not any(word in output for word in action.words["reason"].split() if len(word) > 6):
+    if not COMPLAINT.search(output) and not any(
+        word in output for word in action.words["reason"].split() if len(word) > 6
+    ):
         yield Finding(_("The server refused a message, and the user was not told."), action.evidence, "status")
     if action.words["ended"]:
         sentence = _("The client stopped after the reply 'erro'. {reason}", reason=action.words["ended"])
@@ -196,7 +210,8 @@ def _does_things_once(exchange: Exchange) -> Iterator[Finding]:
     later_requests = _after_unanswered(exchange)
     withheld_request = next((message for message in exchange.messages("broker", sent=True) if message.withheld), None)
     if later_requests and withheld_request is not None:
-        first, second = body_of(withheld_request), body_of(later_requests[0])
+        first = body_of(withheld_request)
+        second = body_of(later_requests[0])
         is_same = first.service == second.service and first.data.get("message") == second.data.get("message")
         if is_same and (first.data.get("id") is None or first.data.get("id") != second.data.get("id")):
             sentence = _(

@@ -35,11 +35,12 @@ def _answers_everything(exchange: Exchange) -> Iterator[Finding]:
         yield Finding(_with_end(sentence, action), action.evidence, demand=demand, blocks=not exchange.acts("working"))
     for action in exchange.acts("no reply to nonsense"):
         service = body_of(action.evidence[0]).service
-        sentence = (
-            _("There was no reply to bytes that are not a request.")
-            if not service
-            else _("There was no reply to '{service}' without its fields, or to an unknown service.", service=service)
-        )
+        if service:
+            sentence = _(
+                "There was no reply to '{service}' without its fields, or to an unknown service.", service=service
+            )
+        else:
+            sentence = _("There was no reply to bytes that are not a request.")
         yield Finding(_with_end(sentence, action), action.evidence, result="fragile")
     if not exchange.acts("disturbed") and not exchange.acts("rejected"):
         _answered(exchange)
@@ -47,7 +48,9 @@ def _answers_everything(exchange: Exchange) -> Iterator[Finding]:
 
 def _with_end(sentence: str, action: Act) -> str:
     exit_reason = action.words["ended"]
-    return f"{sentence} " + _("The program exited: {reason}", reason=exit_reason) if exit_reason else sentence
+    if not exit_reason:
+        return sentence
+    return f"{sentence} " + _("The program exited: {reason}", reason=exit_reason)
 
 
 S1 = Rule(
@@ -72,8 +75,10 @@ def manner_findings(exchange: Exchange) -> Iterator[Finding]:
         yield Finding(sentence, action.evidence, "status", blocks=action.words["service"] != "message")
     for action in exchange.acts("manner"):
         if action.words["names"]:
-            sentence = _("The program accepts '{service}' only with fields that the assignment does not have: {said}",
-                         **action.words)  # fmt: skip
+            sentence = _(
+                "The program accepts '{service}' only with fields that the assignment does not have: {said}",
+                **action.words,
+            )
             yield Finding(sentence, action.evidence, demand="envelope", blocks=False)
     for call, reply in _answered(exchange):
         if reply.encoding == "json":
@@ -88,7 +93,8 @@ def manner_findings(exchange: Exchange) -> Iterator[Finding]:
 def _uses_statuses(exchange: Exchange) -> Iterator[Finding]:
     yield from manner_findings(exchange)
     for action in exchange.acts("listed"):
-        service, reply = action.words["service"], body_of(action.evidence[-1])
+        service = action.words["service"]
+        reply = body_of(action.evidence[-1])
         names = next((reply.data[key] for key in (service, "users") if key in reply.data), None)
         if action.words["name"] not in (listed_names(reply) or ()):
             sentence = _("'{name}' was accepted, but is missing from the reply to '{service}'.", **action.words)
@@ -97,14 +103,22 @@ def _uses_statuses(exchange: Exchange) -> Iterator[Finding]:
             sentence = _("The reply to '{service}' has its list under another name.", service=service)
             yield Finding(sentence, action.evidence, "data", blocks=False)
         elif not isinstance(names, list) or not all(isinstance(name, str) for name in names):
-            sentence = _("Other servers answer '{service}' with a list of names; this one returned {found}.",
-                         service=service, found=printable(names))  # fmt: skip
+            sentence = _(
+                "Other servers answer '{service}' with a list of names; this one returned {found}.",
+                service=service,
+                found=printable(names),
+            )
             yield Finding(sentence, action.evidence, service, "differs")
     for call, reply in _answered(exchange):
-        service, status = body_of(call.asked).service, reply.data.get("status")
+        service = body_of(call.asked).service
+        status = reply.data.get("status")
         if service in STATUSES and status not in STATUSES[service]:
-            sentence = _("The status of '{service}' was {status}. It must be '{good}' or 'erro'.", service=service,
-                         status=repr(status), good=STATUSES[service][0])  # fmt: skip
+            sentence = _(
+                "The status of '{service}' was {status}. It must be '{good}' or 'erro'.",
+                service=service,
+                status=repr(status),
+                good=STATUSES[service][0],
+            )
             yield Finding(sentence, call.evidence, "status", blocks=False)
     if not exchange.acts("working"):
         raise NotSeenError
@@ -125,16 +139,25 @@ S2 = Rule(
 
 def _stamps_replies(exchange: Exchange) -> Iterator[Finding]:
     for call, reply in _answered(exchange):
-        request_clock, reply_clock, evidence = number_at(body_of(call.asked)), number_at(reply), call.evidence
+        request_clock = number_at(body_of(call.asked))
+        reply_clock = number_at(reply)
+        evidence = call.evidence
         if "timestamp" not in {**reply.fields, **reply.data}:
             yield Finding(_("A reply had no 'timestamp'."), evidence, "timestamp", demand="timestamp")
         if reply_clock is None:
             sentence = _("In a reply, 'clock' was missing or was not a whole number.")
             yield Finding(sentence, evidence, "clock", demand="clock-field")
         elif request_clock is not None and reply_clock <= request_clock:
-            sentence = _("The clock value was {asked} in the request and {got} in the reply. In the reply it must be "
-                         "at least {least}.", asked=request_clock, got=reply_clock, least=request_clock + 1)  # fmt: skip
-            yield Finding(sentence, evidence, "clock", demand="clock-send" if reply_clock == request_clock else "clock-receive")
+            sentence = _(
+                "The clock value was {asked} in the request and {got} in the reply. In the reply it must be "
+                "at least {least}.",
+                asked=request_clock,
+                got=reply_clock,
+                least=request_clock + 1,
+            )
+            yield Finding(
+                sentence, evidence, "clock", demand="clock-send" if reply_clock == request_clock else "clock-receive"
+            )
     for action in exchange.acts("published"):
         for message in _delivered(exchange, action, action.words["token"]):
             if body_of(message).fields and b"clock" not in message.frames[-1]:
@@ -180,18 +203,27 @@ S4 = Rule(
 
 def _delivered(exchange: Exchange, action: Act, token: str) -> list[Message]:
     """Return the publications of a message that reach the subscribers of its topic."""
-    return [publication for publication in exchange.publications(token) if matches(action.words["topic"].encode(), publication.frames[0])]
+    return [
+        publication
+        for publication in exchange.publications(token)
+        if matches(action.words["topic"].encode(), publication.frames[0])
+    ]
 
 
 def _publishes(exchange: Exchange) -> Iterator[Finding]:
     for action in exchange.acts("published"):
-        topic, user, tokens = action.words["topic"], action.words["user"], action.words["tokens"].split(",")
+        topic = action.words["topic"]
+        user = action.words["user"]
+        tokens = action.words["tokens"].split(",")
         demand = "direct" if action.words["service"] == "message" else "publish"
         delivered = [publications[0] for token in tokens if (publications := _delivered(exchange, action, token))]
         misrouted = [publication for publication in exchange.publications(tokens[-1]) if topic in topic_of(publication)]
         if not delivered and misrouted:
-            sentence = _("A message to '{topic}' was published on the topic '{found}'.", topic=topic,
-                         found=printable(topic_of(misrouted[0])))  # fmt: skip
+            sentence = _(
+                "A message to '{topic}' was published on the topic '{found}'.",
+                topic=topic,
+                found=printable(topic_of(misrouted[0])),
+            )
             yield Finding(sentence, (misrouted[0],), demand=demand, blocks=demand == "publish")
         elif len(delivered) <= len(tokens) / 2:
             sentence = _("Messages to '{topic}' were accepted, but not published on that topic.", topic=topic)
@@ -224,8 +256,15 @@ def _publishes_all(exchange: Exchange) -> Iterator[Finding]:
     tokens = action.words["tokens"].split(",")
     lost_numbers = [number for number, token in enumerate(tokens, 1) if not _delivered(exchange, action, token)]
     if lost_numbers:
-        yield Finding(_("{lost} of {count} messages that were answered with 'OK' were never published. The first one "
-                        "is number {number}.", lost=len(lost_numbers), count=len(tokens), number=lost_numbers[0]))  # fmt: skip
+        yield Finding(
+            _(
+                "{lost} of {count} messages that were answered with 'OK' were never published. The first one "
+                "is number {number}.",
+                lost=len(lost_numbers),
+                count=len(tokens),
+                number=lost_numbers[0],
+            )
+        )
 
 
 S6 = Rule(
@@ -252,12 +291,17 @@ def _remembers(exchange: Exchange) -> Iterator[Finding]:
         reason = action.words["doubt"]
         raise NotSeenError(_("The program lacks something that it has in its container: {reason}", reason=reason))
     if lost_kind == "messages":
-        sentence = _("The server was stopped and started again. After that, the messages were neither in 'history' nor "
-                     "in its files.")  # fmt: skip
+        sentence = _(
+            "The server was stopped and started again. After that, the messages were neither in 'history' nor "
+            "in its files."
+        )
         yield Finding(sentence, demand="message-storage")
     elif lost_kind:
-        sentence = _("The server was stopped and started again. After that, '{name}' was missing from '{service}'.",
-                     name=action.words["user" if lost_kind == "users" else "channel"], service=lost_kind)  # fmt: skip
+        sentence = _(
+            "The server was stopped and started again. After that, '{name}' was missing from '{service}'.",
+            name=action.words["user" if lost_kind == "users" else "channel"],
+            service=lost_kind,
+        )
         yield Finding(sentence, action.evidence[1:], lost_kind)
 
 
@@ -285,8 +329,11 @@ def _keeps_private(exchange: Exchange) -> Iterator[Finding]:
     topic = actions[0].words["topic"]
     for message in exchange.publications(actions[0].words["token"]):
         if topic not in topic_of(message):
-            sentence = _("A direct message for '{topic}' was also published on '{found}'.", topic=topic,
-                         found=printable(topic_of(message)))  # fmt: skip
+            sentence = _(
+                "A direct message for '{topic}' was also published on '{found}'.",
+                topic=topic,
+                found=printable(topic_of(message)),
+            )
             yield Finding(sentence, (message,))
 
 

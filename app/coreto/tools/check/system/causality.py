@@ -6,6 +6,7 @@ from bisect import bisect
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from itertools import pairwise
+from typing import NamedTuple
 
 from coreto.tools.capture.meaning.content import Message, is_counter
 from coreto.tools.capture.meaning.lamport import OVERTAKEN_MAX
@@ -18,11 +19,17 @@ from coreto.tools.check.system.traffic import MARK, marks_in
 
 ECHOES_MIN = 3
 
-Pair = tuple[Message, Message]
+
+class Pair(NamedTuple):
+    """Two messages whose logical clocks are compared."""
+
+    earlier: Message
+    later: Message
 
 
 def is_clock_guessed(facts: Facts) -> bool:
-    """A number that replies merely repeat may number the requests, unless its key says otherwise."""
+    """Whether it is uncertain which field is the logical clock. A number that replies merely repeat may be a request's
+    sequence number, unless its key says otherwise."""
     clocks = (facts.meaning.clock(message.wire) for message in facts.clocked)
     is_named = any(leaf and says("logical clock", leaf.key) for leaf in clocks)
     return not is_named and bool(with_unclear_clock(facts) or echoed_clock(facts) or _may_number_requests(facts))
@@ -41,19 +48,24 @@ def _may_number_requests(facts: Facts) -> bool:
 def with_unclear_clock(facts: Facts) -> list[Message]:
     """Return the messages with numbers of which none is known to be the clock, if a program has sent many of them."""
     messages = [message for message in facts.clocked if message.is_transparent]
-    unclear_messages = [message for message in messages if facts.clock_of(message) is None and may_have_clock(facts, message)]
+    unclear_messages = [
+        message for message in messages if facts.clock_of(message) is None and may_have_clock(facts, message)
+    ]
     totals = Counter((message.author, message.pattern) for message in messages)
     counts = Counter((message.author, message.pattern) for message in unclear_messages)
-    return unclear_messages if any(count > max(2, totals[kind] / 10) for kind, count in counts.items()) else []
+    is_frequent = any(count > max(2, totals[kind] / 10) for kind, count in counts.items())
+    return unclear_messages if is_frequent else []
 
 
 def jumps(facts: Facts) -> list[Pair]:
     """Return each received message that was ahead of its receiver's clock, with the next message of that receiver."""
     pairs = [pair for pair in _caused(facts) if have_clocks(facts, pair) and not _is_quoted(facts, pair)]
     pairs += [pair for bot in facts.bots for pair in after_publications(facts, bot)]
-    previous_message = {second: first for first, second in in_sequence(facts) if have_clocks(facts, (first, second))}
+    previous_message = {pair.later: pair.earlier for pair in in_sequence(facts) if have_clocks(facts, pair)}
     return [
-        (received, sent) for received, sent in pairs if sent not in previous_message or not rises(facts, (received, previous_message[sent]))
+        Pair(received, sent)
+        for received, sent in pairs
+        if sent not in previous_message or not rises(facts, Pair(received, previous_message[sent]))
     ]
 
 
@@ -66,10 +78,11 @@ def may_have_clock(facts: Facts, message: Message) -> bool:
         if not (leaf.is_listed or says("other number", leaf.key) or leaf in message.content.times)
     ]
     numbers = [leaf for leaf in candidate_leaves if is_counter(leaf.value) or str(leaf.value).isdigit()]
-    has_number = len(numbers) > any(str(leaf.value) == kind for leaf in numbers)
-    return has_number or any(
-        says("logical clock", key) for leaf in message.leaves for key in leaf.path[-2:] if leaf.value and key != kind
-    )
+    has_numeric_kind = any(str(leaf.value) == kind for leaf in numbers)
+    if len(numbers) > (1 if has_numeric_kind else 0):
+        return True
+    keys = (key for leaf in message.leaves if leaf.value for key in leaf.path[-2:])
+    return any(says("logical clock", key) for key in keys if key != kind)
 
 
 def have_clocks(facts: Facts, pair: Pair) -> bool:
@@ -77,7 +90,7 @@ def have_clocks(facts: Facts, pair: Pair) -> bool:
 
 
 def rises(facts: Facts, pair: Pair) -> bool:
-    return (facts.clock_of(pair[0]) or 0) < (facts.clock_of(pair[1]) or 0)
+    return (facts.clock_of(pair.earlier) or 0) < (facts.clock_of(pair.later) or 0)
 
 
 def after_publications(facts: Facts, bot: str) -> Iterator[Pair]:
@@ -85,16 +98,24 @@ def after_publications(facts: Facts, bot: str) -> Iterator[Pair]:
     subscriptions late, so a request that stays behind counts only if the bot had printed the publication."""
     print_times = {mark: entry.time for entry in reversed(facts.log(bot)) for mark in MARK.findall(entry.text)}
     sent_marks = {call.mark for call in facts.calls_for("publish")}
-    deliveries = [message for message in facts.deliveries if message.receiver == bot and sent_marks.intersection(marks_in(message))]
+    deliveries = [
+        message
+        for message in facts.deliveries
+        if message.receiver == bot and sent_marks.intersection(marks_in(message))
+    ]
     for earlier_call, next_call in pairwise(facts.bots[bot]):
         if (request_clock := facts.clock_of(earlier_call.request)) is None or facts.clock_of(next_call.request) is None:
             continue
         far_ahead = max(request_clock, facts.clock_of(earlier_call.reply) or 0) + CLOCK_LEAD / 2
-        first, last = (bisect(deliveries, call.request.number, key=lambda message: message.number) for call in (earlier_call, next_call))
-        for message in (message for message in deliveries[first:last] if (facts.clock_of(message) or 0) > far_ahead):
-            printed_at = max(print_times.get(mark, NEVER) for mark in sent_marks.intersection(marks_in(message)))
-            if rises(facts, (message, next_call.request)) or printed_at + READ_SECONDS < next_call.time:
-                yield message, next_call.request
+        first = bisect(deliveries, earlier_call.request.number, key=lambda message: message.number)
+        last = bisect(deliveries, next_call.request.number, key=lambda message: message.number)
+        for delivery in deliveries[first:last]:
+            if (facts.clock_of(delivery) or 0) <= far_ahead:
+                continue
+            printed_at = max(print_times.get(mark, NEVER) for mark in sent_marks.intersection(marks_in(delivery)))
+            pair = Pair(delivery, next_call.request)
+            if rises(facts, pair) or printed_at + READ_SECONDS < next_call.time:
+                yield pair
                 break
 
 
@@ -104,8 +125,8 @@ def echoed_clock(facts: Facts) -> Pair | None:
     pairs_by_sender: dict[str, list[Pair]] = defaultdict(list)
     exempt_sender = "" if facts.has_fixed_names else facts.reference
     for pair in _caused(facts):
-        if pair[1].wire.request and pair[1].sender != exempt_sender and have_clocks(facts, pair):
-            pairs_by_sender[pair[1].sender].append(pair)
+        if pair.later.wire.request and pair.later.sender != exempt_sender and have_clocks(facts, pair):
+            pairs_by_sender[pair.later.sender].append(pair)
     for pairs in pairs_by_sender.values():
         values = [facts.clock_of(request) or 0 for request, _reply in pairs]
         is_echo = values == [facts.clock_of(reply) for _request, reply in pairs]
@@ -121,9 +142,9 @@ def in_sequence(facts: Facts) -> Iterator[Pair]:
         if message.sender == message.author and (message.pattern == "reply" or message.sender in facts.bots):
             connections[message.wire.connection, message.sender].append(message)
     for messages in connections.values():
-        yield from (
-            (first, second) for first, second in pairwise(messages) if first.body != second.body or first.pattern == "reply"
-        )
+        for first, second in pairwise(messages):
+            if first.body != second.body or first.pattern == "reply":
+                yield Pair(first, second)
 
 
 def setbacks(facts: Facts) -> list[Pair]:
@@ -131,12 +152,12 @@ def setbacks(facts: Facts) -> list[Pair]:
     from a cache has its old value."""
     send_counts = Counter((message.sender, message.body) for message in facts.clocked)
     return [
-        (first, second)
-        for first, second in in_sequence(facts)
-        if second.wire.sender_socket == "REP"
-        and send_counts[second.sender, second.body] == 1
-        and have_clocks(facts, (first, second))
-        and (facts.clock_of(first) or 0) - (facts.clock_of(second) or 0) >= OVERTAKEN_MAX
+        pair
+        for pair in in_sequence(facts)
+        if pair.later.wire.sender_socket == "REP"
+        and send_counts[pair.later.sender, pair.later.body] == 1
+        and have_clocks(facts, pair)
+        and (facts.clock_of(pair.earlier) or 0) - (facts.clock_of(pair.later) or 0) >= OVERTAKEN_MAX
     ]
 
 
@@ -153,8 +174,8 @@ def against_highest(facts: Facts, messages: list[Message]) -> list[Pair]:
         seen_bodies.add((message.sender, message.body))
         incarnation = message.sender, bisect(starts[message.sender], message.time)
         if highest_so_far := highest_by_incarnation.get(incarnation):
-            pairs.append((highest_so_far, message))
-        if highest_so_far is None or rises(facts, (highest_so_far, message)):
+            pairs.append(Pair(highest_so_far, message))
+        if highest_so_far is None or rises(facts, Pair(highest_so_far, message)):
             highest_by_incarnation[incarnation] = message
     return pairs
 
@@ -166,28 +187,32 @@ def in_turn(facts: Facts) -> Iterator[Pair]:
     for message in facts.clocked:
         if message.sender == message.author and (request := message.wire.request) is not None:
             previous_reply = last_replies.get((message.sender, message.wire.port))
-            if previous_reply and previous_reply.wire.connection != message.wire.connection and previous_reply.number < request.number:
-                yield previous_reply, message
+            if (
+                previous_reply
+                and previous_reply.wire.connection != message.wire.connection
+                and previous_reply.number < request.number
+            ):
+                yield Pair(previous_reply, message)
             last_replies[message.sender, message.wire.port] = message
 
 
 def asked_and_published(facts: Facts) -> Iterator[Pair]:
+    """Yield each of the check's requests to publish, and the publication that the same server made of it."""
     for server in facts.servers:
         for served_call in facts.answered(server):
-            if (
-                served_call.call.mark
-                and served_call.call.purpose == "publish"
-                and (post := facts.post_of(served_call.call))
-                and post.sender == server
-            ):
-                yield served_call.request, post
+            call = served_call.call
+            if not call.mark or call.purpose != "publish":
+                continue
+            post = facts.post_of(call)
+            if post and post.sender == server:
+                yield Pair(served_call.request, post)
 
 
 def posts_in_turn(facts: Facts) -> Iterator[Pair]:
     """Yield each two publications of a server, if the second was asked for after the first had left."""
     for (_first_request, first_post), (second_request, second_post) in pairwise(asked_and_published(facts)):
         if first_post.wire.connection == second_post.wire.connection and first_post.number < second_request.number:
-            yield first_post, second_post
+            yield Pair(first_post, second_post)
 
 
 def published_and_answered(facts: Facts) -> Iterator[Pair]:
@@ -199,43 +224,46 @@ def published_and_answered(facts: Facts) -> Iterator[Pair]:
         if message in posts or ((leaf := facts.meaning.clock(message.wire)) and len(leaf.path) == 1):
             for text in message.texts:
                 carriers[message.sender, text].append(message)
-    for server, served in facts.served.items():
-        for one in served:
-            if one.call.mark and one.call.text and one.reply and (own := carriers.get((server, one.call.text))):
-                yield (
-                    next((message for message in own if facts.clock_of(message) == facts.clock_of(one.reply)), own[0]),
-                    one.reply,
-                )
+    for server, served_calls in facts.served.items():
+        for served_call in served_calls:
+            call = served_call.call
+            reply = served_call.reply
+            publications = carriers.get((server, call.text))
+            if call.mark and call.text and reply and publications:
+                with_same_clock = (post for post in publications if facts.clock_of(post) == facts.clock_of(reply))
+                yield Pair(next(with_same_clock, publications[0]), reply)
 
 
 def _is_quoted(facts: Facts, pair: Pair) -> bool:
     """Whether the first clock value is nested deeper than the second, and so belongs to a quoted message."""
     paths = [leaf.path for message in pair if (leaf := facts.meaning.clock(message.wire))]
-    first, second = (sum(key != "data" for key in path) for path in paths)
-    return first > second
+    earlier_depth, later_depth = (sum(key != "data" for key in path) for path in paths)
+    return earlier_depth > later_depth
 
 
 def _caused(facts: Facts) -> Iterator[Pair]:
     """Yield each message that a program had certainly read before it made the second one."""
     for served_calls in facts.served.values():
-        yield from ((served_call.request, served_call.reply) for served_call in served_calls if served_call.reply)
+        yield from (Pair(served.request, served.reply) for served in served_calls if served.reply)
     for request in (*facts.peer_requests, *facts.reference_requests):
-        yield from ((request, reply) for reply in facts.replies_to([request]))
+        yield from (Pair(request, reply) for reply in facts.replies_to([request]))
     for server, requests in facts.to_reference.items():
         served_calls = facts.answered(server)
         for reply in facts.replies_to(requests):
-            later_reply = next((served_call.reply for served_call in served_calls if served_call.request.time > reply.time + READ_SECONDS), None)
+            read_at = reply.time + READ_SECONDS
+            later_reply = next((served.reply for served in served_calls if served.request.time > read_at), None)
             if later_reply and facts.next_fault(reply.time) > later_reply.time:
-                yield reply, later_reply
+                yield Pair(reply, later_reply)
     for calls in facts.bots.values():
         yield from _in_lockstep(calls)
 
 
 def _in_lockstep(calls: list[Call]) -> Iterator[Pair]:
-    """A DEALER socket need not wait for a reply, but a bot that never fails to do so does wait."""
+    """Yield each reply to a bot, and the bot's next request if it waited for that reply. A DEALER socket need not wait,
+    but a bot whose requests always follow the replies does."""
     pairs = [(call.request, call.reply, next_call.request) for call, next_call in pairwise(calls) if call.reply]
     always_waits = all(reply.number < request.number for _earlier, reply, request in pairs)
     for earlier_request, reply, request in pairs:
         has_waited = reply.number < request.number and (always_waits or request.wire.sender_socket == "REQ")
         if has_waited and reply.wire.connection == request.wire.connection and earlier_request.body != request.body:
-            yield reply, request
+            yield Pair(reply, request)

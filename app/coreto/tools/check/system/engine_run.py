@@ -29,10 +29,15 @@ from coreto.tools.compose.link_faults import Overwrite
 from coreto.tools.compose.plan import Container, Limits
 from coreto.tools.compose.run import Run
 
-BUILD_SECONDS, START_SECONDS, RUN_SECONDS = 900.0, 300.0, 900.0
+BUILD_SECONDS = 900.0
+START_SECONDS = 300.0
+RUN_SECONDS = 900.0
 PATHS_MAX = 12
 """Maximum files that are read one by one from a container; if it has written more, their folders are read."""
-PROTOS_MAX, PROTO_BYTES_MAX = 50, 1 << 20
+PROTOS_MAX = 50
+PROTO_BYTES_MAX = 1 << 20
+DRAINED_MESSAGES_MAX = 10_000
+"""Publications that a subscriber of the check discards after each pause."""
 CONNECT_SECONDS = 3.0
 """Extra time for the first reply on a new connection."""
 
@@ -59,8 +64,8 @@ def record_system(
     stop: threading.Event,
     teacher_corrections: Corrections = NO_CORRECTIONS,
 ) -> Record:
-    """Build, start, use and break a project. Whatever prevents that is in the record's `trouble`. The steps follow
-    the `teacher_corrections`'s corrections too."""
+    """Build and start a project, use it, and inject faults. Whatever prevents that is in the record's `trouble`. The
+    steps follow the teacher's corrections too."""
     record = Record(edition=setup.edition, teacher=teacher_corrections)
     limits = Limits(
         memory_mib=setup.memory_mib,
@@ -69,7 +74,8 @@ def record_system(
         run_seconds=RUN_SECONDS,
     )
     listeners: list[Recording] = []
-    started_at, is_finished = time.monotonic(), False
+    started_at = time.monotonic()
+    is_finished = False
 
     def forward_fault(event: object) -> None:
         for listener in listeners:
@@ -81,7 +87,8 @@ def record_system(
             record.members = [_member(container) for container in run.containers.values()]
             record.protos = _protos(run.folder)
             corrections_file = (run.folder / setup.file).parent / CORRECTIONS_FILE
-            record.corrections = read_corrections(corrections_file if setup.file and corrections_file.is_file() else run.folder)
+            has_own_corrections = setup.file and corrections_file.is_file()
+            record.corrections = read_corrections(corrections_file if has_own_corrections else run.folder)
             run.build(_reporter(report_progress, stop), report_progress)
             record.build_seconds = time.monotonic() - started_at
             run.observer = recording = Recording(record)
@@ -129,7 +136,7 @@ def _protos(folder: Path) -> dict[str, bytes]:
 
 
 class _Stage:
-    """A `Run`, as the course uses it."""
+    """The `Stage` on which the steps work, implemented by a `Run` on a container engine."""
 
     def __init__(self, run: Run, recording: Recording, stop: threading.Event) -> None:
         self._stop = stop
@@ -150,7 +157,7 @@ class _Stage:
         if self._run.ended.wait(seconds):
             raise ComposeError(self._run.end_reason)
         for subscriber in self._subscribers:
-            for _message in range(10_000):
+            for _message in range(DRAINED_MESSAGES_MAX):
                 if not subscriber.poll(0):
                     break
                 subscriber.recv_multipart()
@@ -163,7 +170,8 @@ class _Stage:
 
     def ask(self, target: Target, frames: Sequence[bytes], seconds: float) -> bool:
         if target not in self._sockets:
-            self._sockets[target] = self._connect(zmq.REQ if target.socket == "REQ" else zmq.DEALER, *target[:2])
+            socket_type = zmq.REQ if target.socket == "REQ" else zmq.DEALER
+            self._sockets[target] = self._connect(socket_type, target.host, target.port)
             seconds += CONNECT_SECONDS
         socket = self._sockets[target]
         socket.send_multipart(frames)
@@ -184,11 +192,15 @@ class _Stage:
             case "kill":
                 self._run.kill(name)
             case "stop":
-                self._run.stop(name, *(other_name for other_name in others if other_name != name and self._run.state(other_name) == "running"))
+                running = [other for other in others if other != name and self._run.state(other) == "running"]
+                self._run.stop(name, *running)
             case "restart":
                 self._run.restart(name)
             case "cut":
-                self._run.inject([Partition(*way) for other in others for way in ((name, other), (other, name))])
+                partitions = []
+                for other in others:
+                    partitions += [Partition(name, other), Partition(other, name)]
+                self._run.inject(partitions)
             case "heal":
                 self._run.heal()
         return True

@@ -45,15 +45,21 @@ def participants(messages: Iterable[Message]) -> set[str]:
 
 def hubs_of(exchanges: Sequence[Message]) -> set[str]:
     """Return the servers that are at one end of every exchange. With two servers, both are."""
+    if not exchanges:
+        return set()
     ends = [{message.sender, message.receiver} for message in exchanges]
-    return set.intersection(*ends) - {chain.middle for chain in chains_in(exchanges)} if ends else set()
+    return set.intersection(*ends) - {chain.middle for chain in chains_in(exchanges)}
 
 
 def chains_in(exchanges: Sequence[Message]) -> list[Chain]:
     """Return the servers that are asked for the time by one server, and ask another. A coordinator that reads the
     others' clocks also asks those who ask it, and is no such middle."""
     last_by_direction = {(message.sender, message.receiver): message for message in exchanges}
-    one_way = [message for (sender, receiver), message in last_by_direction.items() if (receiver, sender) not in last_by_direction]
+    one_way = [
+        message
+        for (sender, receiver), message in last_by_direction.items()
+        if (receiver, sender) not in last_by_direction
+    ]
     return [Chain(first, second) for first in one_way for second in one_way if first.receiver == second.sender]
 
 
@@ -81,11 +87,15 @@ class Facts(Requests):
         return [request for requests in self.to_reference.values() for request in requests]
 
     def heartbeats(self, server: str) -> list[Message]:
-        """The first request after a start registers the server, in whatever words."""
+        """Return a server's heartbeats. Its first request after a start is none: that registers the server."""
         requests = self.to_reference[server]
         start_times = [0.0, *(outage.until for outage in self.outages if outage.name == server)]
-        registrations = {next((message for message in requests if message.time >= start), None) for start in start_times}
-        return [message for message in requests if self.purpose(message) == "heartbeat" and message not in registrations]
+        registrations = {
+            next((message for message in requests if message.time >= start), None) for start in start_times
+        }
+        return [
+            message for message in requests if self.purpose(message) == "heartbeat" and message not in registrations
+        ]
 
     @cached_property
     def listings(self) -> list[tuple[Message, Message]]:
@@ -95,14 +105,15 @@ class Facts(Requests):
             for message in self.direct
             if message.receiver == self.reference and message.number in self.replies
         ]
-        servers_min, meaning = min(2, len(self.servers)), self.meaning
-        shapes = {
-            meaning.shape(request.wire)
-            for request, reply in pairs
-            if len(named_servers := meaning.servers_in(reply.wire)) >= servers_min > 1
-            or (named_servers and any(leaf.is_listed for leaf in reply.leaves))
-            or (named_servers and self.purpose(request) == "servers")
-        }
+        meaning = self.meaning
+        shapes = set()
+        for request, reply in pairs:
+            named_servers = meaning.servers_in(reply.wire)
+            names_several = len(named_servers) > 1 and len(self.servers) > 1
+            if names_several or (
+                named_servers and (any(leaf.is_listed for leaf in reply.leaves) or self.purpose(request) == "servers")
+            ):
+                shapes.add(meaning.shape(request.wire))
         return [(request, reply) for request, reply in pairs if meaning.shape(request.wire) in shapes]
 
     def removal(self, outage: Outage) -> Message | None:
@@ -114,7 +125,8 @@ class Facts(Requests):
         for _request, reply in self.listings:
             listed_servers = self.meaning.servers_in(reply.wire)
             was_listed = was_listed or outage.name in listed_servers
-            if was_listed and outage.since < reply.time < outage.until and listed_servers and outage.name not in listed_servers:
+            is_during_outage = outage.since < reply.time < outage.until
+            if was_listed and is_during_outage and listed_servers and outage.name not in listed_servers:
                 return reply
         return None
 
@@ -148,18 +160,27 @@ class Facts(Requests):
     def server_messages(self) -> list[Message]:
         """What servers sent to other servers, or published, except replies and posts. A request through the broker is
         here with its last hop."""
-        servers, channels = set(self.servers), {call.channel for call in self.calls}
+        servers = set(self.servers)
+        channels = {call.channel for call in self.calls}
         direct_messages = [
-            hop for one in self.direct if one.sender in servers for hop in self.hops(one) if hop.receiver in servers
+            hop
+            for request in self.direct
+            if request.sender in servers
+            for hop in self.hops(request)
+            if hop.receiver in servers
         ]
-        publications = [message for message in self.publications if message.sender in servers and message.wire.topic not in channels]
+        publications = [
+            message for message in self.publications if message.sender in servers and message.wire.topic not in channels
+        ]
         return sorted((*direct_messages, *publications), key=lambda message: message.number)
 
     @cached_property
     def peer_messages(self) -> list[Message]:
         """The servers' messages that carry no data of clients."""
         return [
-            message for message in self.server_messages if self.purpose(message) not in ("copy", "post") and not self.has_mark(message)
+            message
+            for message in self.server_messages
+            if self.purpose(message) not in ("copy", "post") and not self.has_mark(message)
         ]
 
     def has_mark(self, message: Message) -> bool:
@@ -201,16 +222,31 @@ class Facts(Requests):
         reference, and those by which servers coordinate. `message_scope` sorts the others."""
         bot_requests = [call.request for calls in self.bots.values() for call in calls]
         server_requests = [*self.peer_requests, *self.reference_requests]
-        replies = [served_call.reply for served_calls in self.served.values() for served_call in served_calls if served_call.reply]
+        replies = [
+            served_call.reply
+            for served_calls in self.served.values()
+            for served_call in served_calls
+            if served_call.reply
+        ]
         announcements = [naming.message for naming in self.announcements]
-        messages = {*bot_requests, *replies, *server_requests, *self.replies_to(server_requests), *announcements, *self.posts}
+        messages = {
+            *bot_requests,
+            *replies,
+            *server_requests,
+            *self.replies_to(server_requests),
+            *announcements,
+            *self.posts,
+        }
         return sorted(messages, key=lambda message: message.number)
 
     @cached_property
     def clocked(self) -> list[Message]:
-        """The messages that owe a logical clock. Only the edition with fixed names demands one of the reference."""
+        """The messages that must have a logical clock. Only the edition with fixed names demands one of the
+        reference."""
         exempt_senders = [] if self.has_fixed_names else self.having("reference")
-        return [message for message in self.specified if message.sender not in exempt_senders or message.pattern != "reply"]
+        return [
+            message for message in self.specified if message.sender not in exempt_senders or message.pattern != "reply"
+        ]
 
     @cached_property
     def tap_misread_the_clock(self) -> bool:
@@ -232,16 +268,19 @@ class Facts(Requests):
 
     @cached_property
     def announcements(self) -> list[Naming]:
-        """A server whose name in messages is not known is taken to announce itself, as the assignment asks."""
+        """The announcements of a coordinator. A server whose name in messages is not known is taken to announce
+        itself, as the assignment asks."""
         topic_messages = [
             message
             for message in self.publications
             if self.meaning.lane(message.wire) == "topic" and self.purpose(message) and not self.has_mark(message)
         ]
-        found = ((message, self.meaning.announcement(message.wire)) for message in topic_messages)
-        return [
-            Naming(message, one.name if one.name in self.servers else message.sender) for message, one in found if one
-        ]
+        namings = []
+        for message in topic_messages:
+            if announcement := self.meaning.announcement(message.wire):
+                server = announcement.name if announcement.name in self.servers else message.sender
+                namings.append(Naming(message, server))
+        return namings
 
     @cached_property
     def namings(self) -> list[Naming]:
@@ -294,27 +333,33 @@ class Facts(Requests):
         if len(named_servers) == 1 and (named_servers <= hubs or not hubs):
             return named_servers.pop()
         # The assignment lets a server ask the coordinator; a coordinator that polls its only follower looks the same.
-        return recent_exchanges[-1].receiver if hubs and len({message.receiver for message in recent_exchanges}) == 1 else ""
+        if hubs and len({message.receiver for message in recent_exchanges}) == 1:
+            return recent_exchanges[-1].receiver
+        return ""
 
     def is_coordinated(self, at: float = NEVER) -> bool:
         """Whether a coordinator was at work. An announcement alone may have reached nobody, and a server that has
         announced itself may have missed that it was overruled."""
         last_restart_time = max(since for since, _until in self.fault_free_spans if since < at)
         coordinator = self.coordinator(at)
-        since = max([last_restart_time, *(message.time for server, message in self.rivals(at).items() if server != coordinator)])
+        rival_times = [message.time for server, message in self.rivals(at).items() if server != coordinator]
+        since = max([last_restart_time, *rival_times])
         return any(coordinator in (message.sender, message.receiver) for message in self.time_exchanges(since, at))
 
     def rivals(self, at: float) -> dict[str, Message]:
         """Return the servers whose own last announcement names themselves, if there are several."""
-        last_announcements = {naming.message.sender: naming for naming in self.announcements if naming.message.time < at}
-        self_announcements = {server: naming.message for server, naming in last_announcements.items() if naming.server == server}
+        last_announcements = {
+            naming.message.sender: naming for naming in self.announcements if naming.message.time < at
+        }
+        self_announcements = {
+            server: naming.message for server, naming in last_announcements.items() if naming.server == server
+        }
         return self_announcements if len(self_announcements) > 1 else {}
 
     def hit_coordinator(self, outage: Outage) -> bool:
         """Whether the check killed a server that the others took for the coordinator."""
-        is_accepted = self.is_coordinated(outage.since) or not (
-            self.rivals(outage.since) or (self.rivals(NEVER) and not self.successor(outage))
-        )
+        was_contested = self.rivals(outage.since) or (self.rivals(NEVER) and not self.successor(outage))
+        is_accepted = self.is_coordinated(outage.since) or not was_contested
         return self.coordinator(outage.since) == outage.name and is_accepted
 
     def successor(self, outage: Outage) -> Naming | None:
@@ -345,9 +390,13 @@ class Facts(Requests):
     @cached_property
     def election(self) -> Outage | None:
         """The outage by which the election is judged: one that hit a coordinator at work, if there is any."""
-        coordinator_outages = [outage for outage in self.kills if self.survivors_of(outage) and self.hit_coordinator(outage)]
+        coordinator_outages = [
+            outage for outage in self.kills if self.survivors_of(outage) and self.hit_coordinator(outage)
+        ]
         return max(
-            coordinator_outages, key=lambda outage: (self.is_coordinated(outage.since), bool(self.successor(outage)), outage.seconds), default=None
+            coordinator_outages,
+            key=lambda outage: (self.is_coordinated(outage.since), bool(self.successor(outage)), outage.seconds),
+            default=None,
         )
 
     def visits(self) -> list[Message]:

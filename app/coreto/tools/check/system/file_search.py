@@ -14,34 +14,40 @@ from coreto.tools.check.system.traffic import MARK
 
 FILES_MAX = 2_000
 UNPACKED_BYTES_MAX = 64 << 20
-OPAQUE_RATIO, OPAQUE_BYTES = 0.9, 64
-"""A file of this size that cannot be compressed below this share is compressed or encrypted."""
+OPAQUE_RATIO = 0.9
+OPAQUE_BYTES = 64
+"""A file of `OPAQUE_BYTES` or more that cannot be compressed below `OPAQUE_RATIO` is compressed or encrypted."""
 LITTER = re.compile(
     r"/(node_modules|__pycache__|\.git|\.npm|\.cache|\.m2|\.gradle|\.dotnet|hsperfdata_\w+|site-packages|go-build\w*)(/|$)"
     r"|^/(proc|sys|dev|run|etc|usr/lib|usr/local/lib)/|\.(pyc|class|jar|so|dll|node)$"
 )
 """What interpreters and package managers write."""
 
+_GZIP_MAGIC = b"\x1f\x8b"
 _PACKED = (
-    b"\x1f\x8b",
-    b"PK\x03\x04",
-    b"\x28\xb5\x2f\xfd",
-    b"BZh",
-    b"\xfd7zXZ",
-    b"\x04\x22\x4d\x18",
-    b"PAR1",
-    b"Obj\x01",
+    _GZIP_MAGIC,
+    b"PK\x03\x04",  # zip
+    b"\x28\xb5\x2f\xfd",  # Zstandard
+    b"BZh",  # bzip2
+    b"\xfd7zXZ",  # xz
+    b"\x04\x22\x4d\x18",  # LZ4
+    b"PAR1",  # Parquet
+    b"Obj\x01",  # Avro
 )
+"""The first bytes of compressed files."""
 _MARK = re.compile(MARK.pattern.encode())
 _BASE_64 = re.compile(rb"[A-Za-z0-9+/]{12,}")
 _HEX = re.compile(rb"(?:[0-9a-fA-F]{2}){6,}")
 
 
-def look(member: Member, files: Mapping[str, bytes], search_texts: Collection[str], time: float, *, is_whole: bool) -> Look:
+def look(
+    member: Member, files: Mapping[str, bytes], search_texts: Collection[str], time: float, *, is_whole: bool
+) -> Look:
     """Return which marks, and which of the `search_texts` texts, are in each file. `is_whole`: no file was left out."""
     paths = [path for path in files if not LITTER.search(path)]
     spellings_by_text = {
-        text: {text.encode("utf-8", "replace").lower(), json.dumps(text)[1:-1].encode().lower()} for text in search_texts
+        text: {text.encode("utf-8", "replace").lower(), json.dumps(text)[1:-1].encode().lower()}
+        for text in search_texts
     }
     stored_files = tuple(_stored(member, path, files[path], spellings_by_text) for path in paths[:FILES_MAX])
     return Look(time, member.name, stored_files, is_whole and len(paths) <= FILES_MAX)
@@ -51,23 +57,44 @@ def _stored(member: Member, path: str, raw: bytes, spellings_by_text: Mapping[st
     content = b"\n".join([path.encode("utf-8", "replace"), *_readings(raw)])
     lowercase_content = content.lower()
     found_texts = {mark.decode() for mark in _MARK.findall(lowercase_content)}
-    found_texts |= {text for text, spellings in spellings_by_text.items() if any(spelling in lowercase_content for spelling in spellings)}
+    found_texts |= {
+        text
+        for text, spellings in spellings_by_text.items()
+        if any(spelling in lowercase_content for spelling in spellings)
+    }
     sample = raw[: 1 << 16]
     is_dense = len(sample) >= OPAQUE_BYTES and len(zlib.compress(sample, 1)) > OPAQUE_RATIO * len(sample)
     is_opaque = raw.startswith(_PACKED) or (is_dense and not _is_text(sample))
-    point = max((one for one in member.mounts if f"{path}/".startswith(f"{one.rstrip('/')}/")), key=len, default=None)
-    place = f"{member.name}:{path}" if point is None else member.mounts[point] + path[len(point.rstrip("/")) :]
-    return Stored(path, place, zlib.crc32(raw), frozenset(found_texts), is_opaque, point is not None, _is_torn(raw))
+    mount_points = [point for point in member.mounts if f"{path}/".startswith(f"{point.rstrip('/')}/")]
+    mount_point = max(mount_points, key=len, default=None)
+    if mount_point is None:
+        location = f"{member.name}:{path}"
+    else:
+        location = member.mounts[mount_point] + path[len(mount_point.rstrip("/")) :]
+    return Stored(
+        path,
+        location,
+        zlib.crc32(raw),
+        frozenset(found_texts),
+        is_opaque=is_opaque,
+        is_mounted=mount_point is not None,
+        is_torn=_is_torn(raw),
+    )
 
 
 def _is_torn(raw: bytes) -> bool:
+    """Whether a file is empty, or is JSON that opens more brackets than it closes."""
     text = raw.strip()
-    return not text or (text[:1] in b"{[" and text.count(b"{") + text.count(b"[") > text.count(b"}") + text.count(b"]"))
+    if not text:
+        return True
+    opening_brackets = text.count(b"{") + text.count(b"[")
+    closing_brackets = text.count(b"}") + text.count(b"]")
+    return text[:1] in b"{[" and opening_brackets > closing_brackets
 
 
 def _readings(raw: bytes) -> list[bytes]:
     """Return the bytes, and what they contain as UTF-16, gzip, Base64 or hexadecimal digits."""
-    if raw.startswith(_PACKED[0]):
+    if raw.startswith(_GZIP_MAGIC):
         raw = _gunzipped(raw)
     if len(_MARK.findall(raw)) > 1:  # one may be chance, in Base64
         return [raw]
@@ -77,16 +104,18 @@ def _readings(raw: bytes) -> list[bytes]:
 
 
 def _gunzipped(raw: bytes) -> bytes:
-    """A program that appends to a gzip file writes one member for each addition."""
+    """Unpack all members of a gzip file: a program that appends to it writes one member for each addition."""
     pieces: list[bytes] = []
     bytes_left = UNPACKED_BYTES_MAX
     with suppress(zlib.error):
         while raw and bytes_left > 0 and len(pieces) < FILES_MAX:
             reader = zlib.decompressobj(zlib.MAX_WBITS | 16)
             pieces.append(reader.decompress(raw, bytes_left))
-            raw, bytes_left = reader.unused_data, bytes_left - len(pieces[-1])
+            raw = reader.unused_data
+            bytes_left -= len(pieces[-1])
     return b"".join(pieces)
 
 
 def _is_text(sample: bytes) -> bool:
-    return sum(byte < 9 or 13 < byte < 32 for byte in sample[:1000]) == 0
+    """Whether the beginning has no control characters other than white space."""
+    return not any(byte < 9 or 13 < byte < 32 for byte in sample[:1000])

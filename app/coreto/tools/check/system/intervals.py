@@ -12,8 +12,9 @@ from coreto.tools.check.system.facts import Facts
 
 REGULAR_SHARE = 0.6
 """Share of the intervals that must be alike, before their length counts as the program's own number."""
-TIMER_JITTER, TIMER_SHARE = 0.2, 0.8
-"""A timer keeps its period to within the first share, in the second share of its intervals."""
+TIMER_JITTER = 0.2
+TIMER_SHARE = 0.8
+"""A timer keeps its period to within `TIMER_JITTER` of it, in `TIMER_SHARE` of its intervals."""
 
 
 class Interval(NamedTuple):
@@ -28,18 +29,24 @@ class Interval(NamedTuple):
 
 
 def intervals_of(facts: Facts, server: str, messages: Sequence[Message], span: tuple[float, float]) -> list[Interval]:
-    times = [message.time for message in messages if span[0] < message.time < span[1]]
+    """Return the intervals between these messages of a server, within a span of time."""
+    since, until = span
+    times = [message.time for message in messages if since < message.time < until]
     seconds = [after - before for before, after in pairwise(times)]
     publications = facts.gaps(server, messages, span, only_publications=bool(facts.calls_for("publish")))
     checker_request_times = [request.time for request in facts.visits()]
-    quiet_flags = [not any(before < time < after for time in checker_request_times) for before, after in pairwise(times)]
+    quiet_flags = [
+        not any(before < time < after for time in checker_request_times) for before, after in pairwise(times)
+    ]
     return list(map(Interval, seconds, facts.gaps(server, messages, span), publications, quiet_flags))
 
 
 def regular(intervals: Sequence[Interval]) -> list[Interval]:
     """Return the intervals with the usual number of requests, if there is such a number. A thread may send late."""
     counts = [interval.requests for interval in intervals if interval.requests]
-    usual_intervals = [interval for interval in intervals if interval.requests and abs(interval.requests - median(counts)) <= 1]
+    usual_intervals = [
+        interval for interval in intervals if interval.requests and abs(interval.requests - median(counts)) <= 1
+    ]
     return usual_intervals if len(usual_intervals) >= max(2, REGULAR_SHARE * len(counts)) else []
 
 
@@ -49,5 +56,7 @@ def timer_seconds(intervals: Sequence[Interval]) -> float | None:
     period = median([interval.seconds for interval in intervals] or [0.0])
     steady_intervals = [interval for interval in intervals if abs(interval.seconds - period) < TIMER_JITTER * period]
     request_counts = [interval.requests for interval in steady_intervals]
-    is_steady = len(request_counts) >= max(2, TIMER_SHARE * len(intervals)) and any(interval.is_quiet for interval in steady_intervals)
+    is_steady = len(request_counts) >= max(2, TIMER_SHARE * len(intervals)) and any(
+        interval.is_quiet for interval in steady_intervals
+    )
     return period if is_steady and max(request_counts) > 2 * min(request_counts) + 1 else None

@@ -33,7 +33,7 @@ def as_text(number: int, model: str) -> str:
 
 
 def as_name(number: int, model: str) -> str:
-    """A server may demand a sign in front of a name, such as `#`."""
+    """Return a mark with the leading signs of `model`: a server may demand one in front of a name, such as `#`."""
     signs = _SIGNS.match(model)
     return (signs[0] if signs else "") + mark(number)
 
@@ -49,12 +49,15 @@ def repeated(request: Message, number: int, now: float, changes: Mapping[Path, o
     for leaf in request.content.times:
         if not leaf.is_listed and (timestamp := later_time(leaf.value, request.time, now - request.time)) is not None:
             fresh_values[leaf.path] = timestamp
-    frames, parts = list(request.wire.frames), request.wire.parts
+    frames = list(request.wire.frames)
+    parts = request.wire.parts
     for path, value in (fresh_values | dict(changes)).items():
+        # A path such as ("#0", "user") names a field in a frame before the last.
         is_leading = bool(path) and path[0].startswith("#") and len(parts) > 1
         frame_index = int(path[0][1:]) - len(parts) if is_leading else -1
+        path_in_frame = path[1:] if is_leading else path
         with suppress(UnreplaceableError):
-            frames[frame_index] = _replaced(frames[frame_index], parts[frame_index], path[is_leading:], value)
+            frames[frame_index] = _replaced(frames[frame_index], parts[frame_index], path_in_frame, value)
     return frames
 
 
@@ -78,7 +81,8 @@ def later_time(value: object, sent_at: float, seconds: float) -> object:
     if isinstance(value, str) and (iso_match := _ISO.match(value)):
         with suppress(ValueError, OverflowError):
             moment = datetime.fromisoformat(iso_match[0]) + timedelta(seconds=seconds)
-            return moment.isoformat(iso_match[0][10], "seconds") + value[iso_match.end() :]
+            separator = iso_match[0][10]  # between the date and the time
+            return moment.isoformat(separator, "seconds") + value[iso_match.end() :]
     elif isinstance(value, int | float) and (scale := scale_of(value, sent_at)):
         return type(value)(value + seconds * scale)
     return None

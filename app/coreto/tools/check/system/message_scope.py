@@ -30,11 +30,16 @@ def relays_of(facts: Facts) -> set[str]:
 
 
 def scope_of(facts: Facts, demanded: list[Message]) -> Scope:
-    demanded_numbers, relays = {message.number for message in demanded}, relays_of(facts)
-    scope = Scope(demanded, [], [])
+    demanded_numbers = {message.number for message in demanded}
+    relays = relays_of(facts)
+    scope = Scope(demanded, further=[], signals=[])
     for message in facts.recorded:
-        if message.number not in demanded_numbers and message.wire.origin is None and message.sender != VISITOR:
-            stays_at_relay = message.receiver in relays and message.pattern != "publication" and not message.wire.passed
-            is_signal = (message.sender in relays or stays_at_relay) and not any(leaf.path for leaf in message.leaves)
-            (scope.signals if is_signal else scope.further).append(message)
+        if message.number in demanded_numbers or message.wire.origin is not None or message.sender == VISITOR:
+            continue
+        stays_at_relay = message.receiver in relays and message.pattern != "publication" and not message.wire.passed
+        has_fields = any(leaf.path for leaf in message.leaves)
+        if (message.sender in relays or stays_at_relay) and not has_fields:
+            scope.signals.append(message)
+        else:
+            scope.further.append(message)
     return scope

@@ -38,15 +38,17 @@ class ReplyRow(NamedTuple):
 
 
 def read_reply(request: Message, reply: Message, meaning: Meaning) -> Reply:
-    """Without a known field, the status is what a reply has beyond its request, its sender, its list and the time."""
+    """Return the status of a reply. Without a known field, that is what the reply has beyond its request, its sender,
+    its list and the time."""
     known_words = {*request.content.tokens, *meaning.server_names()}
     if meaning.act(request.wire) in ("list", "users"):
         known_words |= meaning.listed(reply.wire)
     leaves = [leaf for leaf in reply.leaves if not leaf.is_listed and leaf not in reply.content.times]
-    if status := status_of(
-        (leaf.key, leaf.value) for leaf in leaves if not leaf.key.isdigit() or str(leaf.value) not in known_words
-    ):
-        status_words = [word for word in re.findall(r"[\w=-]+", status.word) if word not in known_words and not MARK.search(word)]
+    fields = ((leaf.key, leaf.value) for leaf in leaves if not leaf.key.isdigit() or str(leaf.value) not in known_words)
+    if status := status_of(fields):
+        status_words = [
+            word for word in re.findall(r"[\w=-]+", status.word) if word not in known_words and not MARK.search(word)
+        ]
         return Reply((" ".join(status_words) or status.word)[:WORD_MAX], status.is_success)
     return _unnamed_status([leaf for leaf in leaves if str(leaf.value) not in known_words])
 
@@ -60,7 +62,8 @@ def _unnamed_status(leaves: Sequence[Leaf]) -> Reply:
 
 
 def reply_rows(cases: Sequence[tuple[str, Reply, bool]], corrections: Mapping[str, Outcome]) -> dict[str, ReplyRow]:
-    """`cases`: the purpose of each request, the status of its reply, and whether the request took effect."""
+    """Return what each status means. `cases` has the purpose of each request, the status of its reply, and whether the
+    request took effect."""
     effective_statuses = {reply.name for _purpose, reply, took_effect in cases if took_effect}
     by_purpose: dict[str, set[Reply]] = defaultdict(set)
     for purpose, reply, _took_effect in cases:
@@ -83,6 +86,11 @@ def _by_contrast(reply: Reply, replies_by_purpose: list[set[Reply]], effective_s
     other_replies = set().union(*(replies for replies in replies_by_purpose if reply in replies)) - {reply}
     if any(other.name in effective_statuses or other.says_success for other in other_replies):
         return ReplyRow("refusal", is_guess=True)
-    purposes_per_status = Counter(purpose_reply.name for replies in replies_by_purpose for purpose_reply in replies if purpose_reply.name in effective_statuses - {NO_STATUS})
+    purposes_per_status = Counter(
+        purpose_reply.name
+        for replies in replies_by_purpose
+        for purpose_reply in replies
+        if purpose_reply.name in effective_statuses - {NO_STATUS}
+    )
     has_one_word = max(purposes_per_status.values(), default=0) > 1
     return ReplyRow("success", is_guess=has_one_word or any(other.says_success is None for other in other_replies))

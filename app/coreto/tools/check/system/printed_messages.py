@@ -49,38 +49,52 @@ def is_whole(facts: Facts, name: str) -> bool:
 def publications(facts: Facts, name: str) -> Printed:
     """Judge the check's messages that reached a bot. It may leave out its own user's, which these can seem to be."""
     printed_marks = {mark for entry in facts.log(name) for mark in MARK.findall(entry.text)}
-    deliveries, user = _delivered(facts, name).items(), facts.user_of(name)
+    deliveries = _delivered(facts, name).items()
+    user = facts.user_of(name)
     printed_messages = [message for call, message in deliveries if call.mark in printed_marks]
-    unprinted_messages = [message for call, message in deliveries if call.mark not in printed_marks and user not in call.request.texts]
-    deadline = printed_messages[-1].time if printed_messages else _life_of(facts, name, facts.now)[1] - PRINT_SECONDS
-    waiting = [] if printed_messages else [delivery for delivery in unprinted_messages if delivery.time >= deadline]
-    return Printed(name, printed_messages, [delivery for delivery in unprinted_messages if delivery.time < deadline], waiting)
+    unprinted_messages = [
+        message for call, message in deliveries if call.mark not in printed_marks and user not in call.request.texts
+    ]
+    if printed_messages:
+        deadline = printed_messages[-1].time
+        waiting = []
+    else:
+        _run_start, run_end = _life_of(facts, name, facts.now)
+        deadline = run_end - PRINT_SECONDS
+        waiting = [message for message in unprinted_messages if message.time >= deadline]
+    missing = [message for message in unprinted_messages if message.time < deadline]
+    return Printed(name, printed_messages, missing, waiting)
 
 
 def _delivered(facts: Facts, name: str) -> dict[Call, Message]:
     topics = {message.wire.topic for message in facts.subscriptions if message.sender == name}
     calls_by_mark = {call.mark: call for call in facts.calls_for("publish") if call.mark}
-    return {
-        calls_by_mark[mark]: message
-        for message in facts.deliveries
-        if message.receiver == name and (message.wire.topic in topics or "" in topics)
-        for mark in marks_in(message)
-        if mark in calls_by_mark and calls_by_mark[mark].channel == message.wire.topic
-    }
+    deliveries = {}
+    for message in facts.deliveries:
+        if message.receiver == name and (message.wire.topic in topics or "" in topics):
+            for mark in marks_in(message):
+                call = calls_by_mark.get(mark)
+                if call and call.channel == message.wire.topic:
+                    deliveries[call] = message
+    return deliveries
 
 
 def exchanges(facts: Facts) -> Iterator[Printed]:
     """Judge each kind of request that a bot sent or a server received, and the lists that it got or gave in reply."""
-    own = {
-        name: [Served(one, one.request, one.reply) for one in calls if one.reply] for name, calls in facts.bots.items()
+    calls_by_program = {
+        bot: [Served(call, call.request, call.reply) for call in calls if call.reply]
+        for bot, calls in facts.bots.items()
     }
-    own |= {name: facts.answered(name) for name in facts.servers}
-    for name, served in own.items():
+    calls_by_program |= {server: facts.answered(server) for server in facts.servers}
+    for name, served_calls in calls_by_program.items():
         for purpose in ("login", "create", "publish"):
-            alike = [one for one in served if one.call.purpose == purpose]
-            cases = {one.request: _plain({one.call.user, one.call.channel, one.call.text}) for one in alike}
-            yield _printed(facts, name, cases, together=False)
-        yield _printed(facts, name, _lists(facts, name, served), together=True)
+            texts_by_request = {
+                served.request: _plain({served.call.user, served.call.channel, served.call.text})
+                for served in served_calls
+                if served.call.purpose == purpose
+            }
+            yield _printed(facts, name, texts_by_request, together=False)
+        yield _printed(facts, name, _lists(facts, name, served_calls), together=True)
 
 
 def handled_by(facts: Facts, name: str) -> list[Message]:
@@ -96,7 +110,9 @@ def handled_by(facts: Facts, name: str) -> list[Message]:
 def clock_values(facts: Facts) -> Iterator[Printed]:
     """Judge each kind of message that a bot or a server sent or received, by its logical clock. Every message has
     another value, and a number looks the same however it is printed."""
-    for name in (name for name in (*facts.bots, *facts.servers) if is_whole(facts, name)):
+    for name in (*facts.bots, *facts.servers):
+        if not is_whole(facts, name):
+            continue
         log = facts.log(name)
         numbers = {number for entry in log for number in _WHOLE_NUMBER.findall(entry.text)}
         times = [entry.time for entry in log]
@@ -108,15 +124,23 @@ def clock_values(facts: Facts) -> Iterator[Printed]:
             printout = printouts_by_kind.setdefault(kind, Printed(name, [], [], []))
             if str(clock) in numbers:
                 printout.shown.append(message)
-            elif bisect(times, message.time + LAG_SECONDS) < bisect(times, _life_of(facts, name, message.time)[1]):
+                continue
+            _run_start, run_end = _life_of(facts, name, message.time)
+            if bisect(times, message.time + LAG_SECONDS) < bisect(times, run_end):
                 printout.missing.append(message)  # a later line has come out, so this one waits in no buffer
         yield from printouts_by_kind.values()
 
 
 def _lists(facts: Facts, name: str, served_calls: list[Served]) -> dict[Message, frozenset[str]]:
-    """Other lines have the names of channels too, but hardly those of the check's next to all others. But the check's
+    """Return the replies with a list of channels, each with the names to look for in the log.
+
+    Other lines have the names of channels too, but hardly those of the check's next to all others. But the check's
     channels may make a list too long to be printed, so a list that was printed before they came is enough."""
-    lists = {served_call.reply: _plain(facts.listed(served_call.call)) for served_call in served_calls if served_call.reply and served_call.call.purpose == "list"}
+    lists = {
+        served_call.reply: _plain(facts.listed(served_call.call))
+        for served_call in served_calls
+        if served_call.reply and served_call.call.purpose == "list"
+    }
     marked_lists = {reply: names for reply, names in lists.items() if facts.has_mark(reply)}
     for reply, names in lists.items():
         if reply not in marked_lists and len(names) > 1:
@@ -127,15 +151,22 @@ def _lists(facts: Facts, name: str, served_calls: list[Served]) -> dict[Message,
 
 
 def _printed(facts: Facts, name: str, texts_by_message: dict[Message, frozenset[str]], *, together: bool) -> Printed:
-    """`texts_by_message`: the texts that show that each message was printed."""
-    log, messages = facts.log(name), [message for message in texts_by_message if texts_by_message[message]][:CASES_MAX]
+    """Sort messages by whether the log has the texts that show that they were printed."""
+    log = facts.log(name)
+    messages = [message for message, texts in texts_by_message.items() if texts][:CASES_MAX]
     output = "\n".join(entry.text for entry in log).lower()
-    printed_texts = {texts for texts in {texts_by_message[message] for message in messages} if _has(output, texts, together=together)}
-    printout = Printed(name, [message for message in messages if texts_by_message[message] in printed_texts], [], [])
-    for message in (message for message in messages if texts_by_message[message] not in printed_texts):
+    distinct_texts = {texts_by_message[message] for message in messages}
+    printed_texts = {texts for texts in distinct_texts if _has(output, texts, together=together)}
+    printout = Printed(name, [], [], [])
+    for message in messages:
+        if texts_by_message[message] in printed_texts:
+            printout.shown.append(message)
+            continue
         run_start, run_end = _life_of(facts, name, message.time)
         last_line_time = max((entry.time for entry in log if run_start <= entry.time <= run_end), default=0.0)
-        if message.time < last_line_time - LAG_SECONDS or (not printed_texts and message.time < run_end - PRINT_SECONDS):
+        if message.time < last_line_time - LAG_SECONDS or (
+            not printed_texts and message.time < run_end - PRINT_SECONDS
+        ):
             printout.missing.append(message)
         elif not printed_texts and run_end == facts.now:
             printout.waiting.append(message)
@@ -143,10 +174,12 @@ def _printed(facts: Facts, name: str, texts_by_message: dict[Message, frozenset[
 
 
 def _has(output: str, texts: frozenset[str], *, together: bool) -> bool:
+    """Whether the output has all texts. With `together`, they must be near each other, as in one printed list."""
     if not together:
         return all(text in output for text in texts)
     reach = ENTRY_LETTERS * len(texts)
-    offsets = (match.start() for match in re.finditer(re.escape(min(sorted(texts), key=output.count)), output))
+    rarest_text = min(sorted(texts), key=output.count)
+    offsets = (match.start() for match in re.finditer(re.escape(rarest_text), output))
     return any(all(text in output[max(offset - reach, 0) : offset + reach] for text in texts) for offset in offsets)
 
 
@@ -158,7 +191,10 @@ def _plain(texts: set[str]) -> frozenset[str]:
 
 def _life_of(facts: Facts, name: str, time: float) -> tuple[float, float]:
     """Return when the run of a container began and ended in which something happened."""
-    run_start = max((outage.until for outage in facts.outages if outage.name == name and outage.until <= time), default=0.0)
+    run_start = max(
+        (outage.until for outage in facts.outages if outage.name == name and outage.until <= time), default=0.0
+    )
     ends = [outage.died for outage in facts.outages if outage.name == name and outage.died >= time]
-    ends += [facts.time_of("stop")] if name in facts.servers else []
+    if name in facts.servers:
+        ends.append(facts.time_of("stop"))
     return run_start, min([*ends, facts.now])

@@ -19,10 +19,18 @@ REPEATS_MIN = 3
 START_SECONDS = 10.0
 """What a server sends this soon after a start, or after the start of another, belongs to that start."""
 SERVICES = {
-    "login": "login", "users": "users", "list": "channels", "create": "channel", "publish": "publish",
-    "direct": "message", "rank": "rank", "servers": "list", "heartbeat": "heartbeat", "time": "clock",
+    "login": "login",
+    "users": "users",
+    "list": "channels",
+    "create": "channel",
+    "publish": "publish",
+    "direct": "message",
+    "rank": "rank",
+    "servers": "list",
+    "heartbeat": "heartbeat",
+    "time": "clock",
     "election": "election",
-}  # fmt: skip
+}
 """The name of each purpose in the edition with fixed names."""
 CHOICES = {
     "client": ("login", "users", "list", "create", "publish", "direct", ""),
@@ -31,9 +39,10 @@ CHOICES = {
     "topic": ("announcement", "election", "time", "heartbeat", "servers", "copy", ""),
     "post": ("copy", "election", "time", "heartbeat", ""),
 }
-"""The purposes that a message can have on each way."""
+"""The purposes that a message can have, by its lane: from a client, to the reference, between servers, and so on."""
 
 Basis = Literal["shown", "guessed", "unknown", "group", "teacher"]
+"""Where a row's meaning comes from: the traffic has shown it, it is a guess, or the group or the teacher gave it."""
 
 
 class Row(NamedTuple):
@@ -73,12 +82,19 @@ def correction_line(key: str, meaning: object) -> str:
 def quoted(value: object) -> str:
     """Return a value as TOML that reads back exactly, whatever an editor does to quotes and invisible characters."""
     text = json.dumps(value, ensure_ascii=False)
-    return "".join(character if " " <= character <= "~" or character.isalpha() else f"\\U{ord(character):08x}" for character in text)
+    return "".join(
+        character if " " <= character <= "~" or character.isalpha() else f"\\U{ord(character):08x}"
+        for character in text
+    )
 
 
 def _kinds(facts: Facts) -> Iterator[Row]:
     messages_by_kind: dict[tuple[str, str], list[Message]] = defaultdict(list)
-    other_publications = [publication for publication in facts.publications if publication.sender not in facts.servers and facts.purpose(publication) != "post"]
+    other_publications = [
+        publication
+        for publication in facts.publications
+        if publication.sender not in facts.servers and facts.purpose(publication) != "post"
+    ]
     for message in (
         *(call.request for call in facts.calls),
         *facts.reference_requests,
@@ -103,8 +119,10 @@ def _basis(facts: Facts, purpose: str, messages: Sequence[Message]) -> Basis:
     if not purpose:
         return "unknown"
     is_prescribed = facts.has_fixed_names and messages[0].value_of("service") == SERVICES.get(purpose, "")
+    if is_prescribed:
+        return "shown"
     confirms = _CONFIRMATIONS.get((purpose, reason))
-    is_shown = is_prescribed or (confirms(facts, messages) if confirms else reason not in ("named", "left"))
+    is_shown = confirms(facts, messages) if confirms else reason not in ("named", "left")
     return "shown" if is_shown else "guessed"
 
 
@@ -114,28 +132,40 @@ def _replies(facts: Facts) -> Iterator[Row]:
         if call.status and call.reply:
             replies[call.status.name].append(call.reply)
     for name, row in facts.reply_rows.items():
-        basis: Basis = "group" if name in facts.corrections.replies else "guessed" if row.is_guess else "shown"
+        basis: Basis = "guessed" if row.is_guess else "shown"
+        if name in facts.corrections.replies:
+            basis = "group"
         yield Row(f"replies/{name}", row.outcome, basis, replies[name], get_args(Outcome))
 
 
 def _clock(facts: Facts) -> Iterator[Row]:
-    if "clock-field" in facts.edition.demands:
-        clocks = {one: ".".join(leaf.path) for one in facts.clocked if (leaf := facts.meaning.clock(one.wire))}
-        numbers = sorted({".".join(leaf.path) for one in facts.clocked for leaf in one.content.counters})
-        field = Counter(clocks.values() or [""]).most_common(1)[0][0]
-        basis: Basis = "unknown" if not clocks else "guessed" if is_clock_guessed(facts) else "shown"
-        basis = basis if facts.corrections.lamport is None else "group"
-        yield Row("lamport/", field, basis, list(clocks), (*numbers, ""))
+    if "clock-field" not in facts.edition.demands:
+        return
+    field_by_message = {}
+    for message in facts.clocked:
+        if leaf := facts.meaning.clock(message.wire):
+            field_by_message[message] = ".".join(leaf.path)
+    numeric_fields = sorted({".".join(leaf.path) for message in facts.clocked for leaf in message.content.counters})
+    usual_field = Counter(field_by_message.values() or [""]).most_common(1)[0][0]
+    basis: Basis
+    if facts.corrections.lamport is not None:
+        basis = "group"
+    elif not field_by_message:
+        basis = "unknown"
+    else:
+        basis = "guessed" if is_clock_guessed(facts) else "shown"
+    yield Row("lamport/", usual_field, basis, list(field_by_message), (*numeric_fields, ""))
 
 
 def _roles(facts: Facts) -> Iterator[Row]:
     for name, host in facts.hosts.items():
         basis: Basis = "unknown" if host.role == "unknown" else "shown"
-        basis = "group" if name in facts.corrections.roles else basis
+        if name in facts.corrections.roles:
+            basis = "group"
         yield Row(f"roles/{name}", host.role, basis, (), get_args(Role))
 
 
-# The behaviour that confirms a word.
+# The behaviour that confirms what the name of a request suggests.
 
 
 def _has_user(facts: Facts, messages: Sequence[Message]) -> bool:
@@ -175,20 +205,21 @@ def _is_sign_of_life(facts: Facts, messages: Sequence[Message]) -> bool:
 
 def _recurs(facts: Facts, messages: Sequence[Message]) -> bool:
     """Whether a server repeats it while nothing is broken."""
-    return any(
-        count >= REPEATS_MIN
-        for since, until in facts.fault_free_spans
-        for count in Counter((message.author, message.receiver) for message in messages if since < message.time < until).values()
-    )
+    for since, until in facts.fault_free_spans:
+        counts = Counter((message.author, message.receiver) for message in messages if since < message.time < until)
+        if any(count >= REPEATS_MIN for count in counts.values()):
+            return True
+    return False
 
 
 def _follows_a_change(facts: Facts, messages: Sequence[Message]) -> bool:
     """Whether it is sent when a server has died or started, or is followed by an announcement."""
-    firsts = [own[0].time for own in facts.to_reference.values() if own]
-    changes = [(one.since, one.until + START_SECONDS) for one in facts.kills]
-    changes += [(time, time + START_SECONDS) for time in firsts]
-    changes += [(one.message.time - START_SECONDS / 2, one.message.time) for one in facts.announcements]
-    return 3 * sum(any(since < one.time < until for since, until in changes) for one in messages) > 2 * len(messages)
+    start_times = [requests[0].time for requests in facts.to_reference.values() if requests]
+    spans = [(outage.since, outage.until + START_SECONDS) for outage in facts.kills]
+    spans += [(time, time + START_SECONDS) for time in start_times]
+    spans += [(naming.message.time - START_SECONDS / 2, naming.message.time) for naming in facts.announcements]
+    count_in_spans = sum(any(since < message.time < until for since, until in spans) for message in messages)
+    return 3 * count_in_spans > 2 * len(messages)  # more than two thirds
 
 
 def _calls_an_election(facts: Facts, messages: Sequence[Message]) -> bool:
@@ -199,7 +230,9 @@ def _calls_an_election(facts: Facts, messages: Sequence[Message]) -> bool:
 
 def _announces(facts: Facts, messages: Sequence[Message]) -> bool:
     announcements = (facts.meaning.announcement(message.wire) for message in messages)
-    return any(announcement and announcement.how == "named" for announcement in announcements) or _follows_a_change(facts, messages)
+    return any(announcement and announcement.how == "named" for announcement in announcements) or _follows_a_change(
+        facts, messages
+    )
 
 
 def _carries_marks(facts: Facts, messages: Sequence[Message]) -> bool:

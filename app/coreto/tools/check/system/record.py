@@ -21,7 +21,9 @@ from coreto.tools.check.system.traffic import Traffic
 
 FILE = "system.record"
 VERSION = 3
-CAPTURE_BYTES_MAX, MESSAGES_MAX, LINES_MAX = 200 << 20, 150_000, 100_000
+CAPTURE_BYTES_MAX = 200 << 20
+MESSAGES_MAX = 150_000
+LINES_MAX = 100_000
 """Recording stops at these limits. Bots that wait between their messages stay below a tenth of each."""
 RECORD_BYTES_MAX = 2 * CAPTURE_BYTES_MAX
 
@@ -29,7 +31,7 @@ Deed = Literal["listen", "kill", "restart", "cut", "heal", "stop", "shift"]
 
 
 class Entry(msgspec.Struct, frozen=True, array_like=True):
-    """One call of the tap."""
+    """One input of the tap: captured bytes, a line of a log, the start of a container, and so on."""
 
     what: Literal["feed", "name", "started", "logged", "exited", "killed", "tick", "fault"]
     time: float = 0.0
@@ -53,10 +55,10 @@ class Stored(msgspec.Struct, frozen=True):
     """A file that a server could have written."""
 
     path: str
-    place: str
+    place: str = msgspec.field(name="place")
     """Equal for two servers if, and only if, they have the same file."""
     digest: int
-    holds: frozenset[str] = frozenset()
+    holds: frozenset[str] = msgspec.field(default=frozenset(), name="holds")
     """The marks, names and texts that were found in it."""
     is_opaque: bool = False
     """Whether it is compressed or encrypted, so that it may hold more."""
@@ -75,14 +77,14 @@ class Look(msgspec.Struct, frozen=True):
 
 
 def held(scans: Iterable[Look]) -> frozenset[str]:
-    """Return what any of these looks found. One look may catch a file half written."""
+    """Return the texts that any of these scans found. One scan may catch a file half written."""
     return frozenset[str]().union(*(file.holds for scan in scans for file in scan.files))
 
 
 class Act(msgspec.Struct, frozen=True):
     """Something that the check did."""
 
-    what: Deed
+    what: Deed = msgspec.field(name="what")
     time: float
     name: str = ""
 
@@ -98,14 +100,14 @@ class Record(msgspec.Struct, kw_only=True):
     protos: dict[str, bytes] = {}
     corrections: Corrections = msgspec.field(default_factory=Corrections)
     """The group's own."""
-    teacher: Corrections = msgspec.field(default_factory=Corrections)
+    teacher: Corrections = msgspec.field(default_factory=Corrections, name="teacher")
     """The teacher's corrections at the time of the run."""
     entries: list[Entry] = []
-    acts: list[Act] = []
-    looks: list[Look] = []
-    trouble: str = ""
+    acts: list[Act] = msgspec.field(default_factory=list, name="acts")
+    looks: list[Look] = msgspec.field(default_factory=list, name="looks")
+    trouble: str = msgspec.field(default="", name="trouble")
     """Why the system did not run, or did not run to the end."""
-    trouble_lines: list[str] = []
+    trouble_lines: list[str] = msgspec.field(default_factory=list, name="trouble_lines")
     is_cut_short: bool = False
     """Whether a limit ended the recording."""
     build_seconds: float = 0.0
@@ -123,11 +125,13 @@ class Recording:
         self.events: list[Entry] = []
         """The starts and ends of containers."""
         self.logs: dict[str, list[Entry]] = {}
-        self._calls: tuple[int, dict[int, object]] = 0, {}
+        self._cached_calls: dict[int, object] = {}
+        self._cached_inference = 0
         self.now = 0.0
         """The latest time on the engine's clock, which may differ from this computer's."""
         self._sink = sink
-        self._bytes = self.lines = 0
+        self._bytes = 0
+        self.lines = 0
         with tempfile.TemporaryDirectory(prefix="coreto-protos-") as folder:
             for index, (file, text) in enumerate(record.protos.items()):
                 (Path(folder) / str(index)).mkdir()
@@ -149,10 +153,12 @@ class Recording:
         return recording
 
     def calls(self, inference: int) -> dict[int, object]:
-        """Return where `Requests` keeps the requests that it has interpreted, as long as this inference holds."""
-        if self._calls[0] != inference:
-            self._calls = inference, {}
-        return self._calls[1]
+        """Return the cache in which `Requests` keeps the requests that it has interpreted. It is emptied whenever the
+        tap has inferred the meaning of messages anew, which `inference` counts."""
+        if self._cached_inference != inference:
+            self._cached_inference = inference
+            self._cached_calls = {}
+        return self._cached_calls
 
     # What `coreto.tools.compose` calls.
 

@@ -22,8 +22,13 @@ from coreto.tools.check.system.record import Record, Recording
 from coreto.tools.check.system.stops import Stop, stops_in
 from coreto.wire.names import printable
 
-CONTENT_MAX, BYTES_SHOWN, LINE_MAX, LINES_MAX = 300, 48, 300, 20
-FINDINGS_SHOWN, ALL_FINDINGS_SHOWN, ROWS_MAX = 3, 30, 120
+CONTENT_MAX = 300
+BYTES_SHOWN = 48
+LINE_MAX = 300
+LINES_MAX = 20
+FINDINGS_SHOWN = 3
+ALL_FINDINGS_SHOWN = 30
+ROWS_MAX = 120
 
 _ACTS = {
     "kill": N_("{name} is killed"),
@@ -36,7 +41,7 @@ _ACTS = {
 
 
 class Exhibit(msgspec.Struct, frozen=True):
-    """A message that shows something."""
+    """A message that a report shows as evidence."""
 
     time: float
     """Seconds since the first container started."""
@@ -70,14 +75,15 @@ class SystemReport(msgspec.Struct, frozen=True, kw_only=True):
 
     kind: str = "system"
     edition: str
-    trouble: str = ""
-    trouble_lines: tuple[str, ...] = ()
+    trouble: str = msgspec.field(default="", name="trouble")
+    """Why the system did not run, or did not run to the end."""
+    trouble_lines: tuple[str, ...] = msgspec.field(default=(), name="trouble_lines")
     verdicts: tuple[SystemVerdict, ...] = msgspec.field(default=(), name="rules")
     roles: dict[str, str] = {}
     """The inferred role of each container."""
     events: tuple[tuple[float, str], ...] = ()
     remarks: tuple[str, ...] = ()
-    beyond: tuple[str, ...] = ()
+    beyond: tuple[str, ...] = msgspec.field(default=(), name="beyond")
     """What the faults cost. It is in no grade."""
     messages: int = 0
     seconds: float = 0.0
@@ -119,7 +125,8 @@ def judge(
         lines = tuple(printable(line, LINE_MAX) for line in record.trouble_lines[-LINES_MAX:])
         return msgspec.structs.replace(report, trouble=record.trouble, trouble_lines=lines)
     group_corrections = record.corrections.updated(group)
-    facts = Facts(Recording.replay(msgspec.structs.replace(record, corrections=group_corrections, teacher=teacher), sink), edition)
+    corrected_record = msgspec.structs.replace(record, corrections=group_corrections, teacher=teacher)
+    facts = Facts(Recording.replay(corrected_record, sink), edition)
     reading = [row._replace(basis="teacher") if row.key in teacher.by_row() else row for row in reading_of(facts)]
     corrections_during_run = record.corrections.updated(record.teacher).by_row()
     new_meanings = {meaning for _key, meaning in facts.corrections.by_row().items() - corrections_during_run.items()}
@@ -129,15 +136,21 @@ def judge(
         uncorrected_record = msgspec.structs.replace(record, corrections=NO_CORRECTIONS, teacher=teacher)
         uncorrected_facts = Facts(Recording.replay(uncorrected_record), edition)
     conclusion_by_rule = conclusions(facts, reading, uncorrected_facts)
-    rules = sorted(conclusion_by_rule, key=lambda rule: edition.demands[rule.demands[0]].part if rule.demands else PARTS_MAX)
+    rules = sorted(
+        conclusion_by_rule, key=lambda rule: edition.demands[rule.demands[0]].part if rule.demands else PARTS_MAX
+    )
+    verdicts = tuple(
+        _verdict(rule, _after_correction(rule, conclusion_by_rule[rule], new_meanings), facts) for rule in rules
+    )
     return msgspec.structs.replace(
         report,
-        verdicts=tuple(_verdict(rule, _after_correction(rule, conclusion_by_rule[rule], new_meanings), facts) for rule in rules),
+        verdicts=verdicts,
         reading=tuple(_reading_row(row, facts) for row in reading[:ROWS_MAX]),
         corrections=tuple(printable(correction_line(*row), LINE_MAX) for row in group_corrections.by_row().items()),
         findings=tuple(printable(finding.text, 2 * LINE_MAX) for finding in own_findings(facts)[:ALL_FINDINGS_SHOWN]),
         roles={
-            member.name: facts.hosts[member.name].role if member.name in facts.hosts else "unknown" for member in record.members
+            member.name: facts.hosts[member.name].role if member.name in facts.hosts else "unknown"
+            for member in record.members
         },
         events=tuple(sorted(_events(facts))),
         remarks=(
@@ -152,19 +165,18 @@ def judge(
 
 
 def _after_correction(rule: SystemRule, conclusion: Conclusion, meanings: set[str]) -> Conclusion:
-    """The check chose its requests, and the server to kill, by the reading that it had during the run."""
-    if (
-        conclusion.result != "no verdict"
-        or conclusion.rows
-        or meanings.isdisjoint((*rule.reads, "server", "client", "reference"))
-    ):
+    """Add the advice to run again, if a later correction may answer a question. The check chose its requests, and the
+    server to kill, by the reading that it had during the run."""
+    is_affected = not meanings.isdisjoint((*rule.reads, "server", "client", "reference"))
+    if conclusion.result != "no verdict" or conclusion.rows or not is_affected:
         return conclusion
     advice = _("The experiments were made before the correction, so only a new run can tell.")
     return conclusion._replace(sentence=f"{conclusion.sentence} {advice}")
 
 
 def _reading_row(row: Row, facts: Facts) -> ReadingRow:
-    senders, receivers = names(one.author for one in row.messages), names(one.receiver for one in row.messages)
+    senders = names(message.author for message in row.messages)
+    receivers = names(message.receiver for message in row.messages)
     example = _exhibit(row.messages[0], facts) if row.messages else None
     return ReadingRow(
         row.key, row.meaning, row.basis, row.choices[:ROWS_MAX], senders, receivers, len(row.messages), example
@@ -216,10 +228,8 @@ def _as_text(value: object) -> str:
 def _events(facts: Facts) -> Iterator[tuple[float, str]]:
     for act in facts.record.acts:
         if act.what in _ACTS:
-            yield (
-                round(act.time - facts.began, 1),
-                _(_ACTS["kill" if act.what == "stop" and act.name else act.what], name=act.name),
-            )
+            kind = "kill" if act.what == "stop" and act.name else act.what
+            yield round(act.time - facts.began, 1), _(_ACTS[kind], name=act.name)
     for entry in facts.exits:
         yield (
             round(entry.time - facts.began, 1),

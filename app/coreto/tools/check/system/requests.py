@@ -106,10 +106,14 @@ class Requests(Timeline):
         return calls
 
     def _read_call(self, request: Message) -> Call:
-        wire, reply, purpose = request.wire, self.replies.get(request.number), self.purpose(request)
+        wire = request.wire
+        reply = self.replies.get(request.number)
+        purpose = self.purpose(request)
         channel = text = user = ""
         if purpose:
-            channel, text, user = self.meaning.channel(wire), self.meaning.text(wire), self.meaning.user(wire)
+            channel = self.meaning.channel(wire)
+            text = self.meaning.text(wire)
+            user = self.meaning.user(wire)
         mark = MARK.search(text or user or channel) if request.sender == VISITOR else None
         status = read_reply(request, reply, self.meaning) if reply else None
         return Call(request, reply, purpose, channel, text, user, mark[0] if mark else "", status)
@@ -142,16 +146,12 @@ class Requests(Timeline):
         for call in self.calls:
             calls_by_sender[call.request.sender].append(call)
         needs_no_person = "envelope" not in self.edition.demands
-        return {
-            name: calls
-            for name, calls in sorted(calls_by_sender.items())
-            if name != VISITOR
-            and (
-                name not in self.persons
-                or any(bot_call.purpose == "publish" for bot_call in calls)
-                or (needs_no_person and len(calls) > 1)
-            )
-        }
+        bots = {}
+        for name, calls in sorted(calls_by_sender.items()):
+            goes_on_by_itself = any(call.purpose == "publish" for call in calls) or (needs_no_person and len(calls) > 1)
+            if name != VISITOR and (name not in self.persons or goes_on_by_itself):
+                bots[name] = calls
+        return bots
 
     def calls_for(self, purpose: Purpose, until: float = NEVER) -> list[Call]:
         return [call for call in self.calls if call.purpose == purpose and call.time < until]
@@ -164,6 +164,7 @@ class Requests(Timeline):
 
     @cached_property
     def served(self) -> dict[str, list[Served]]:
+        """The clients' requests that each server received, in order."""
         served_by_server: dict[str, list[Served]] = {server: [] for server in self.servers}
         calls_by_body = {call.request.body: call for call in self.calls}
         pairs = [(call, hop) for call in self.calls for hop in self.hops(call.request)]
@@ -180,18 +181,30 @@ class Requests(Timeline):
                 if reply is None and hop.wire.receiver_socket != "REP":
                     reply = self._traffic.following.get(hop.number)
                 served_by_server[hop.receiver].append(Served(call, hop, reply))
-        return {server: sorted(served_calls, key=lambda served_call: served_call.request.number) for server, served_calls in served_by_server.items()}
+        return {
+            server: sorted(served_calls, key=lambda served_call: served_call.request.number)
+            for server, served_calls in served_by_server.items()
+        }
 
     def answered(self, server: str, since: float = 0.0, until: float = NEVER) -> list[Served]:
-        return [served_call for served_call in self.served.get(server, ()) if served_call.reply and since <= served_call.request.time < until]
+        return [
+            served_call
+            for served_call in self.served.get(server, ())
+            if served_call.reply and since <= served_call.request.time < until
+        ]
 
     def gaps(
         self, server: str, moments: Iterable[Message], span: tuple[float, float], *, only_publications: bool = False
     ) -> list[int]:
         """Return how many clients' requests a server received between each two of these messages in a span."""
-        served_calls = [served_call for served_call in self.answered(server) if not only_publications or served_call.call.purpose == "publish"]
+        served_calls = [
+            served_call
+            for served_call in self.answered(server)
+            if not only_publications or served_call.call.purpose == "publish"
+        ]
         numbers = [served_call.request.number for served_call in served_calls]
-        requests_before = [bisect(numbers, message.number) for message in moments if span[0] < message.time < span[1]]
+        since, until = span
+        requests_before = [bisect(numbers, message.number) for message in moments if since < message.time < until]
         return [after - before for before, after in pairwise(requests_before)]
 
     # What a request has brought about.
@@ -206,9 +219,8 @@ class Requests(Timeline):
         if call.mark:
             return self._traffic.carriers.get(call.mark, [])[:]
         first = bisect(self.publications, call.request.number, key=lambda message: message.number)
-        last = bisect(
-            self.publications, (call.reply or call.request).time + PUBLISHED_SECONDS, key=lambda message: message.time
-        )
+        deadline = (call.reply or call.request).time + PUBLISHED_SECONDS
+        last = bisect(self.publications, deadline, key=lambda message: message.time)
         return [message for message in self.publications[first:last] if call.text and message.contains(call.text)]
 
     def listed(self, call: Call) -> set[str]:
@@ -220,13 +232,21 @@ class Requests(Timeline):
 
     @cached_property
     def creations(self) -> list[Creation]:
-        """Before the first fault. A server may change the case of a name, or the signs in it."""
+        """The channels created before the first fault. A server may change the case of a name, or its signs."""
         creations = []
         for server in self.servers:
-            calls = [served_call.call for served_call in self.answered(server, until=self.first_fault_time) if served_call.call.is_accepted]
+            calls = [
+                served_call.call
+                for served_call in self.answered(server, until=self.first_fault_time)
+                if served_call.call.is_accepted
+            ]
             for index, call in enumerate(calls):
                 if call.purpose == "create" and call.channel:
-                    list_replies = [later_call.reply for later_call in calls[index:] if later_call.purpose == "list" and later_call.reply][-3:]
+                    list_replies = [
+                        later_call.reply
+                        for later_call in calls[index:]
+                        if later_call.purpose == "list" and later_call.reply
+                    ][-3:]
                     name = _letters(call.channel.encode("utf-8", "replace"))
                     is_listed = any(name in _letters(b"".join(reply.wire.frames)) for reply in list_replies)
                     if is_listed or (list_replies and list_replies[-1].is_transparent and not call.may_be_refused):
@@ -246,8 +266,10 @@ class Requests(Timeline):
         """Return the longest time of an outage in which no request succeeded, and the request with which it began.
         A system that publishes is in service only while it accepts publications."""
         outage_calls = [call for call in self.calls if outage.since < call.time < outage.until]
-        waits, first_waiting_call = [], None
-        for call in [call for call in outage_calls if call.purpose == "publish"] or outage_calls:
+        posts = [call for call in outage_calls if call.purpose == "publish"]
+        waits = []
+        first_waiting_call = None
+        for call in posts or outage_calls:
             first_waiting_call = first_waiting_call or call
             if call.reply and call.is_accepted:
                 waits.append((min(call.reply.time, outage.until) - first_waiting_call.time, first_waiting_call))
@@ -260,9 +282,16 @@ class Requests(Timeline):
         """Whether a reply has an unknown word in the field in which clients are sent the word for success."""
         successes = {name for name, row in self.reply_rows.items() if row.outcome == "success"}
         successful_replies = (call.reply for call in self.calls_for("publish")[:5] if call.reply and call.is_accepted)
-        status_paths = {leaf.path for successful_reply in successful_replies for leaf in successful_reply.content.names if leaf.value in successes}
+        status_paths = {
+            leaf.path
+            for successful_reply in successful_replies
+            for leaf in successful_reply.content.names
+            if leaf.value in successes
+        }
         status_words = [str(leaf.value) for leaf in reply.content.names if leaf.path in status_paths]
-        return any(not (word in successes or says("success", word) or says("time request", word)) for word in status_words)
+        return any(
+            not (word in successes or says("success", word) or says("time request", word)) for word in status_words
+        )
 
     def user_of(self, bot: str) -> str:
         return next((call.user for call in reversed(self.bots[bot]) if call.user), "")
@@ -291,7 +320,11 @@ class Requests(Timeline):
 
     def heard_since(self, server: str, topic: str = "") -> float:
         """Return since when a server's publications on a topic are on the wire. That takes a subscriber."""
-        subscriptions = (subscription for subscription in self.subscriptions if subscription.receiver == server and matches(subscription.wire.topic, topic))
+        subscriptions = (
+            subscription
+            for subscription in self.subscriptions
+            if subscription.receiver == server and matches(subscription.wire.topic, topic)
+        )
         return next((subscription.time for subscription in subscriptions), NEVER)
 
     # Logical clocks.

@@ -1,4 +1,7 @@
-"""What every step of the check of a system is made of: waiting, sending requests, and looking at files."""
+"""What every step of the check of a system is made of: waiting, sending requests, and scanning files.
+
+The check does not know a group's protocol, so it makes its requests by copying one of the group's own: the *model*.
+"""
 
 from __future__ import annotations
 
@@ -21,12 +24,18 @@ from coreto.tools.check.system.traffic import MARK
 from coreto.tools.compose.link_faults import Overwrite
 from coreto.tools.compose.plan import VISITOR
 
-SECONDS_MAX, BUSY_SECONDS_MAX = 205.0, 600.0
-"""All steps but the last; with that, and the start and removal of the containers, a check takes four minutes. On a busy
-computer, the limit grows from the first to the second."""
-ENGINE_SECONDS, BUSY_FACTOR = 2.0, 4
-"""A computer is busy if its engine takes longer for a command. The limit grows by a multiple of the excess."""
-QUIET_SECONDS, REPLY_SECONDS, PAUSE_SECONDS, POLL_SECONDS = 15.0, 4.0, 0.08, 1.0
+SECONDS_MAX = 205.0
+"""For all steps but the last; with that, and the start and removal of the containers, a check takes four minutes."""
+BUSY_SECONDS_MAX = 600.0
+"""On a busy computer, the limit grows up to this."""
+ENGINE_SECONDS = 2.0
+"""A computer is busy if its engine takes longer than this for a command."""
+BUSY_FACTOR = 4
+"""The limit then grows by this multiple of the excess."""
+QUIET_SECONDS = 15.0
+REPLY_SECONDS = 4.0
+PAUSE_SECONDS = 0.08
+POLL_SECONDS = 1.0
 BATCH = 12
 """Requests between two readings of the recording."""
 CLOCK_LEAD = 30
@@ -35,7 +44,8 @@ REFERENCE_LEAD = 100_000
 """The clock in its first request to the reference is further ahead, so that only the reference can pass it on."""
 STAMP_AGE = 5.0
 """The timestamps of the check's copies are this many seconds old, so that a reply that repeats one can be told."""
-TEXTS_MAX, MODELS_MAX = 60, 8
+TEXTS_MAX = 60
+MODELS_MAX = 8
 BROKER_PORT = 5555
 
 
@@ -83,9 +93,12 @@ class Visitor:
         self._demands = self._record.edition.demands
         self._numbers = self._record.edition.numbers
         self._tell = report_progress
-        self._sent = self._clock = self._turn = 0
+        self._sent = 0
+        self._clock = 0
+        self._turn = 0
         self._facts = stage.read()
-        self._began, self._limit = stage.now(), SECONDS_MAX
+        self._began = stage.now()
+        self._limit = SECONDS_MAX
 
     # Waiting.
 
@@ -128,10 +141,12 @@ class Visitor:
         quick_request_count = 5 * interval * len(self._facts.servers)
 
         def step() -> None:
-            is_quick, models = self._sent - sent_before < quick_request_count, self._models()
-            for _request in range((BATCH if is_quick else 3) * bool(models)):
+            is_quick = self._sent - sent_before < quick_request_count
+            models = self._models()
+            batch_size = BATCH if is_quick else 3
+            for _request in range(batch_size if models else 0):
                 # The servers take turns, so the same order of the models would give each server only some of them.
-                self._turn += 1 + (self._sent % 7 == 0)
+                self._turn += 2 if self._sent % 7 == 0 else 1
                 if not self._repeat(*models[self._turn % len(models)]):
                     break
                 self._stage.sleep(PAUSE_SECONDS)
@@ -151,20 +166,27 @@ class Visitor:
         calls = [call for call in facts.calls if call.is_accepted and call.request.receiver != self._dead()]
         posts = [call for call in calls if call.purpose == "publish"]
         posts = [call for call in posts if not call.mark] or posts[:1]
-        calls_by_client_and_channel = {(call.request.sender, call.channel): call for call in posts if not MARK.search(call.channel)}
+        calls_by_client_and_channel = {
+            (call.request.sender, call.channel): call for call in posts if not MARK.search(call.channel)
+        }
         models = [(call, call.channel) for call in list(calls_by_client_and_channel.values())[:MODELS_MAX]]
         if posts and "display" in self._demands:
             models += self._models_for_subscribers(posts)
-        return models or [(call, call.channel) for call in posts or calls if call.purpose in ("publish", "list")][:1]
+        if models:
+            return models
+        return [(call, call.channel) for call in posts or calls if call.purpose in ("publish", "list")][:1]
 
     def _models_for_subscribers(self, posts: list[Call]) -> Iterator[tuple[Call, str]]:
         for bot in self._facts.bots:
-            topics = (subscription.wire.topic for subscription in self._facts.subscriptions if subscription.sender == bot)
+            topics = (
+                subscription.wire.topic for subscription in self._facts.subscriptions if subscription.sender == bot
+            )
             if topic := next((topic for topic in topics if topic in self._facts.channels), ""):
                 yield next((call for call in posts if call.request.sender != bot), posts[0]), topic
 
     def _repeat(self, call: Call, channel: str = "") -> bool:
-        form, changes = self._facts.meaning.form(call.request.wire), {}
+        form = self._facts.meaning.form(call.request.wire)
+        changes = {}
         if call.purpose == "publish" and form.text is not None:
             changes[form.text] = marked_requests.as_text(self._sent + 1, call.text)
         if channel != call.channel and form.channel is not None:
@@ -175,10 +197,13 @@ class Visitor:
         """Repeat a login, or the creation of a channel, with a mark for the name."""
         old_name = call.user or call.channel
         new_name = marked_requests.as_name(self._sent + 1, old_name)
-        return self._send(call.request, {leaf.path: new_name for leaf in call.request.content.names if leaf.value == old_name})
+        return self._send(
+            call.request, {leaf.path: new_name for leaf in call.request.content.names if leaf.value == old_name}
+        )
 
     def _send(self, model: Message, changes: Mapping[Path, object]) -> bool:
-        wire, changes = model.wire, dict(changes)
+        wire = model.wire
+        changes = dict(changes)
         self._sent += 1
         if (leaf := self._facts.meaning.clock(wire)) is not None:
             changes[leaf.path] = self._next_clock()
@@ -194,16 +219,20 @@ class Visitor:
 
     def _next_clock(self) -> int:
         facts = self._facts
-        recent_messages = [message for message in facts.messages[-20:] if facts.reference not in (message.sender, message.receiver)]
+        recent_messages = [
+            message for message in facts.messages[-20:] if facts.reference not in (message.sender, message.receiver)
+        ]
         clock_values = [facts.clock_of(message) or 0 for message in recent_messages]
         self._clock = max([self._clock, *clock_values]) + CLOCK_LEAD
         return self._clock
 
     def _front(self) -> Target | None:
-        for call in self._facts.calls:
-            return Target(call.request.receiver, call.request.wire.port)
-        broker = self._facts.port_of("DEALER")
-        return Target(broker[0], BROKER_PORT) if broker and broker[1] != BROKER_PORT else None
+        """Return where clients send their requests, if that is known."""
+        if self._facts.calls:
+            request = self._facts.calls[0].request
+            return Target(request.receiver, request.wire.port)
+        backend = self._facts.port_of("DEALER")
+        return Target(backend.host, BROKER_PORT) if backend and backend.port != BROKER_PORT else None
 
     def _ask_by_name(self, target: Target, service: str, fields: Mapping[str, str], lead: int = 0) -> bool:
         """Send a request with the names of the assignment. Format, timestamp and the key of the clock are those that
@@ -219,7 +248,8 @@ class Visitor:
         data["clock"] = self._next_clock() + lead
         message: dict[str, object] = {"service": service, "data": data}
         if model and (leaf := facts.meaning.clock(model.wire)) and leaf.path[:-1] in ((), ("data",)):
-            (data if leaf.path[:-1] else message)[leaf.key] = self._clock + lead
+            container = data if leaf.path[:-1] else message
+            container[leaf.key] = self._clock + lead
         is_json = model.wire.format == "json" if model else "format" not in self._demands
         body = json.dumps(message).encode() if is_json else msgpack.packb(message, datetime=True)
         return self._stage.ask(target, [body], QUIET_SECONDS)
@@ -228,10 +258,22 @@ class Visitor:
         """Return one of the group's requests to imitate. A broken bot may have been the first to send one."""
         facts = self._facts
         refused_requests = {call.request for call in facts.calls if not call.is_accepted}
-        group_requests = [request for request in facts.direct[:200] if request.sender != VISITOR and request.value_of("data") is not None]
+        group_requests = [
+            request
+            for request in facts.direct[:200]
+            if request.sender != VISITOR and request.value_of("data") is not None
+        ]
         return min(
-            (request for request in group_requests if request not in refused_requests or request.wire.format != "json" or "format" not in self._demands),
-            key=lambda request: (request in refused_requests, facts.clock_of(request) is None, request.receiver != host),
+            (
+                request
+                for request in group_requests
+                if request not in refused_requests or request.wire.format != "json" or "format" not in self._demands
+            ),
+            key=lambda request: (
+                request in refused_requests,
+                facts.clock_of(request) is None,
+                request.receiver != host,
+            ),
             default=None,
         )
 
@@ -241,32 +283,39 @@ class Visitor:
         current_outage = facts.outages[-1] if facts.outages and facts.outages[-1].until == facts.now else None
         if "list" not in self._demands or facts.reference in facts.gone or any(map(facts.removal, facts.outages)):
             return
-        requests = [
-            message for server, server_requests in facts.to_reference.items() if not current_outage or server != current_outage.name for message in server_requests
-        ]
+        dead_server = current_outage.name if current_outage else None
+        requests = []
+        for server, server_requests in facts.to_reference.items():
+            if server != dead_server:
+                requests += server_requests
         if requests and "envelope" in self._demands and requests[0].value_of("service"):
             self._ask_by_name(Target(facts.reference, requests[0].wire.port), "list", {}, lead)
             return
         # A heartbeat that is answered with the list is left to the servers.
-        list_requests = [message for message, _reply in facts.listings if facts.meaning.act(message.wire) == "servers"]
-        if list_requests := [
-            message for message in list_requests if not current_outage or current_outage.name not in facts.meaning.servers_in(message.wire)
-        ]:
+        list_requests = [
+            request
+            for request, _reply in facts.listings
+            if facts.meaning.act(request.wire) == "servers"
+            and dead_server not in facts.meaning.servers_in(request.wire)
+        ]
+        if list_requests:
             self._send(list_requests[-1], {})
 
     def _guess_list(self, server: str) -> None:
         """Send a server's heartbeat with other kinds, until the reference answers with a list, or not at all."""
         facts = self._facts
-        model = next(
-            (message for message in reversed(facts.to_reference[server]) if message.number in facts.replies), None
-        )
-        kind = facts.meaning.kind(model.wire) if model else ""
-        path = next((leaf.path for leaf in model.content.names if leaf.value == kind), None) if model else None
-        if model is None or path is None:
+        answered_requests = [message for message in facts.to_reference[server] if message.number in facts.replies]
+        if not answered_requests:
+            return
+        model = answered_requests[-1]
+        kind = facts.meaning.kind(model.wire)
+        path = next((leaf.path for leaf in model.content.names if leaf.value == kind), None)
+        if path is None:
             return
         # If the heartbeat is HEARTBEAT_REQ, the list is probably LIST_REQ.
         likely_kind = re.sub(r"[^\W_]+", lambda word: "list" if says("heartbeat", word[0]) else word[0], kind)
-        for word in dict.fromkeys((*([likely_kind] if likely_kind != kind else []), *LIST_REQUESTS)):
+        guesses = LIST_REQUESTS if likely_kind == kind else (likely_kind, *LIST_REQUESTS)
+        for word in dict.fromkeys(guesses):
             if not self._send(model, {path: word.upper() if kind.isupper() else word}):
                 return
         self._catch_up()
@@ -279,7 +328,8 @@ class Visitor:
         search_texts = set(islice(dict.fromkeys(call.user for call in bot_calls), TEXTS_MAX))
         search_texts |= set(islice(dict.fromkeys(call.channel for call in bot_calls), TEXTS_MAX))
         search_texts |= set(islice(dict.fromkeys(call.text for call in bot_calls), TEXTS_MAX))
-        members, time = [member for member in self._record.members if member.name in servers], self._stage.now()
+        members = [member for member in self._record.members if member.name in servers]
+        time = self._stage.now()
         with ThreadPoolExecutor(thread_name_prefix="coreto-files") as readers:
             results = list(readers.map(self._stage.files, (member.name for member in members)))
         self._allow_for_engine(time)

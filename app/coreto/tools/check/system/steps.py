@@ -1,4 +1,4 @@
-"""Uses a running system, and breaks it.
+"""Uses a running system, and injects faults into it.
 
 The group's bots are the workload. The check adds to it by repeating their requests with marks for texts and names,
 because bots are slow, and may stop for good when a server dies. Each step makes the occasion that some rules need, and
@@ -17,13 +17,16 @@ from coreto.tools.check.system import printed_messages, time_shift
 from coreto.tools.check.system.record import held
 from coreto.tools.check.system.step_actions import POLL_SECONDS, QUIET_SECONDS, REFERENCE_LEAD, REPLY_SECONDS, Visitor
 from coreto.tools.check.system.stored_data import lacks, looks, own, written
-from coreto.tools.check.system.timeline import Outage
+from coreto.tools.check.system.timeline import Endpoint, Outage
 from coreto.tools.compose.plan import VISITOR
 
-START_SECONDS, WORK_SECONDS, BOTS_SECONDS = 75.0, 60.0, 45.0
-OUTAGE_SECONDS, SHORT_OUTAGE_SECONDS = 75.0, 40.0
-"""Real projects notice a dead server after 2 to 70 s. The shorter time is for servers that have never shown any sign of
-a coordinator."""
+START_SECONDS = 75.0
+WORK_SECONDS = 60.0
+BOTS_SECONDS = 45.0
+OUTAGE_SECONDS = 75.0
+"""Real projects notice a dead server after 2 to 70 s."""
+SHORT_OUTAGE_SECONDS = 40.0
+"""For servers that have never shown any sign of a coordinator."""
 LISTED_SECONDS = 125.0
 """A dead server that is still on the reference's list after this long stays there."""
 SETTLE_SECONDS = 25.0
@@ -37,7 +40,11 @@ RETURN_SECONDS = 20.0
 """The first outage leaves this much of the limit for what follows the restart."""
 RERUN_SECONDS = 10.0
 """Time for the servers to answer after their last restart. It comes on top of the limit of all steps."""
-PERSON, FRIEND, NOBODY, CHANNEL = "visitante", "colega", "ninguem", "visitas"
+PERSON = "visitante"
+FRIEND = "colega"
+NOBODY = "ninguem"
+"""A user who never logs in."""
+CHANNEL = "visitas"
 
 
 class SystemSteps(Visitor):
@@ -92,15 +99,18 @@ class SystemSteps(Visitor):
         return is_quiet and (have_all_exited or (bool(facts.servers) and awaits_no_bot))
 
     def _listen(self) -> None:
+        """Subscribe to all topics, once the port for subscribers is known."""
         facts = self._facts
         endpoint = facts.port_of("XPUB") or facts.port_of("PUB")
         publisher_side = facts.port_of("XSUB") or facts.port_of("SUB")
         if endpoint is None and publisher_side:  # nobody has subscribed yet, so the other port has not been seen
-            ports = (port for port in (self._numbers.xpub_port, self._numbers.xsub_port) if port and port != publisher_side[1])
-            endpoint = next(((publisher_side[0], port) for port in ports), None)
+            ports = [self._numbers.xpub_port, self._numbers.xsub_port]
+            other_port = next((port for port in ports if port and port != publisher_side.port), None)
+            if other_port:
+                endpoint = Endpoint(publisher_side.host, other_port)
         if endpoint is not None and facts.act("listen") is None:
-            self._stage.listen(*endpoint)
-            self._note("listen", endpoint[0])
+            self._stage.listen(endpoint.host, endpoint.port)
+            self._note("listen", endpoint.host)
             self._wait(REPLY_SECONDS, lambda: any(message.sender == VISITOR for message in self._facts.subscriptions))
             self._stage.sleep(POLL_SECONDS)
 
@@ -146,10 +156,15 @@ class SystemSteps(Visitor):
         intervals = {"heartbeat": self._numbers.heartbeat_messages, "clock-sync": self._numbers.sync_messages}
         longest_interval = max([2, *(number or 0 for demand, number in intervals.items() if demand in self._demands)])
         facts = self._facts
-        heartbeat_interval = (intervals["heartbeat"] or 0) * ("heartbeat" in self._demands)
+        heartbeat_interval = (intervals["heartbeat"] or 0) if "heartbeat" in self._demands else 0
         heartbeats_by_server = {server: facts.heartbeats(server) for server in facts.servers if heartbeat_interval}
-        gaps = [gap for server, heartbeats in heartbeats_by_server.items() for gap in facts.gaps(server, heartbeats, facts.fault_free_spans[0])]
-        beats_rarely = any(0 < len(heartbeats) < 3 for heartbeats in heartbeats_by_server.values()) or max(gaps, default=0) > heartbeat_interval + 1
+        gaps = []
+        for server, heartbeats in heartbeats_by_server.items():
+            gaps += facts.gaps(server, heartbeats, facts.fault_free_spans[0])
+        beats_rarely = (
+            any(0 < len(heartbeats) < 3 for heartbeats in heartbeats_by_server.values())
+            or max(gaps, default=0) > heartbeat_interval + 1
+        )
         followers = len(facts.servers) - 1
         asks_rarely = "clock-sync" in self._demands and 0 < len(facts.time_requests) < 3 * followers
         return (longest_interval + 1) * (6 if beats_rarely or asks_rarely else 3)
@@ -158,8 +173,12 @@ class SystemSteps(Visitor):
         """Create one on each server, and no more than that takes: a program may not expect a long list."""
         for _round in range(2):
             self._ask_every_server("create", rounds=1)
-            served_by_server = self._facts.served.values()
-            if all(any(served_call.call.mark and served_call.call.purpose == "create" for served_call in served_calls) for served_calls in served_by_server):
+            servers_with_channel = {
+                server
+                for server, served_calls in self._facts.served.items()
+                if any(served.call.mark and served.call.purpose == "create" for served in served_calls)
+            }
+            if servers_with_channel == self._facts.served.keys():
                 return
 
     def _ask_every_server(self, *purposes: str, rounds: int = 2) -> None:
@@ -197,9 +216,11 @@ class SystemSteps(Visitor):
             return
         self._note("kill", victim, killed_at)
         self._wait(POLL_SECONDS, lambda: False)
-        survivors, is_first = self._facts.survivors_of(self._facts.kills[-1]), len(self._facts.kills) == 1
+        survivors = self._facts.survivors_of(self._facts.kills[-1])
+        is_first = len(self._facts.kills) == 1
         if survivors and not at_once:
-            seconds = min(LISTED_SECONDS + 2 * POLL_SECONDS, self._left() - RETURN_SECONDS * is_first)
+            reserved_seconds = RETURN_SECONDS if is_first else 0.0
+            seconds = min(LISTED_SECONDS + 2 * POLL_SECONDS, self._left() - reserved_seconds)
             self._work(seconds, self._outage_is_understood, asks_for_list=True)
         if is_first:
             self._look([*survivors, victim])
@@ -215,7 +236,9 @@ class SystemSteps(Visitor):
         """Make sure that a coordinator has died. If none is known, any server may be it. And servers that start
         together may miss each other's first announcement: one that starts while the others listen ends that race.
         That takes seconds, so it is tried before a long outage."""
-        for _try in range(min(len(self._facts.servers), 3) + 1 if "election" in self._demands else 0):
+        if "election" not in self._demands:
+            return
+        for _try in range(min(len(self._facts.servers), 3) + 1):
             facts = self._facts
             # A coordinator has died that the others obeyed, or that they replaced with one whom they now obey.
             is_judged = facts.election and (
@@ -267,7 +290,9 @@ class SystemSteps(Visitor):
         """A program may keep what it writes in a buffer until it is asked to stop. And only a start of all servers
         together shows that each has kept its data itself: they may be different programs, and one may copy another."""
         self._note("stop")
-        servers, exited, greeters = self._facts.servers, self._facts.gone, self._greeters(self._facts.messages)
+        servers = self._facts.servers
+        exited = self._facts.gone
+        greeters = self._greeters(self._facts.messages)
         for index, server in enumerate(servers):
             self._stage.do("stop", server, servers[index + 1 :])
         self._look(servers)
@@ -289,9 +314,11 @@ class SystemSteps(Visitor):
         self._wait(RERUN_SECONDS, lambda: all(map(self._facts.is_back, servers)), send_logins)
         self._list_after_a_login()
         self._look(servers)
-        if not all(
-            own(self._facts, one.name, one.since) <= own(self._facts, one.name, one.until) for one in self._facts.reruns
-        ):
+        has_kept_everything = all(
+            own(self._facts, rerun.name, rerun.since) <= own(self._facts, rerun.name, rerun.until)
+            for rerun in self._facts.reruns
+        )
+        if not has_kept_everything:
             self._look(servers)  # one look may catch a file half written
 
     def _list_after_a_login(self) -> None:
@@ -311,7 +338,8 @@ class SystemSteps(Visitor):
         self._work(SETTLE_SECONDS, lambda: bool(time_shift.time_replies(self._facts)))
         if not (replies := time_shift.time_replies(self._facts)) or self._left() <= 0:
             return
-        coordinator, now = replies[-1].sender, self._stage.now()
+        coordinator = replies[-1].sender
+        now = self._stage.now()
         changes = time_shift.overwrites(replies[-1], now)
         if changes and self._stage.overwrite(coordinator, changes):
             self._note("shift", coordinator, now)
@@ -320,22 +348,29 @@ class SystemSteps(Visitor):
     # What the steps wait for.
 
     def _have_answered(self, servers: Iterable[str], count: int, since: float) -> bool:
-        """A server that has left several requests unanswered is not waited for."""
+        """Whether each server has answered `count` requests. One that answers none of several is not waited for."""
         facts = self._facts
         mute_servers = {
-            name for name, served_calls in facts.served.items() if len(served_calls) > 2 and not any(served_call.reply for served_call in served_calls)
+            name
+            for name, served_calls in facts.served.items()
+            if len(served_calls) > 2 and not any(served_call.reply for served_call in served_calls)
         }
-        return all(len(facts.answered(server, since)) >= count for server in servers if server not in facts.gone | mute_servers)
+        return all(
+            len(facts.answered(server, since)) >= count for server in servers if server not in facts.gone | mute_servers
+        )
 
     def _greeters(self, messages: list[Message]) -> set[str]:
         """Return the programs that sent the broker a message before it sent them one."""
         first_messages = {frozenset((message.sender, message.receiver)): message for message in reversed(messages)}
-        return {message.sender for message in first_messages.values() if message.receiver in self._facts.having("broker")}
+        return {
+            message.sender for message in first_messages.values() if message.receiver in self._facts.having("broker")
+        }
 
     def _bots_have_cycled(self) -> bool:
         if "bot-cycle" not in self._demands:
             return True
-        facts, now = self._facts, self._stage.now()
+        facts = self._facts
+        now = self._stage.now()
         posts_needed = 2 * (self._numbers.burst or 1) + 2
         calls_of_live_bots = [
             calls
@@ -349,8 +384,13 @@ class SystemSteps(Visitor):
         facts = self._facts
         if "heartbeat" not in self._demands or self._numbers.heartbeat_messages or not facts.reference:
             return True
-        first_request_times = [served_calls[0].request.time for server in facts.servers if (served_calls := facts.answered(server))]
-        is_late = not first_request_times or self._stage.now() - max(first_request_times) > HEARTBEAT_SECONDS * count + REPLY_SECONDS
+        first_request_times = [
+            served_calls[0].request.time for server in facts.servers if (served_calls := facts.answered(server))
+        ]
+        is_late = (
+            not first_request_times
+            or self._stage.now() - max(first_request_times) > HEARTBEAT_SECONDS * count + REPLY_SECONDS
+        )
         counts = [len(facts.heartbeats(server)) for server in facts.servers if server not in facts.gone]
         # The first wait is for heartbeat 1, and the second for heartbeat 2. In the second, a server with 0 has already
         # missed its time in the first, so only a server that is exactly one short is worth waiting for.
@@ -367,7 +407,8 @@ class SystemSteps(Visitor):
             quick_times = [time for time in times if time < since]
             pauses = [after - before for before, after in pairwise([*times, self._stage.now()])]
             # Heartbeats at 0, 1 and 2 s, `since` 2.5 s, now 7 s: the quick pauses are 1 and 1, and the slow one is 5.
-            quick_pauses, slow_pauses = pauses[: len(quick_times) - 1], pauses[len(quick_times) - 1 :]
+            quick_pauses = pauses[: len(quick_times) - 1]
+            slow_pauses = pauses[len(quick_times) - 1 :]
             has_slowed = len(quick_times) > 1 and max(slow_pauses) > 2 * min(quick_pauses)
             has_sent_two_more = len(times) >= len(quick_times) + 2
             if times and not has_sent_two_more and not has_slowed:
@@ -376,14 +417,16 @@ class SystemSteps(Visitor):
 
     def _falling_silent(self) -> bool:
         """Whether a bot has paused for long, but not yet for long enough to have stopped."""
-        facts, now = self._facts, self._stage.now()
+        facts = self._facts
+        now = self._stage.now()
         last_calls = [calls[-1] for name, calls in facts.bots.items() if name not in facts.gone and calls[-1].reply]
         return "bot-cycle" in self._demands and any(
             SILENT_SECONDS / 3 < now - call.time <= SILENT_SECONDS + 1 for call in last_calls
         )
 
     def _all_had_time_to_print(self) -> bool:
-        facts, printouts = self._facts, []
+        facts = self._facts
+        printouts = []
         if "display" in self._demands and "envelope" not in self._demands:
             printouts += [printed_messages.publications(facts, name) for name in facts.bots]
         if "printing" in self._demands:
@@ -397,10 +440,14 @@ class SystemSteps(Visitor):
         written_calls = [call for call in written(facts) if call.time < facts.first_fault_time]
         if "replication" in self._demands and written_calls:
             # A server may have joined the others only after the first messages.
-            later_calls = [call for call in written_calls if call.purpose != "publish" or call.time >= written_calls[len(written_calls) // 2].time]
+            halfway_time = written_calls[len(written_calls) // 2].time
+            later_calls = [call for call in written_calls if call.purpose != "publish" or call.time >= halfway_time]
             return not any(lacks(facts, server, later_calls) for server in facts.servers)
-        names = set() if written_calls else {call.user for call in facts.calls_for("login") if call.is_accepted and call.user}
-        return {call.mark for call in written_calls} | names <= held(self._record.looks)
+        if written_calls:
+            expected_texts = {call.mark for call in written_calls}
+        else:
+            expected_texts = {call.user for call in facts.calls_for("login") if call.is_accepted and call.user}
+        return expected_texts <= held(self._record.looks)
 
     def _replicates(self) -> bool:
         return "replication" in self._demands and bool(self._facts.marks()) and self._all_is_stored()
@@ -422,11 +469,16 @@ class SystemSteps(Visitor):
         is_known = any(outage.name in facts.meaning.servers_in(reply.wire) for _request, reply in facts.listings[-2:])
         if "list" in self._demands and is_known and not facts.removal(outage):
             return False
-        calls_of_active_bots = [calls for name, calls in facts.bots.items() if calls[-1].time > outage.since - QUIET_SECONDS]
-        bots_go_on = [sum(call.time > outage.died and call.is_accepted for call in calls) > 2 for calls in calls_of_active_bots]
+        calls_of_active_bots = [
+            calls for name, calls in facts.bots.items() if calls[-1].time > outage.since - QUIET_SECONDS
+        ]
+        bots_go_on = [
+            sum(call.time > outage.died and call.is_accepted for call in calls) > 2 for calls in calls_of_active_bots
+        ]
         if outage.seconds > SETTLE_SECONDS or "availability" not in self._demands:
             return True
-        has_mostly_served = facts.standstill(outage)[0] < outage.seconds / 2
+        standstill_seconds, _first_call = facts.standstill(outage)
+        has_mostly_served = standstill_seconds < outage.seconds / 2
         return all(bots_go_on) and has_mostly_served
 
     def _election_is_understood(self, outage: Outage) -> bool:
@@ -449,6 +501,7 @@ class SystemSteps(Visitor):
         if not facts.kills:
             return True
         outage = facts.kills[0]
-        texts_before, scans_after = own(facts, outage.name, until=outage.since), looks(facts, outage.name, outage.until)
+        texts_before = own(facts, outage.name, until=outage.since)
+        scans_after = looks(facts, outage.name, outage.until)
         missed_calls = facts.marks(outage.died, outage.until) if self._replicates() else []
         return texts_before <= held(scans_after) and not lacks(facts, outage.name, missed_calls, outage.until)

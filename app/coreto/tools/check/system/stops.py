@@ -12,9 +12,12 @@ from coreto.wire.names import printable
 
 SILENT_SECONDS = 20.0
 """A bot has stopped if it sends no request for this long at the end of the check."""
-BEFORE_KILL_SECONDS, AFTER_KILL_SECONDS = 2.0, 10.0
-"""What stops this near to a kill or a cut is told together with it."""
-STOPS_MAX, LINES_SHOWN, LINE_MAX = 12, 4, 300
+BEFORE_KILL_SECONDS = 2.0
+AFTER_KILL_SECONDS = 10.0
+"""What stops this near to a kill or a cut is reported together with it."""
+STOPS_MAX = 12
+LINES_SHOWN = 4
+LINE_MAX = 300
 
 
 class Stop(msgspec.Struct, frozen=True):
@@ -34,12 +37,15 @@ def stops_in(facts: Requests) -> tuple[Stop, ...]:
     for time, name, text in sorted(_stopped(facts)):
         if name not in stops_by_name:
             lines = tuple(printable(line, LINE_MAX) for line in facts.last_output(name, time, LINES_SHOWN))
-            lines = () if any(stop.lines == lines for stop in stops_by_name.values()) else lines
-            stops_by_name[name] = Stop(round(time - facts.began, 1), name, f"{text} {_context(facts, time)}".strip(), lines)
+            if any(stop.lines == lines for stop in stops_by_name.values()):
+                lines = ()
+            description = f"{text} {_context(facts, time)}".strip()
+            stops_by_name[name] = Stop(round(time - facts.began, 1), name, description, lines)
     return tuple(stops_by_name.values())[:STOPS_MAX]
 
 
 def _stopped(facts: Requests) -> Iterator[tuple[float, str, str]]:
+    """Yield the time, the container and a description of each exit, and of each bot that went silent."""
     end = min((action.time for action in facts.record.acts if action.what == "stop"), default=facts.now)
     exits = [entry for entry in facts.exits if entry.time < end]
     for entry in exits:
@@ -57,7 +63,8 @@ def _stopped(facts: Requests) -> Iterator[tuple[float, str, str]]:
 
 
 def _context(facts: Requests, time: float) -> str:
-    """A request that was on its way at the kill is sent a moment before it."""
+    """Return a sentence about the fault that the check injected near this time, if any. A request that was on its way
+    at the kill is sent a moment before it."""
     for action in reversed(facts.record.acts):
         if action.what == "kill" and -BEFORE_KILL_SECONDS <= time - action.time <= AFTER_KILL_SECONDS:
             return _("The check had just killed {name}.", name=action.name)

@@ -1,4 +1,4 @@
-"""Tells from the looks at the servers' files which of them hold what. The steps wait for what the rules judge."""
+"""Tells from the scans of the servers' files which server has stored what. Both the steps and the rules use this."""
 
 from __future__ import annotations
 
@@ -12,17 +12,21 @@ from coreto.tools.check.system.timeline import NEVER
 
 
 def looks(facts: Facts, server: str = "", since: float = 0.0, until: float = NEVER) -> list[Look]:
-    """The looks after the servers' last restart are returned only if `since` is after it."""
-    until = min(until, facts.rerun_time) if since < facts.rerun_time else until
+    """Return the scans of one server, or of all. Those after the last restart count only if `since` is after it."""
+    if since < facts.rerun_time:
+        until = min(until, facts.rerun_time)
     return [scan for scan in facts.record.looks if server in ("", scan.server) and since <= scan.time < until]
 
 
 def holders(facts: Facts, texts: Iterable[str], server: str = "") -> list[Stored]:
     """Return the files in which any of these texts was found, each once."""
-    wanted = set(texts)
-    return list(
-        {file.place: file for scan in looks(facts, server) for file in scan.files if file.holds & wanted}.values()
-    )
+    search_texts = set(texts)
+    files_by_location = {}
+    for scan in looks(facts, server):
+        for file in scan.files:
+            if file.holds & search_texts:
+                files_by_location[file.place] = file
+    return list(files_by_location.values())
 
 
 def changed_files(facts: Facts, server: str = "") -> set[str]:
@@ -36,7 +40,9 @@ def changed_files(facts: Facts, server: str = "") -> set[str]:
 def users_of(facts: Facts, file: Stored) -> set[str]:
     """Return the servers that can reach a file. In a shared folder, a file with one server's name is that server's."""
     mounts = {member.name: member.mounts.values() for member in facts.record.members if member.name in facts.servers}
-    users = {name for name, sources in mounts.items() if any(f"{file.place}/".startswith(f"{source}/") for source in sources)}
+    users = {
+        name for name, sources in mounts.items() if any(f"{file.place}/".startswith(f"{source}/") for source in sources)
+    }
     if len(users) < 2:
         return users
     named_servers = {
@@ -48,14 +54,21 @@ def users_of(facts: Facts, file: Stored) -> set[str]:
 
 
 def own(facts: Facts, server: str, since: float = 0.0, until: float = NEVER) -> frozenset[str]:
-    """Return what any look found in the files of a server, without those of its neighbours. One look may catch a file
-    half written."""
-    found: dict[str, tuple[Stored, frozenset[str]]] = {}
-    for file in (file for scan in looks(facts, server, since, until) for file in scan.files if file.holds):
-        found[file.place] = file, file.holds | found.get(file.place, (file, frozenset()))[1]
-    return frozenset().union(
-        *(holds for file, holds in found.values() if server in (users_of(facts, file) or {server}))
-    )
+    """Return the texts that any scan found in the files of a server, without the files of other servers in a shared
+    folder. One scan may catch a file half written."""
+    files_by_location: dict[str, Stored] = {}
+    texts_by_location: dict[str, set[str]] = {}
+    for scan in looks(facts, server, since, until):
+        for file in scan.files:
+            if file.holds:
+                files_by_location[file.place] = file
+                texts_by_location.setdefault(file.place, set()).update(file.holds)
+    texts: set[str] = set()
+    for location, file in files_by_location.items():
+        servers = users_of(facts, file)
+        if not servers or server in servers:
+            texts |= texts_by_location[location]
+    return frozenset(texts)
 
 
 def held_by_others(facts: Facts, server: str) -> frozenset[str]:
@@ -94,13 +107,21 @@ def shared_files(facts: Facts) -> list[Stored]:
 
 
 def _with_several_writers(facts: Facts, common_files: Sequence[Stored]) -> list[Stored]:
-    """What only one server got is in one file alone. If such a file has that of two servers, both write to it."""
-    server_by_mark = {served_call.call.mark: server for server, served_calls in facts.served.items() for served_call in served_calls if served_call.call.mark}
+    """Return the files that several servers write to. A mark that only one server got is in one file alone; if a file
+    has such marks of two servers, both write to it."""
+    server_by_mark: dict[str, str] = {}
+    for server, served_calls in facts.served.items():
+        server_by_mark |= {served.call.mark: server for served in served_calls if served.call.mark}
     locations_by_mark: dict[str, set[str]] = {}
-    for file in (file for scan in looks(facts) for file in scan.files):
-        for mark in file.holds & server_by_mark.keys():
-            locations_by_mark.setdefault(mark, set()).add(file.place)
-    return [file for file in common_files if len({server_by_mark[mark] for mark in locations_by_mark if locations_by_mark[mark] == {file.place}}) > 1]
+    for scan in looks(facts):
+        for file in scan.files:
+            for mark in file.holds & server_by_mark.keys():
+                locations_by_mark.setdefault(mark, set()).add(file.place)
+
+    def writers_of(file: Stored) -> set[str]:
+        return {server_by_mark[mark] for mark, locations in locations_by_mark.items() if locations == {file.place}}
+
+    return [file for file in common_files if len(writers_of(file)) > 1]
 
 
 def standby_files(facts: Facts) -> list[Stored]:
@@ -109,7 +130,9 @@ def standby_files(facts: Facts) -> list[Stored]:
     return files if len(files) < len({server for file in files for server in users_of(facts, file)}) else []
 
 
-def lacks(facts: Facts, server: str, expected_calls: Sequence[Call], since: float = 0.0, until: float = NEVER) -> list[Call]:
+def lacks(
+    facts: Facts, server: str, expected_calls: Sequence[Call], since: float = 0.0, until: float = NEVER
+) -> list[Call]:
     """Return the marked calls of which a server has no copy of its own."""
     missing = absent(facts, server, {call.mark for call in expected_calls}, since, until)
     return [call for call in expected_calls if call.mark in missing]

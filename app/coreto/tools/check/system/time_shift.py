@@ -20,11 +20,14 @@ from coreto.tools.compose.link_faults import Overwrite
 
 SHIFT_SECONDS = 60.0
 """The changed replies all tell the time that lies this far after the experiment's start."""
-SHIFT_SECONDS_MIN, MOVE_SECONDS_MIN = 20.0, 2.0
-"""A reply counts while it is ahead by the first. A follower may take an average, so it need only move by the second."""
+SHIFT_SECONDS_MIN = 20.0
+"""A reply counts as shifted while it is this far ahead."""
+MOVE_SECONDS_MIN = 2.0
+"""A follower may take an average, so its clock need only move this far."""
 ZONE_SECONDS = 900
 """Time zones differ by multiples of this."""
-CONTEXT_BYTES, ISO_LETTERS = 8, len("2026-01-01T12:00:00")
+CONTEXT_BYTES = 8
+ISO_LETTERS = len("2026-01-01T12:00:00")
 
 
 class Reaction(NamedTuple):
@@ -47,10 +50,14 @@ def overwrites(reply: Message, now: float) -> list[Overwrite]:
         shifted = later_time(leaf.value, reply.time, now - reply.time + SHIFT_SECONDS)
         if shifted is None:
             return []
-        for sent_bytes, present_bytes, shifted_bytes in zip(_spellings(leaf.value), _spellings(present), _spellings(shifted), strict=False):
+        for sent_bytes, present_bytes, shifted_bytes in zip(
+            _spellings(leaf.value), _spellings(present), _spellings(shifted), strict=False
+        ):
             stable_prefix = _common_prefix(present_bytes, shifted_bytes)
             if stable_prefix and stable_prefix != shifted_bytes:
-                changes.update(_at_each_place(reply, sent_bytes, stable_prefix, shifted_bytes.removeprefix(stable_prefix)))
+                changes.update(
+                    _at_each_place(reply, sent_bytes, stable_prefix, shifted_bytes.removeprefix(stable_prefix))
+                )
     return sorted(changes)
 
 
@@ -62,7 +69,8 @@ def _common_prefix(first: bytes, second: bytes) -> bytes:
 
 def _at_each_place(reply: Message, sent_bytes: bytes, stable_prefix: bytes, new_digits: bytes) -> Iterator[Overwrite]:
     """Look for a time in both byte orders. The byte before it has its type, length or field number."""
-    raw, port = b"".join(reply.wire.frames), reply.wire.port
+    raw = b"".join(reply.wire.frames)
+    port = reply.wire.port
     for match in re.finditer(b"(?s)(.?)" + re.escape(sent_bytes), raw):
         yield Overwrite(port, (match[1] + stable_prefix)[-CONTEXT_BYTES:], new_digits, b"", match.end())
     for match in re.finditer(b"(?s)(.?)" + re.escape(sent_bytes[::-1]), raw):
@@ -81,9 +89,15 @@ def _spellings(value: object) -> list[bytes]:
 def time_replies(facts: Facts) -> list[Message]:
     """Return the coordinator's replies with the time since the last restart of all servers. It may poll the others
     too, so an announcement says which server it is."""
-    replies = [message for message in facts.after_rerun if message.pattern == "reply" and facts.purpose(message) == "time"]
-    announcements = (facts.meaning.announcement(message.wire) for message in facts.after_rerun if message.sender in facts.servers)
-    coordinators = [announcement.name for announcement in announcements if announcement and announcement.name in facts.servers][-1:] or facts.servers
+    replies = [
+        message for message in facts.after_rerun if message.pattern == "reply" and facts.purpose(message) == "time"
+    ]
+    announcements = (
+        facts.meaning.announcement(message.wire) for message in facts.after_rerun if message.sender in facts.servers
+    )
+    coordinators = [
+        announcement.name for announcement in announcements if announcement and announcement.name in facts.servers
+    ][-1:] or facts.servers
     return [reply for reply in replies if reply.sender in coordinators and reply.receiver in facts.servers]
 
 
@@ -98,16 +112,22 @@ def reactions(facts: Facts) -> list[Reaction]:
 
 
 def _is_shifted(reply: Message) -> bool:
-    """Every time in it must be, since the follower may read any of them."""
+    """Whether every time in a reply is shifted: the follower may read any of them."""
     leads = _leads(reply)
     return len(leads) == len(reply.content.times) and min(leads, default=0.0) > SHIFT_SECONDS_MIN
 
 
 def _reaction(facts: Facts, reply: Message) -> Reaction | None:
-    leads = {message: max(message_leads) for message in facts.after_rerun if message.sender == reply.receiver and (message_leads := _leads(message))}
+    leads = {
+        message: max(message_leads)
+        for message in facts.after_rerun
+        if message.sender == reply.receiver and (message_leads := _leads(message))
+    }
     leads_before = [lead for message, lead in leads.items() if message.time < reply.time]
     messages_after = [message for message in leads if message.time > reply.time + READ_SECONDS]
-    if not leads_before or not any(message.pattern == "reply" or message.receiver in facts.having("broker") for message in messages_after):
+    if not leads_before or not any(
+        message.pattern == "reply" or message.receiver in facts.having("broker") for message in messages_after
+    ):
         return None
     furthest = max(messages_after, key=leads.__getitem__)
     return Reaction(reply, furthest, leads[furthest] - max(leads_before))

@@ -25,6 +25,13 @@ _NUMBER = re.compile(r"[-_]?\d+$")
 _Timed = TypeVar("_Timed", Message, Entry, Act)
 
 
+class Endpoint(NamedTuple):
+    """Where a socket listens."""
+
+    host: str
+    port: int
+
+
 class Outage(NamedTuple):
     """A time in which the check kept a server dead."""
 
@@ -48,28 +55,37 @@ class Timeline:
     def __init__(self, recording: Recording, edition: Edition, ignored: Collection[str] = ()) -> None:
         """`ignored`: the keys of rows of the reading. No fact rests on them: their messages count as not understood."""
         self.ignored = ignored
-        self.record, self.corrections = recording.record, recording.corrections
+        self.record = recording.record
+        self.corrections = recording.corrections
         self.edition = edition
         actions = list(self.record.acts)
         stop_time = next((action.time for action in actions if action.what == "stop" and not action.name), NEVER)
         self.reruns = [
-            Outage(action.name, stop_time, stop_time, action.time, NEVER) for action in actions if action.what == "restart" and action.time > stop_time
+            Outage(action.name, stop_time, stop_time, action.time, NEVER)
+            for action in actions
+            if action.what == "restart" and action.time > stop_time
         ]
         """The last step stops all servers, and starts them again."""
         self.rerun_time = min((outage.until for outage in self.reruns), default=NEVER)
         self.end = stop_time
         """Later traffic is not judged: requests that queue while all servers are stopped are the check's doing."""
-        self.now, self.lines = min(recording.now, self.rerun_time), recording.lines
+        self.now = min(recording.now, self.rerun_time)
+        self.lines = recording.lines
         self.hosts = {host.name: host for host in recording.tap.hosts() if host.name != VISITOR}
         self.meaning = recording.tap.meaning.snapshot()
-        self._recording, traffic = recording, recording.traffic
-        self.messages, self.subscriptions = self._judged(traffic.messages), self._judged(traffic.subscriptions)
-        self.publications, self.deliveries = self._judged(traffic.publications), self._judged(traffic.deliveries)
-        self.direct, self.replies = self._judged(traffic.direct), dict(traffic.replies)
+        self._recording = recording
+        traffic = recording.traffic
+        self.messages = self._judged(traffic.messages)
+        self.subscriptions = self._judged(traffic.subscriptions)
+        self.publications = self._judged(traffic.publications)
+        self.deliveries = self._judged(traffic.deliveries)
+        self.direct = self._judged(traffic.direct)
+        self.replies = dict(traffic.replies)
         self.recorded = list(traffic.messages)
         """All messages, also those after `end`. Their form is the group's doing at any time."""
         self._traffic = traffic
-        self._events, self._acts = self._judged(recording.events), self._judged(actions)
+        self._events = self._judged(recording.events)
+        self._acts = self._judged(actions)
 
     def without(self, rows: Collection[str]) -> Self:
         """Return the facts that do not rest on these rows of the reading."""
@@ -104,11 +120,15 @@ class Timeline:
 
     @cached_property
     def servers(self) -> list[str]:
-        """A server that crashed before it answered anybody is none, as long as another is left."""
+        """The servers. One that crashed before it answered anybody does not count, as long as another is left."""
         all_servers = self.having("server")
         if not self.crashed.intersection(all_servers):
             return all_servers
-        answering_servers = {message.sender for message in self.messages if message.pattern == "reply" and message.receiver not in all_servers}
+        answering_servers = {
+            message.sender
+            for message in self.messages
+            if message.pattern == "reply" and message.receiver not in all_servers
+        }
         return [name for name in all_servers if name in answering_servers or name not in self.crashed] or all_servers
 
     @cached_property
@@ -131,7 +151,8 @@ class Timeline:
         stems = {member.name: _NUMBER.sub("", member.service) for member in self.record.members}
         replicas = [host for host in (name, *self.hosts) if host in self.hosts and stems.get(host) == stems.get(name)]
         known_roles = (self.hosts[host].role for host in replicas if self.hosts[host].role != "unknown")
-        return next(known_roles, "client" if says("bot", name) and not says("server", name) else "unknown")
+        role_by_name = "client" if says("bot", name) and not says("server", name) else "unknown"
+        return next(known_roles, role_by_name)
 
     @cached_property
     def began(self) -> float:
@@ -152,7 +173,11 @@ class Timeline:
     @cached_property
     def crashes(self) -> list[Entry]:
         """The exits with an error that came before the check broke anything, and not from one of its requests."""
-        return [entry for entry in self.exits if entry.number and entry.time < self.first_fault_time and not self.died_of(entry)]
+        return [
+            entry
+            for entry in self.exits
+            if entry.number and entry.time < self.first_fault_time and not self.died_of(entry)
+        ]
 
     @cached_property
     def crashed(self) -> set[str]:
@@ -179,24 +204,27 @@ class Timeline:
         """Return the last lines that a container printed by this time; with its error, if it crashed then."""
         lines = [entry.text for entry in self.log(name, until + 1)]
         has_crashed = any(
-            exit_entry.name == name and exit_entry.number and (exit_entry.time == until or (name in self.gone and exit_entry.time <= until))
-            for exit_entry in self.exits
+            entry.time == until or (name in self.gone and entry.time <= until)
+            for entry in self.exits
+            if entry.name == name and entry.number
         )
         return with_error(lines, count) if has_crashed else lines[-count:]
 
-    def port_of(self, socket: str) -> tuple[str, int] | None:
+    def port_of(self, socket: str) -> Endpoint | None:
         """Return the host and the port at which a socket of this type listens."""
         for name, host in self.hosts.items():
             for description in host.sockets:
                 if description.startswith(f"{socket} :"):
-                    return name, int(description.partition(":")[2])
+                    return Endpoint(name, int(description.partition(":")[2]))
         return None
 
     # What the check did.
 
     def act(self, kind: str) -> Act | None:
-        """Return the first act of a kind. An act that stops one server only is an outage."""
-        return next((action for action in self._acts if action.what == kind and not (kind == "stop" and action.name)), None)
+        """Return the check's first action of a kind. The stop of a single server does not count: that is an outage."""
+        return next(
+            (action for action in self._acts if action.what == kind and not (kind == "stop" and action.name)), None
+        )
 
     def time_of(self, kind: str) -> float:
         action = self.act(kind)
@@ -204,7 +232,8 @@ class Timeline:
 
     def next_fault(self, time: float) -> float:
         return min(
-            (action.time for action in self._acts if action.time > time and action.what in ("kill", "cut", "stop")), default=NEVER
+            (action.time for action in self._acts if action.time > time and action.what in ("kill", "cut", "stop")),
+            default=NEVER,
         )
 
     @cached_property
@@ -214,8 +243,14 @@ class Timeline:
     @cached_property
     def outages(self) -> list[Outage]:
         outages = []
-        for action in (action for action in self._acts if action.what in ("kill", "stop") and action.name):
-            ends = (later_action.time for later_action in self._acts if later_action.what in ("restart", "stop") and later_action.time > action.time)
+        for action in self._acts:
+            if action.what not in ("kill", "stop") or not action.name:
+                continue
+            ends = (
+                later_action.time
+                for later_action in self._acts
+                if later_action.what in ("restart", "stop") and later_action.time > action.time
+            )
             until = next(ends, self.now)
             deaths = (entry.time for entry in self._events if entry.what == "killed" and entry.name == action.name)
             died = next((time for time in deaths if action.time - 1 <= time <= until), action.time)
@@ -250,9 +285,15 @@ class Timeline:
             if message.pattern == "request" and message.number > last_replies.get(message.receiver, NEVER)
         }
         checker_requests = [
-            request for request in unanswered.values() if request.author == VISITOR and self.is_fault_free(request.time, CAUSE_SECONDS)
+            request
+            for request in unanswered.values()
+            if request.author == VISITOR and self.is_fault_free(request.time, CAUSE_SECONDS)
         ]
-        return min((request for request in checker_requests if not request.wire.passed), key=lambda request: request.number, default=None)
+        return min(
+            (request for request in checker_requests if not request.wire.passed),
+            key=lambda request: request.number,
+            default=None,
+        )
 
     def survivors_of(self, outage: Outage) -> list[str]:
         exited = {entry.name for entry in self.exits if entry.time < outage.until and entry.name in self.gone}

@@ -44,8 +44,11 @@ def stays_available(facts: Facts) -> Conclusion:
 
 
 def _was_always_mute(facts: Facts, server: str, outage: Outage) -> bool:
-    """Then it is not the outage that stops the service. A standby server gets no requests before it."""
-    return any(served_call.request.time < outage.since - 1 for served_call in facts.served[server]) and not facts.answered(server)
+    """Whether a server got requests before the outage, and never answered any. Then it is not the outage that stops the
+    service. A standby server gets no requests before it."""
+    return any(
+        served_call.request.time < outage.since - 1 for served_call in facts.served[server]
+    ) and not facts.answered(server)
 
 
 def _stands_still(facts: Facts, outage: Outage) -> Conclusion | None:
@@ -53,8 +56,14 @@ def _stands_still(facts: Facts, outage: Outage) -> Conclusion | None:
     seconds, first_call = facts.standstill(outage)
     if first_call is None or seconds < SETTLE_SECONDS - REPLY_SECONDS:
         return None
-    failed_calls = [call for call in facts.calls if first_call.time <= call.time < first_call.time + seconds and not call.is_accepted]
-    if len(failed_calls) < CASES_MIN or not any(call.is_accepted for call in facts.calls_for(first_call.purpose, outage.since)):
+    failed_calls = [
+        call
+        for call in facts.calls
+        if first_call.time <= call.time < first_call.time + seconds and not call.is_accepted
+    ]
+    if len(failed_calls) < CASES_MIN or not any(
+        call.is_accepted for call in facts.calls_for(first_call.purpose, outage.since)
+    ):
         return None
     sentence = _(
         "While {name} was down, the service stood still for {seconds} s.", name=outage.name, seconds=round(seconds)
@@ -80,9 +89,12 @@ def _bots_stop(facts: Facts, outage: Outage) -> Conclusion | None:
     if not stopped_bots or outage.seconds < SETTLE_SECONDS:
         return None
     sentence = _(
-        "After {name} died, these bots got no more replies, or exited: {names}.", name=outage.name, names=names(stopped_bots)
+        "After {name} died, these bots got no more replies, or exited: {names}.",
+        name=outage.name,
+        names=names(stopped_bots),
     )
-    conclude, bot = wrong if stopped_bots == bots else fragile, min(stopped_bots)
+    conclude = wrong if stopped_bots == bots else fragile
+    bot = min(stopped_bots)
     return conclude(sentence, facts.bots[bot][-1].request, lines=last_lines(facts, bot, outage.until, 3))
 
 
@@ -91,7 +103,11 @@ def _active_bots(facts: Facts, outage: Outage) -> Iterator[str]:
     exited = {entry.name for entry in facts.exits if entry.time < outage.since or not entry.number}
     for bot, calls in facts.bots.items():
         earlier_calls = [call for call in calls if call.time < outage.since - 1]
-        if bot not in exited and calls[-1].time > outage.since - QUIET_SECONDS and (not earlier_calls or earlier_calls[-1].reply):
+        if (
+            bot not in exited
+            and calls[-1].time > outage.since - QUIET_SECONDS
+            and (not earlier_calls or earlier_calls[-1].reply)
+        ):
             yield bot
 
 
@@ -102,9 +118,14 @@ def _goes_on(facts: Facts, bot: str, outage: Outage) -> bool:
 def _is_unlucky(facts: Facts, bot: str, outage: Outage) -> bool:
     """Whether a bot's request died with the server. The assignment asks no client to repeat it."""
     served_calls = facts.served.get(outage.name, ())
-    calls_in_flight = {served_call.call for served_call in served_calls if outage.since - QUIET_SECONDS < served_call.request.time < outage.died + 1}
+    calls_in_flight = {
+        served_call.call
+        for served_call in served_calls
+        if outage.since - QUIET_SECONDS < served_call.request.time < outage.died + 1
+    }
     return any(
-        call in calls_in_flight or (outage.since - 1 < call.time < outage.died + 0.1 and len(facts.hops(call.request)) == 1)
+        call in calls_in_flight
+        or (outage.since - 1 < call.time < outage.died + 0.1 and len(facts.hops(call.request)) == 1)
         for call in facts.bots[bot]
         if not call.reply
     )
@@ -112,31 +133,50 @@ def _is_unlucky(facts: Facts, bot: str, outage: Outage) -> bool:
 
 def _stays_away(facts: Facts, outage: Outage) -> Conclusion:
     span = outage.until, outage.next_fault_time
-    served_by_survivors = [served_call for server in facts.survivors_of(outage) for served_call in facts.answered(server, *span)]
+    served_by_survivors = [
+        served_call for server in facts.survivors_of(outage) for served_call in facts.answered(server, *span)
+    ]
     lines = last_lines(facts, outage.name, outage.next_fault_time)
-    if len(served_by_survivors) < 2 * CASES_MIN or served_by_survivors[-1].request.time - outage.until < 2 * SETTLE_SECONDS:
+    if (
+        len(served_by_survivors) < 2 * CASES_MIN
+        or served_by_survivors[-1].request.time - outage.until < 2 * SETTLE_SECONDS
+    ):
         return question(_("Too few requests were answered after the kill, or after the restart."), lines=lines)
     sentence = _("{name} was restarted, and never answered a client again.", name=outage.name)
     is_torn = any(file.is_torn for scan in looks(facts, outage.name, outage.since, outage.until) for file in scan.files)
     conclude = fragile if is_torn or outage.name in facts.gone else wrong
-    return conclude(sentence, lines=lines, fix=_("let a server join a running system"))._replace(time=outage.until)
+    conclusion = conclude(sentence, lines=lines, fix=_("let a server join a running system"))
+    return conclusion._replace(time=outage.until)
 
 
 def costs(facts: Facts) -> Iterator[str]:
     """Describe what the faults cost the system. This is beyond the assignment."""
     for outage in filter(facts.survivors_of, facts.kills[:1]):
-        unanswered_calls = [call for call in facts.calls if outage.since - 1 < call.time < outage.until and not call.reply]
-        yield _("While {name} was down, the longest wait for a successful reply was {seconds} s. Requests without a "
-                "reply: {count}.", name=outage.name, seconds=round(facts.standstill(outage)[0], 1),
-                count=len(unanswered_calls))  # fmt: skip
-    if (cut := facts.act("cut")) and (heal := facts.act("heal")) and not shared_files(facts):
+        unanswered_calls = [
+            call for call in facts.calls if outage.since - 1 < call.time < outage.until and not call.reply
+        ]
+        standstill_seconds, _first_call = facts.standstill(outage)
+        yield _(
+            "While {name} was down, the longest wait for a successful reply was {seconds} s. Requests without a "
+            "reply: {count}.",
+            name=outage.name,
+            seconds=round(standstill_seconds, 1),
+            count=len(unanswered_calls),
+        )
+    cut = facts.act("cut")
+    heal = facts.act("heal")
+    if cut and heal and not shared_files(facts):
         isolated_calls = {served_call.call for served_call in facts.served.get(cut.name, ())}
         accepted_calls = [call for call in facts.marks(cut.time + 1, heal.time) if call in isolated_calls]
-        texts_per_server = [own(facts, server, heal.time) for server in facts.servers if looks(facts, server, heal.time)]
+        texts_per_server = [
+            own(facts, server, heal.time) for server in facts.servers if looks(facts, server, heal.time)
+        ]
         unreplicated_count = sum(any(call.mark not in texts for texts in texts_per_server) for call in accepted_calls)
         if accepted_calls and all(texts_per_server):
             yield _(
                 "Cut off from the other servers, {name} still accepted {count} messages. After the cut, {lacking} of "
                 "them were not on every server. Coreto's own servers accept a message only when a majority has it.",
-                name=cut.name, count=len(accepted_calls), lacking=unreplicated_count,
-            )  # fmt: skip
+                name=cut.name,
+                count=len(accepted_calls),
+                lacking=unreplicated_count,
+            )

@@ -28,8 +28,9 @@ from coreto.tools.check.system.step_actions import POLL_SECONDS
 from coreto.tools.check.system.steps import FRIEND, NOBODY, PERSON, SILENT_SECONDS
 from coreto.tools.compose.plan import VISITOR
 
-PAUSE_SHARES = 0.5, 1.8
-"""A pause counts as another one if it is outside these multiples of the demanded pause."""
+PAUSE_SHARE_MIN = 0.5
+PAUSE_SHARE_MAX = 1.8
+"""A bot's pause is wrong if it is outside these multiples of the demanded pause."""
 LOST_SHARE = 0.25
 CHANCE_MAX = 0.01
 """What a bot that draws its channel does less often than this is no coincidence."""
@@ -42,32 +43,30 @@ def has_proxy(facts: Facts) -> Conclusion:
     proxies = facts.having("proxy")
     is_plain = bool(proxies) and not (facts.port_of("XSUB") or facts.port_of("XPUB"))
     sockets = ("SUB", "PUB") if is_plain else ("XSUB", "XPUB")
-    failure = {
-        socket: (facts.port_of(socket), port)
-        for socket, port in zip(sockets, (numbers.xsub_port, numbers.xpub_port), strict=True)
-    }
-    for socket, (endpoint, wanted) in failure.items():
-        if endpoint and wanted and endpoint[1] != wanted and f"{socket} :{wanted}" not in facts.hosts[endpoint[0]].sockets:
-            sentence = _("{name} has {socket} on port {port}.", name=endpoint[0], socket=socket, port=endpoint[1])
+    endpoints = {}
+    for socket, demanded_port in zip(sockets, (numbers.xsub_port, numbers.xpub_port), strict=True):
+        if not (endpoint := facts.port_of(socket)):
+            continue
+        endpoints[socket] = endpoint
+        has_demanded_port = f"{socket} :{demanded_port}" in facts.hosts[endpoint.host].sockets
+        if demanded_port and endpoint.port != demanded_port and not has_demanded_port:
+            sentence = _("{name} has {socket} on port {port}.", name=endpoint.host, socket=socket, port=endpoint.port)
             return wrong(sentence, *facts.subscriptions[:1])
-    if all(endpoint for endpoint, _wanted in failure.values()):
-        sentence = ", ".join(f"{socket} {endpoint[0]}:{endpoint[1]}" for socket, (endpoint, _w) in failure.items() if endpoint) + "."
-        if is_plain:
-            return differs(sentence + " " + _("It has SUB and PUB sockets."))
-        return (
-            ok(sentence, cases=len(failure))
-            if proxies
-            else differs(sentence + " " + _("The proxy has no container of its own."))
-        )
-    return _without_proxy(facts)
+    if len(endpoints) < len(sockets):
+        return _without_proxy(facts)
+    sentence = ", ".join(f"{socket} {host}:{port}" for socket, (host, port) in endpoints.items()) + "."
+    if is_plain:
+        return differs(sentence + " " + _("It has SUB and PUB sockets."))
+    if not proxies:
+        return differs(sentence + " " + _("The proxy has no container of its own."))
+    return ok(sentence, cases=len(endpoints))
 
 
 def _without_proxy(facts: Facts) -> Conclusion:
     has_sockets = any("PUB" in socket or "SUB" in socket for host in facts.hosts.values() for socket in host.sockets)
-    if (endpoint := facts.port_of("PUB")) and endpoint[0] in facts.servers:
-        return wrong(
-            _("{name} publishes to the subscribers itself, without a proxy.", name=endpoint[0]), *facts.deliveries[:1]
-        )
+    if (endpoint := facts.port_of("PUB")) and endpoint.host in facts.servers:
+        sentence = _("{name} publishes to the subscribers itself, without a proxy.", name=endpoint.host)
+        return wrong(sentence, *facts.deliveries[:1])
     if has_sockets:
         return question(
             _("Publishers or subscribers exist, but no proxy with XSUB and XPUB was seen."), needs="P14 P16"
@@ -88,9 +87,9 @@ def publishes(facts: Facts) -> Conclusion:
             "The servers accepted {count} messages, but no publishing socket ever connected.", count=len(accepted)
         )
         fix = _("connect the server's PUB socket to the proxy's host name and XSUB port")
-        return (doubt(facts) if facts.crashes else None) or wrong(
-            sentence, accepted[0].request, accepted[0].reply, fix=fix
-        )
+        if facts.crashes and (uncertainty := doubt(facts)):
+            return uncertainty
+        return wrong(sentence, accepted[0].request, accepted[0].reply, fix=fix)
     failure = worst(_unpublished(facts, server, "publish") for server in facts.servers)
     return failure or checked([post for call in accepted if (post := facts.post_of(call))], needs="P13")
 
@@ -108,25 +107,38 @@ def _owed_publications(facts: Facts, server: str, purpose: str) -> list[Call]:
     publishers = [server] if "PUB" in facts.hosts[server].sockets else facts.servers
     since = min(map(facts.heard_since, publishers)) + POLL_SECONDS / 2
     served_calls = facts.answered(server, since, facts.now - 2 * POLL_SECONDS)
-    calls = [served_call.call for served_call in served_calls if facts.is_fault_free(served_call.request.time, 2 * POLL_SECONDS)]
+    calls = [
+        served_call.call
+        for served_call in served_calls
+        if facts.is_fault_free(served_call.request.time, 2 * POLL_SECONDS)
+    ]
     return [call for call in calls if call.purpose == purpose and call.is_accepted and call.channel != NOBODY]
 
 
 def _unpublished(facts: Facts, server: str, purpose: str) -> Conclusion | None:
-    """If the bots' messages are published and only the check's are not, the server took those for repetitions."""
+    """Conclude if a server accepts messages and does not publish them. If the bots' messages are published and only the
+    check's are not, the server took those for repetitions."""
     calls = _owed_publications(facts, server, purpose)
     lost_calls = [call for call in calls if facts.post_of(call) is None]
     bot_calls = [call for call in calls if not call.mark and lost_calls and call.time > lost_calls[0].time]
     cases_min = 2 if purpose == "direct" else CASES_MIN
-    is_systematic = len(lost_calls) >= max(cases_min, LOST_SHARE * len(calls)) and (not bot_calls or set(bot_calls) & set(lost_calls))
+    is_systematic = len(lost_calls) >= max(cases_min, LOST_SHARE * len(calls)) and (
+        not bot_calls or set(bot_calls) & set(lost_calls)
+    )
     if not is_systematic and not any(_is_in_another_channel(facts, call) for call in lost_calls):
         return None
-    if misrouted := [message for message in facts.carriers(lost_calls[0]) if lost_calls[0].channel.encode() in message.wire.frames[0]]:
+    if misrouted := [
+        message for message in facts.carriers(lost_calls[0]) if lost_calls[0].channel.encode() in message.wire.frames[0]
+    ]:
         return wrong(
-            _("The topic is {topic}, not the plain name.", topic=misrouted[0].wire.topic), lost_calls[0].request, misrouted[0]
+            _("The topic is {topic}, not the plain name.", topic=misrouted[0].wire.topic),
+            lost_calls[0].request,
+            misrouted[0],
         )
     sentence = _(
-        "{names} accepted {count} messages, and did not publish them on their topic.", names=server, count=len(lost_calls)
+        "{names} accepted {count} messages, and did not publish them on their topic.",
+        names=server,
+        count=len(lost_calls),
     )
     return wrong(sentence, lost_calls[0].request, lost_calls[0].reply)
 
@@ -136,8 +148,12 @@ def _is_in_another_channel(facts: Facts, call: Call) -> bool:
 
 
 def delivers_directly(facts: Facts) -> Conclusion:
-    to_known_user, to_unknown_user = _direct_messages(facts, PERSON), _direct_messages(facts, NOBODY)
-    if failure := _refuses_direct(facts, to_known_user) or worst(_unpublished(facts, server, "direct") for server in facts.servers):
+    to_known_user = _direct_messages(facts, PERSON)
+    to_unknown_user = _direct_messages(facts, NOBODY)
+    failure = _refuses_direct(facts, to_known_user) or worst(
+        _unpublished(facts, server, "direct") for server in facts.servers
+    )
+    if failure:
         return failure
     carriers = [post for call in to_known_user for post in facts.carriers(call)]
     posts = [post for post in carriers if matches(PERSON, post.wire.topic)]
@@ -164,8 +180,10 @@ def _direct_messages(facts: Facts, recipient: str) -> list[Call]:
 
 
 def _refuses_direct(facts: Facts, messages: list[Call]) -> Conclusion | None:
-    for server in facts.servers if all(call.is_refused for call in messages) else ():
-        calls = [one.call for one in facts.answered(server)]
+    if not all(call.is_refused for call in messages):
+        return None
+    for server in facts.servers:
+        calls = [served.call for served in facts.answered(server)]
         refused = [call for call in calls if call in messages]
         if refused and {PERSON, FRIEND} <= {call.user for call in calls if call.is_accepted}:
             sentence = _("{name} refused a direct message between two users who had logged in there.", name=server)
@@ -190,21 +208,30 @@ def _subscribes_to_itself(facts: Facts, name: str) -> Conclusion:
     subscriptions = [message for message in facts.subscriptions if message.sender == name]
     if matching_subscriptions := [message for message in subscriptions if matches(message.wire.topic, user)]:
         return ok(_("{name} subscribed to {topic}.", name=name, topic=user), matching_subscriptions[0])
-    sentence = _("{name} did not subscribe to its own name, {user}. The assignment does not clearly ask that "
-                 "of a bot.", name=name, user=user)  # fmt: skip
+    sentence = _(
+        "{name} did not subscribe to its own name, {user}. The assignment does not clearly ask that of a bot.",
+        name=name,
+        user=user,
+    )
     return differs(sentence, *subscriptions[:1])
 
 
 def _subscribes_to_a_channel(facts: Facts, name: str) -> Conclusion:
     subscriptions = [message for message in facts.subscriptions if message.sender == name]
-    topics = {*facts.channels, *(message.wire.topic for call in facts.marks()[:20] for message in facts.carriers(call))}
-    if matching_subscriptions := [
+    topics = set(facts.channels)
+    for call in facts.marks()[:20]:
+        topics.update(publication.wire.topic for publication in facts.carriers(call))
+    matching_subscriptions = [
         message
         for message in subscriptions
         if any(matches(message.wire.topic, topic) for topic in topics)
         or any(channel in message.wire.topic for channel in facts.channels)
-    ]:
-        return ok(_("{name} subscribed to {topic}.", name=name, topic=repr(matching_subscriptions[0].wire.topic)), matching_subscriptions[0])
+    ]
+    if matching_subscriptions:
+        return ok(
+            _("{name} subscribed to {topic}.", name=name, topic=repr(matching_subscriptions[0].wire.topic)),
+            matching_subscriptions[0],
+        )
     posts = _publishing(facts, name)
     if len(posts) > (facts.edition.numbers.burst or 1) and facts.subscriptions and not doubt(facts):
         sentence = _("{name} sent {count} messages, and never subscribed to a channel.", name=name, count=len(posts))
@@ -216,20 +243,29 @@ def creates_channels(facts: Facts) -> Conclusion:
     channels_min = facts.edition.numbers.channels or 1
     if failure := worst(_creates_nothing(facts, name, channels_min) for name in facts.bots):
         return failure
-    known_channels = {name.lower().lstrip("#") for name in (*facts.listed_channels, *(post.wire.topic for post in facts.posts))}
+    known_channels = {
+        name.lower().lstrip("#") for name in (*facts.listed_channels, *(post.wire.topic for post in facts.posts))
+    }
     for name in facts.bots:
         for call in facts.sent_by(name, "create"):
             if call.is_accepted and call.channel.lower().lstrip("#") in known_channels and not _existed(facts, call):
                 return ok(_("{name} created the channel {channel}.", name=name, channel=call.channel), call.request)
     list_calls_per_bot = [[call for call in facts.sent_by(name, "list") if call.reply] for name in facts.bots]
-    if list_calls_per_bot and all(list_calls and len(facts.listed(list_calls[0])) >= channels_min for list_calls in list_calls_per_bot):
-        return ok(_("Channels listed: {count}.", count=len(facts.listed(list_calls_per_bot[0][0]))), list_calls_per_bot[0][0].reply)
+    if list_calls_per_bot and all(
+        list_calls and len(facts.listed(list_calls[0])) >= channels_min for list_calls in list_calls_per_bot
+    ):
+        return ok(
+            _("Channels listed: {count}.", count=len(facts.listed(list_calls_per_bot[0][0]))),
+            list_calls_per_bot[0][0].reply,
+        )
     return question(_("No creation of a channel, followed by a list, was recognised."), needs="P4 P6")
 
 
 def _existed(facts: Facts, create: Call) -> bool:
     """Whether a bot asked for a channel that its own last list had."""
-    earlier_lists = [call for call in facts.bots[create.request.sender] if call.purpose == "list" and call.time < create.time]
+    earlier_lists = [
+        call for call in facts.bots[create.request.sender] if call.purpose == "list" and call.time < create.time
+    ]
     return bool(earlier_lists) and create.channel in facts.listed(earlier_lists[-1])
 
 
@@ -239,13 +275,17 @@ def _creates_nothing(facts: Facts, name: str, channels_min: int) -> Conclusion |
     if not all(_existed(facts, call) for call in create_calls):
         return None
     for call, next_call in pairwise(facts.sent_by(name, "list", "publish")):
-        if (
-            call.purpose == "list"
-            and next_call.purpose == "publish"
-            and 0 < (count := len(facts.listed(call))) < channels_min
-        ):
+        if call.purpose != "list" or next_call.purpose != "publish":
+            continue
+        count = len(facts.listed(call))
+        if 0 < count < channels_min:
             sentence = _("{name} got a list of {count} channels, and created no new one.", name=name, count=count)
-            return wrong(sentence, call.reply, *(create_call.request for create_call in create_calls[:1]), unless=_may_create(facts, name))
+            return wrong(
+                sentence,
+                call.reply,
+                *(create_call.request for create_call in create_calls[:1]),
+                unless=_may_create(facts, name),
+            )
     return None
 
 
@@ -257,7 +297,9 @@ def _may_create(facts: Facts, name: str) -> list[Message]:
     unrecognised_requests = [call.request for call in facts.bots[name] if not call.purpose]
     known_texts |= {facts.meaning.kind(request.wire) for request in unrecognised_requests}
     return [
-        request for request in unrecognised_requests if not request.is_transparent or any(leaf.value not in known_texts for leaf in request.content.names)
+        request
+        for request in unrecognised_requests
+        if not request.is_transparent or any(leaf.value not in known_texts for leaf in request.content.names)
     ]
 
 
@@ -266,7 +308,8 @@ def cycles(facts: Facts) -> Conclusion:
 
 
 def _cycle(facts: Facts, name: str) -> Conclusion:
-    burst, calls = facts.edition.numbers.burst or 1, _publishing(facts, name)
+    burst = facts.edition.numbers.burst or 1
+    calls = _publishing(facts, name)
     return (
         _bursts(name, calls, burst)
         or _pauses(name, calls, facts.edition.numbers.pause_seconds)
@@ -295,8 +338,11 @@ def _keeps_its_channel(facts: Facts, name: str, burst: int) -> Conclusion | None
         return checked([call.request for call in _publishing(facts, name)])._replace(left_out=left_out)
     sentence = _(
         "{name} sent all its {count} messages to {channel}, although its list had {listed} channels.",
-        name=name, count=len(calls), channel=calls[0].channel, listed=max(choices),
-    )  # fmt: skip
+        name=name,
+        count=len(calls),
+        channel=calls[0].channel,
+        listed=max(choices),
+    )
     return differs(sentence, calls[0].request, calls[-1].request, fix=_("draw a channel anew for each cycle"))
 
 
@@ -317,7 +363,8 @@ def _sends_too_few(facts: Facts, name: str, burst: int) -> Conclusion | None:
 def _is_always_refused(facts: Facts, name: str, calls: list[Call]) -> Conclusion | None:
     if any(call.is_accepted for call in facts.sent_by(name, "publish")):
         return None
-    sentence, first = _("None of the {count} messages of {name} was accepted.", name=name, count=len(calls)), calls[0]
+    sentence = _("None of the {count} messages of {name} was accepted.", name=name, count=len(calls))
+    first = calls[0]
     is_unlisted = all(call.channel and call.channel not in facts.listed_channels for call in calls)
     if first.is_refused and facts.listed_channels and is_unlisted:
         sentence += " " + _("Its channel {channel} is in no list.", channel=first.channel)
@@ -327,7 +374,8 @@ def _is_always_refused(facts: Facts, name: str, calls: list[Call]) -> Conclusion
 
 def _has_unclear_cycles(facts: Facts, name: str, burst: int) -> Conclusion | None:
     """A bot may ask for the list before every message. Then only a change of the channel shows where a cycle ends."""
-    calls, turns = _publishing(facts, name), facts.sent_by(name, "list", "publish", until=facts.first_fault_time)
+    calls = _publishing(facts, name)
+    turns = facts.sent_by(name, "list", "publish", until=facts.first_fault_time)
     series = [len(list(run)) for purpose, run in groupby(turns, lambda call: call.purpose) if purpose == "publish"][:-1]
     runs = [len(list(run)) for _channel, run in groupby(calls, lambda call: call.channel)]
     if len(series) >= CASES_MIN and max(series) < burst and len(runs) < CASES_MIN:
@@ -352,7 +400,8 @@ def _has_stopped(facts: Facts, name: str) -> Conclusion | None:
 
 
 def _has_exited(facts: Facts, name: str) -> Conclusion | None:
-    last_call, count = facts.bots[name][-1], len(facts.sent_by(name, "publish"))
+    last_call = facts.bots[name][-1]
+    count = len(facts.sent_by(name, "publish"))
     entry = next(entry for entry in reversed(facts.exits) if entry.name == name)
     if entry.time > facts.first_fault_time and (entry.number or not last_call.is_accepted):
         return None
@@ -366,18 +415,29 @@ def _has_exited(facts: Facts, name: str) -> Conclusion | None:
 
 
 def _fell_silent(facts: Facts, name: str) -> Conclusion | None:
-    calls, end = facts.bots[name], min(facts.now, facts.end)
+    calls = facts.bots[name]
+    end = min(facts.now, facts.end)
     last_call = calls[-1]
-    longest_pause = max((next_call.time - call.reply.time for call, next_call in pairwise(calls) if call.reply), default=0.0)
+    longest_pause = max(
+        (next_call.time - call.reply.time for call, next_call in pairwise(calls) if call.reply), default=0.0
+    )
     if end - last_call.time <= max(SILENT_SECONDS, 2 * longest_pause):
         return None
     delivery_times = [
-        delivery.time for delivery in facts.deliveries if delivery.receiver == name and last_call.time < delivery.time and facts.has_mark(delivery)
+        delivery.time
+        for delivery in facts.deliveries
+        if delivery.receiver == name and last_call.time < delivery.time and facts.has_mark(delivery)
     ]
-    was_left_alone = any(after - before > QUIET_SECONDS for before, after in pairwise([last_call.time, *delivery_times, end]))
+    was_left_alone = any(
+        after - before > QUIET_SECONDS for before, after in pairwise([last_call.time, *delivery_times, end])
+    )
     if was_left_alone and (last_call.is_accepted or last_call.time < facts.first_fault_time):
-        sentence = _("{name} got its last reply after {count} messages, and then sent nothing for {seconds} s.",
-                     name=name, count=len(facts.sent_by(name, "publish")), seconds=round(end - last_call.time))  # fmt: skip
+        sentence = _(
+            "{name} got its last reply after {count} messages, and then sent nothing for {seconds} s.",
+            name=name,
+            count=len(facts.sent_by(name, "publish")),
+            seconds=round(end - last_call.time),
+        )
         return wrong(sentence, last_call.request, last_call.reply, lines=last_lines(facts, name, last_call.time, 3))
     return None
 
@@ -396,14 +456,15 @@ def _bursts(name: str, calls: list[Call], burst: int) -> Conclusion | None:
 
 def _pauses(name: str, calls: list[Call], pause: float | None) -> Conclusion | None:
     """A busy computer lengthens some pauses, but not the shortest, and it shortens none."""
-    pairs = [(call, next_call) for call, next_call in pairwise(calls) if call.reply and call.channel == next_call.channel]
+    pairs = [
+        (call, next_call) for call, next_call in pairwise(calls) if call.reply and call.channel == next_call.channel
+    ]
     if pause is None or len(pairs) < 2 * CASES_MIN - 1:
         return None
     median_pause = median(next_call.time - call.time for call, next_call in pairs)
     shortest_pause = min(next_call.time - call.reply.time for call, next_call in pairs if call.reply)
-    if median_pause < PAUSE_SHARES[0] * pause or shortest_pause > PAUSE_SHARES[1] * pause:
+    if median_pause < PAUSE_SHARE_MIN * pause or shortest_pause > PAUSE_SHARE_MAX * pause:
         sentence = _("{name} sends its messages {seconds} s apart.", name=name, seconds=round(median_pause, 2))
-        return wrong(
-            sentence, pairs[0][0].request, pairs[0][1].request, fix=_("wait for the demanded time after each message")
-        )
+        first, second = pairs[0]
+        return wrong(sentence, first.request, second.request, fix=_("wait for the demanded time after each message"))
     return None

@@ -1,5 +1,5 @@
 """Rules about what servers keep in their files. A file may be caught half written, so a mark counts as missing only if
-no look found it."""
+no scan found it."""
 
 from __future__ import annotations
 
@@ -52,7 +52,9 @@ def _file_lines(facts: Facts) -> list[str]:
     for server in facts.servers:
         latest_files = {file.path: file for scan in looks(facts, server) for file in scan.files}
         changed_paths = changed_files(facts, server)
-        relevant_files = [file for file in latest_files.values() if file.holds or file.path in changed_paths][:FILES_SHOWN]
+        relevant_files = [file for file in latest_files.values() if file.holds or file.path in changed_paths][
+            :FILES_SHOWN
+        ]
         lines += [f"{server}:{file.path}  " + _("marks: {count}", count=_count(file.holds)) for file in relevant_files]
     return lines
 
@@ -70,7 +72,8 @@ def _nowhere(facts: Facts, sentence: str, call: Call, *, is_overtaken: bool = Fa
                 "But {name} died of a request of the check, perhaps before it could write.", name=entry.name
             )
             return question(sentence, call.request, lines=last_lines(facts, entry.name, entry.time))
-    all_scans, changed_paths = looks(facts), changed_files(facts)
+    all_scans = looks(facts)
+    changed_paths = changed_files(facts)
     is_hidden = any(_may_hide_data(file, changed_paths) for scan in all_scans for file in scan.files)
     has_database = any(facts.presumed_role(name) == "unknown" for name in facts.unexplained)
     has_waited = facts.act("stop") is not None and all_scans and all_scans[-1].time - call.time > SETTLE_SECONDS / 2
@@ -98,23 +101,28 @@ def _by_server(facts: Facts, calls: Iterable[Call]) -> dict[str, list[Call]]:
     written_at_stop = held(looks(facts, since=stop)) - held(looks(facts, until=stop))
     is_buffered = facts.kills and early_marks & written_at_stop
     killed = {outage.name for outage in facts.outages} if is_buffered else set()
-    calls_by_server = {server: [served_call.call for served_call in facts.answered(server) if served_call.call in call_set] for server in facts.servers}
+    calls_by_server = {
+        server: [served_call.call for served_call in facts.answered(server) if served_call.call in call_set]
+        for server in facts.servers
+    }
     return {server: calls for server, calls in calls_by_server.items() if calls and server not in killed}
 
 
 def stores_names(facts: Facts) -> Conclusion:
     forgotten = worst([_forgets(facts, "login"), _forgets(facts, "create")])
     reloads = [conclusion for rerun in facts.reruns if (conclusion := _reloads(facts, rerun))]
-    found = [_stores(facts, "login"), _stores_channels(facts, reloads)]
-    failed = forgotten or worst(one for one in reloads if one.result != "ok")
-    if bad := worst([*(one for one in found if isinstance(one, Conclusion)), failed]):
-        return bad
-    if not (files := [file for one in found if not isinstance(one, Conclusion) for file in one]):
+    results = [_stores(facts, "login"), _stores_channels(facts, reloads)]
+    failures = [result for result in results if isinstance(result, Conclusion)]
+    restart_failure = forgotten or worst(reload for reload in reloads if reload.result != "ok")
+    if failure := worst([*failures, restart_failure]):
+        return failure
+    files = [file for result in results if not isinstance(result, Conclusion) for file in result]
+    if not files:
         return question(_("No accepted login was recognised."), needs="P4 P5")
-    kept = worst(_loses_its_last_login(facts, rerun) for rerun in facts.reruns) or _is_kept(files)
-    covered = " ".join(one.sentence for one in reloads) or _("Whether a server reads its files was not tested.")
+    conclusion = worst(_loses_its_last_login(facts, rerun) for rerun in facts.reruns) or _is_kept(files)
+    coverage = " ".join(reload.sentence for reload in reloads) or _("Whether a server reads its files was not tested.")
     cases = len(probes(facts, "login")) + len(probes(facts, "create")) or len(facts.bots)
-    return kept._replace(sentence=f"{kept.sentence} {covered}", cases=cases)
+    return conclusion._replace(sentence=f"{conclusion.sentence} {coverage}", cases=cases)
 
 
 def _stores_channels(facts: Facts, reloads: list[Conclusion]) -> Conclusion | list[Stored]:
@@ -126,9 +134,14 @@ def _stores_channels(facts: Facts, reloads: list[Conclusion]) -> Conclusion | li
 
 def _reloads(facts: Facts, rerun: Outage) -> Conclusion | None:
     """After a restart of all servers, each must list the check's channels that it had listed and stored."""
-    server, replies = rerun.name, facts.lists_after_rerun[rerun.name]
+    server = rerun.name
+    replies = facts.lists_after_rerun[server]
     stored_texts = own(facts, server, rerun.since)
-    expected = [creation for creation in facts.creations if creation.server == server and creation.is_listed and creation.call.mark in stored_texts]
+    expected = [
+        creation
+        for creation in facts.creations
+        if creation.server == server and creation.is_listed and creation.call.mark in stored_texts
+    ]
     if not expected or not replies:
         return None
     if any(reply.contains(creation.call.mark) for reply in replies for creation in expected):
@@ -145,23 +158,26 @@ def _reloads(facts: Facts, rerun: Outage) -> Conclusion | None:
 
 def _stores(facts: Facts, purpose: Purpose) -> Conclusion | list[Stored]:
     """Return the files that have the logins, or the channels; or why there are none. A name in a stored message does
-    not count, so only the looks before a name's first use in a message do.
+    not count, so only the scans before a name's first use in a message do.
 
-    create qz01, login qz02, look: {qz02}, publish to qz01, look: {qz01, qz02}
+    create qz01, login qz02, scan: {qz02}, publish to qz01, scan: {qz01, qz02}
+
     The later login has overtaken the channel. So the channel waited in no buffer, and only the message stored it.
     """
     calls = probes(facts, purpose)
     if not calls:
         return _stores_the_bots(facts, purpose)
-    stored_anywhere, files = held(looks(facts)), []
+    stored_anywhere = held(looks(facts))
+    files = []
     for server, server_calls in _by_server(facts, calls).items():
-        first_use_times = {call: first_used(facts, call) for call in server_calls}
-        stored_marks = [call.mark for call in server_calls if call.mark in held(looks(facts, until=first_use_times[call]))]
+        stored_before_use = {call: held(looks(facts, until=first_used(facts, call))) for call in server_calls}
+        stored_marks = [call.mark for call in server_calls if call.mark in stored_before_use[call]]
         files += holders(facts, stored_marks)
         logins = _by_server(facts, probes(facts, "login")).get(server, ())
-        later_logins = [call for call in logins if call.time > server_calls[-1].time]
-        overtaken = [call for call in server_calls if any(login.mark in held(looks(facts, until=first_use_times[call])) for login in later_logins)]
-        if not stored_marks and (missing := [call for call in server_calls if call.mark not in stored_anywhere or call in overtaken]):
+        later_login_marks = {login.mark for login in logins if login.time > server_calls[-1].time}
+        overtaken = [call for call in server_calls if later_login_marks & stored_before_use[call]]
+        missing = [call for call in server_calls if call.mark not in stored_anywhere or call in overtaken]
+        if not stored_marks and missing:
             return _unstored(facts, server, missing[0], is_overtaken=missing[0] in overtaken)
     return files or _only_in_messages(facts, calls[0])
 
@@ -181,8 +197,13 @@ def _unstored(facts: Facts, server: str, call: Call, *, is_overtaken: bool) -> C
 def _loses_its_last_login(facts: Facts, rerun: Outage) -> Conclusion | None:
     """Conclude if the check's last channel was saved, but not the login just after it. Then earlier logins reached the
     file only along with something else. A server that saves by a timer has neither."""
-    server, stored_texts = rerun.name, held(looks(facts))
-    calls = [served_call.call for served_call in facts.answered(server) if served_call.call.mark and served_call.call.is_accepted][-2:]
+    server = rerun.name
+    stored_texts = held(looks(facts))
+    calls = [
+        served_call.call
+        for served_call in facts.answered(server)
+        if served_call.call.mark and served_call.call.is_accepted
+    ][-2:]
     saved = [(call.purpose, call.mark in stored_texts) for call in calls]
     if saved != [("create", True), ("login", False)]:
         return None
@@ -233,7 +254,9 @@ def stores_messages(facts: Facts) -> Conclusion:
     files = holders(facts, (call.mark for call in facts.marks()))
     if files:
         losses = [_loses(facts, server, calls) for server, calls in _by_server(facts, sent_calls).items()]
-        return worst([*losses, _overwrites(facts, sent_calls), _forgets(facts, "publish")]) or _is_kept(files, len(sent_calls))
+        return worst([*losses, _overwrites(facts, sent_calls), _forgets(facts, "publish")]) or _is_kept(
+            files, len(sent_calls)
+        )
     # If the check's copies were neither published nor stored, the servers took them for repetitions.
     files = [file for file in holders(facts, bot_texts) if file.path in changed_paths]
     were_ignored = not any(map(facts.carriers, sent_calls))
@@ -252,8 +275,12 @@ def _loses(facts: Facts, server: str, sent_calls: Sequence[Call]) -> Conclusion 
     lost = [call for call in sent_calls if call.mark not in stored_texts]
     if len(lost) < max(CASES_MIN, LOST_SHARE * len(sent_calls)) or facts.act("stop") is None:
         return None
-    sentence = _("{count} of the {total} messages that {name} took are in no file of any server.", count=len(lost),
-                 total=len(sent_calls), name=server)  # fmt: skip
+    sentence = _(
+        "{count} of the {total} messages that {name} took are in no file of any server.",
+        count=len(lost),
+        total=len(sent_calls),
+        name=server,
+    )
     lacks_only_the_oldest = len(lost) < len(sent_calls) and lost == list(sent_calls[: len(lost)])
     if lacks_only_the_oldest:
         return Conclusion("fragile", sentence, (lost[0].request,), _file_lines(facts))
@@ -269,8 +296,11 @@ def _overwrites(facts: Facts, sent_calls: Sequence[Call]) -> Conclusion | None:
     lost = min(lacking_at_each_look, key=len, default=[])
     if len(lost) < max(CASES_MIN, LOST_SHARE * len(sent_calls)) or len({scan.time for scan in all_scans}) < 2:
         return None
-    sentence = _("The servers write over each other's messages: at every look, their file lacked at least "
-                 "{count} of {total}.", count=len(lost), total=len(sent_calls))  # fmt: skip
+    sentence = _(
+        "The servers write over each other's messages: at every look, their file lacked at least {count} of {total}.",
+        count=len(lost),
+        total=len(sent_calls),
+    )
     return wrong(sentence, lost[0].request, lines=_file_lines(facts), fix=_("give each server a file of its own"))
 
 
@@ -290,7 +320,10 @@ def _forgets(facts: Facts, purpose: Purpose) -> Conclusion | None:
     # A channel that a message names returns to the file with the next such message, so it shows nothing.
     marks = {call.mark for call in calls if call.purpose != "create" or first_used(facts, call) == NEVER}
     marks = marks or {call.user for call in facts.calls if call.purpose == purpose}
-    failures = [_forgot(facts, outage, own(facts, outage.name, until=outage.since) & marks, purpose) for outage in facts.kills[:1]]
+    failures = [
+        _forgot(facts, outage, own(facts, outage.name, until=outage.since) & marks, purpose)
+        for outage in facts.kills[:1]
+    ]
     return worst(failures) or worst(
         _forgot(facts, outage, own(facts, outage.name, outage.since) & marks, purpose) for outage in facts.reruns
     )
@@ -313,7 +346,9 @@ def _forgot(facts: Facts, outage: Outage, texts_before: frozenset[str], purpose:
     texts_on_other_servers = held(scan for scan in looks(facts, since=outage.since) if scan.server != outage.name)
     can_compare = purpose == "publish" and "replication" in facts.edition.demands and facts.survivors_of(outage)
     may_keep_only_the_latest = can_compare and not texts_before & texts_on_other_servers
-    conclusion = wrong(sentence, lines=_file_lines(facts), time=scans_after[0].time, fix=_("read the file when the server starts"))
+    conclusion = wrong(
+        sentence, lines=_file_lines(facts), time=scans_after[0].time, fix=_("read the file when the server starts")
+    )
     return conclusion._replace(result="no verdict") if may_keep_only_the_latest else conclusion
 
 
@@ -390,7 +425,9 @@ def _lacks_names(facts: Facts, server: str, missing: list[Call], expected: list[
     for purpose, label in (("create", _("channels")), ("login", _("logins"))):
         calls_to_others = [call for call in expected if call.purpose == purpose and call not in own_calls]
         # A channel that a message names may be in the file only for that reason.
-        unused = [call for call in calls_to_others if purpose == "login" or first_used(facts, call) > facts.first_fault_time]
+        unused = [
+            call for call in calls_to_others if purpose == "login" or first_used(facts, call) > facts.first_fault_time
+        ]
         if unused and set(unused) <= set(missing):
             sentence = _("{name} has the other servers' messages, but none of their {what}.", name=server, what=label)
             return wrong(sentence, unused[0].request, unused[0].reply, lines=_file_lines(facts))
@@ -398,13 +435,19 @@ def _lacks_names(facts: Facts, server: str, missing: list[Call], expected: list[
 
 
 def _lacks(facts: Facts, server: str, missing: list[Call], expected: list[Call]) -> Conclusion:
-    sentence = _("{name} lacks {count} of {total} messages that other servers stored.", name=server, count=len(missing),
-                 total=len(expected))  # fmt: skip
+    sentence = _(
+        "{name} lacks {count} of {total} messages that other servers stored.",
+        name=server,
+        count=len(missing),
+        total=len(expected),
+    )
     all_scans = looks(facts, server)
     # If the bots' messages did arrive, the servers took the check's copies for repetitions.
     own_texts = {served_call.call.text for served_call in facts.served[server]}
     texts = {
-        call.text for call in facts.calls_for("publish", all_scans[0].time) if not call.mark and call.time > missing[0].time
+        call.text
+        for call in facts.calls_for("publish", all_scans[0].time)
+        if not call.mark and call.time > missing[0].time
     } - own_texts
     calls_to_others = [call for call in expected if call.text not in own_texts]
     has_stopped_copying = missing[-CASES_MIN:] == calls_to_others[-CASES_MIN:]
@@ -423,18 +466,25 @@ def catches_up(facts: Facts) -> Conclusion:
         return too_few_servers()
     if sharing := _share(facts):
         return question(sharing.sentence, lines=sharing.lines, needs="P31") if sharing.result == "wrong" else sharing
-    victim, _since, died, restart, _until = facts.kills[0]
+    outage = facts.kills[0]
+    victim = outage.name
+    restart = outage.until
     stored_elsewhere = held_by_others(facts, victim)
-    expected = [call for call in facts.marks(died, restart) if call.mark in stored_elsewhere]
+    expected = [call for call in facts.marks(outage.died, restart) if call.mark in stored_elsewhere]
     scans_after = looks(facts, victim, restart)
     is_back = scans_after and facts.answered(victim, restart)
     if len(expected) < CASES_MIN or not is_back:
         sentence = _("Too few of the check's messages were found in the files of {name}.", name=victim)
         return question(sentence, lines=_file_lines(facts), needs=f"P31 P20 {_needs_of_marks(facts)}")
     if missing := lacks(facts, victim, expected, restart):
-        sentence = _("{seconds} s after its restart, {name} lacks {count} of the {total} messages that were sent while "
-                     "it was down.", seconds=round(scans_after[-1].time - restart), name=victim, count=len(missing),
-                     total=len(expected))  # fmt: skip
+        sentence = _(
+            "{seconds} s after its restart, {name} lacks {count} of the {total} messages that were sent while "
+            "it was down.",
+            seconds=round(scans_after[-1].time - restart),
+            name=victim,
+            count=len(missing),
+            total=len(expected),
+        )
         if scans_after[-1].time - restart < SETTLE_SECONDS or replicates(facts).result not in ("ok", "fragile"):
             return question(sentence, missing[0].request, lines=_file_lines(facts), needs="P31")
         return Conclusion("fragile", sentence, (missing[0].request,), _file_lines(facts))

@@ -37,7 +37,8 @@ def _cannot_announce() -> Conclusion:
 
 def _is_listed_as_alive(facts: Facts, outage: Outage) -> bool:
     """Whether survivors asked the reference for its list, and the dead server stayed on it."""
-    survivors, removal = facts.survivors_of(outage), facts.removal(outage)
+    survivors = facts.survivors_of(outage)
+    removal = facts.removal(outage)
     asks = any(
         message.sender in survivors and outage.since < message.time < outage.until for message, _reply in facts.listings
     )
@@ -46,7 +47,8 @@ def _is_listed_as_alive(facts: Facts, outage: Outage) -> bool:
 
 def _has_worked(facts: Facts, outage: Outage, seconds: float) -> bool:
     """Whether the survivors had enough time and work, and the reference enough time to remove the dead server."""
-    survivors, request_count = facts.survivors_of(outage), 2 * (facts.edition.numbers.sync_messages or 1)
+    survivors = facts.survivors_of(outage)
+    request_count = 2 * (facts.edition.numbers.sync_messages or 1)
     has_worked = all(len(facts.answered(server, outage.since, outage.until)) >= request_count for server in survivors)
     return (
         bool(survivors)
@@ -75,8 +77,11 @@ def _not_killed(facts: Facts) -> Conclusion:
 
 def elects(facts: Facts) -> Conclusion:
     if outages := _nobody_coordinates(facts):
-        sentence = _("The check killed {names} in turn. No server called an election, named a coordinator, or asked "
-                     "one for the time.", names=names(outage.name for outage in outages))  # fmt: skip
+        sentence = _(
+            "The check killed {names} in turn. No server called an election, named a coordinator, or asked "
+            "one for the time.",
+            names=names(outage.name for outage in outages),
+        )
         return wrong(sentence, time=outages[0].since)
     if not facts.has_publisher:
         return _cannot_announce()
@@ -91,16 +96,24 @@ def elects(facts: Facts) -> Conclusion:
     if (winner := facts.successor(outage)) is None:
         return _no_successor(facts, outage, survivor_messages)
     if winner.message.author == facts.reference and not survivor_messages and len(survivors) > 1:
-        sentence = _("After {name} died, the reference named {chosen}. The servers sent each other nothing: they held "
-                     "no election.", name=outage.name, chosen=winner.server)  # fmt: skip
+        sentence = _(
+            "After {name} died, the reference named {chosen}. The servers sent each other nothing: they held "
+            "no election.",
+            name=outage.name,
+            chosen=winner.server,
+        )
         return wrong(sentence, winner.message)
     return _succession(facts, outage, winner)
 
 
 def _succession(facts: Facts, outage: Outage, winner: Naming) -> Conclusion:
     survivors = facts.survivors_of(outage)
-    sentence = _("{seconds} s after {name} died, {chosen} was the coordinator.", name=outage.name, chosen=winner.server,
-                 seconds=round(winner.message.time - outage.since))  # fmt: skip
+    sentence = _(
+        "{seconds} s after {name} died, {chosen} was the coordinator.",
+        name=outage.name,
+        chosen=winner.server,
+        seconds=round(winner.message.time - outage.since),
+    )
     request_count = 2 * (facts.edition.numbers.sync_messages or 1)
     claimants = facts.rivals(outage.until).keys() & set(survivors)
     if (
@@ -122,14 +135,19 @@ def _succession(facts: Facts, outage: Outage, winner: Naming) -> Conclusion:
 
 
 def _no_successor(facts: Facts, outage: Outage, survivor_messages: list[Message]) -> Conclusion:
-    sentence = _("{name} was the coordinator and died. In {seconds} s, no other server was named.", name=outage.name,
-                 seconds=round(outage.seconds))  # fmt: skip
+    sentence = _(
+        "{name} was the coordinator and died. In {seconds} s, no other server was named.",
+        name=outage.name,
+        seconds=round(outage.seconds),
+    )
     if not _has_worked(facts, outage, OUTAGE_SECONDS) or _may_have_won_silently(facts, outage):
         return question(sentence, *survivor_messages[-2:], needs="P25 P29")._replace(time=outage.since)
     # The winner of an election would be asked for the time, as the dead one was.
     used_to_ask = any(request.time < outage.since for request in facts.time_requests)
     unclear_messages = {*facts.unread_peer_messages, *(() if used_to_ask else facts.election_calls)}
-    answered = [message for message in survivor_messages if message in unclear_messages and message.number in facts.replies]
+    answered = [
+        message for message in survivor_messages if message in unclear_messages and message.number in facts.replies
+    ]
     return wrong(sentence, *survivor_messages[-2:], time=outage.since, unless=answered)._replace(needs=("P25", "P29"))
 
 
@@ -138,9 +156,17 @@ def _may_have_won_silently(facts: Facts, outage: Outage) -> bool:
     time as soon as it is back."""
     if len(facts.survivors_of(outage)) != 1:
         return False
-    later_messages = [message for message in facts.peer_messages if message.time > outage.until and facts.purpose(message) != "heartbeat"]
-    still_asks_the_dead = bool(later_messages) and later_messages[0] in facts.time_requests and later_messages[0].receiver == outage.name
-    named_servers = {naming.server for naming in facts.namings if outage.until - QUIET_SECONDS < naming.message.time < outage.until}
+    later_messages = [
+        message
+        for message in facts.peer_messages
+        if message.time > outage.until and facts.purpose(message) != "heartbeat"
+    ]
+    still_asks_the_dead = (
+        bool(later_messages) and later_messages[0] in facts.time_requests and later_messages[0].receiver == outage.name
+    )
+    named_servers = {
+        naming.server for naming in facts.namings if outage.until - QUIET_SECONDS < naming.message.time < outage.until
+    }
     can_elect = facts.election_calls or facts.unread_peer_messages or facts.announcements
     return bool(can_elect) and not still_asks_the_dead and outage.name not in named_servers
 
@@ -154,23 +180,32 @@ def announces(facts: Facts) -> Conclusion:
         return wrong(sentence, time=outages[0].since)
     if (outage := facts.election) is None:
         return _unannounced(facts) if _is_topic_heard(facts) and not facts.announcements else _not_killed(facts)
-    new_announcements = [naming.message for naming in facts.announced(outage.since, outage.until) if naming.server != outage.name]
+    new_announcements = [
+        naming.message for naming in facts.announced(outage.since, outage.until) if naming.server != outage.name
+    ]
     if not new_announcements:
         return _no_announcement(facts, outage)
     if not any(matches(TOPIC, message.wire.topic) for message in new_announcements):
         return _announced_elsewhere(facts, outage, new_announcements[0])
     if all(message.sender not in facts.servers for message in new_announcements):
         return differs(
-            _("The new coordinator was announced by {name}, and not by a server.", name=new_announcements[0].sender), new_announcements[0]
+            _("The new coordinator was announced by {name}, and not by a server.", name=new_announcements[0].sender),
+            new_announcements[0],
         )
     return ok(_("The new coordinator was announced."), new_announcements[0])
 
 
 def _announced_elsewhere(facts: Facts, outage: Outage, announcement: Message) -> Conclusion:
-    sentence = _("The new coordinator was announced on '{topic}'. The assignment demands 'servers'.",
-                 topic=announcement.wire.topic)  # fmt: skip
+    sentence = _(
+        "The new coordinator was announced on '{topic}'. The assignment demands 'servers'.",
+        topic=announcement.wire.topic,
+    )
     publications = (publication for publication in facts.publications if outage.since < publication.time < outage.until)
-    return wrong(sentence, announcement, unless=[publication for publication in publications if matches(TOPIC, publication.wire.topic)])
+    return wrong(
+        sentence,
+        announcement,
+        unless=[publication for publication in publications if matches(TOPIC, publication.wire.topic)],
+    )
 
 
 def _is_topic_heard(facts: Facts) -> bool:
@@ -181,9 +216,12 @@ def _is_topic_heard(facts: Facts) -> bool:
 
 def _no_announcement(facts: Facts, outage: Outage) -> Conclusion:
     unread = [
-        message for message in facts.on_servers if outage.since < message.time < outage.until and message in facts.unread_peer_messages
+        message
+        for message in facts.on_servers
+        if outage.since < message.time < outage.until and message in facts.unread_peer_messages
     ]
-    successor, is_heard = facts.successor(outage), _is_topic_heard(facts)
+    successor = facts.successor(outage)
+    is_heard = _is_topic_heard(facts)
     if is_heard and successor and outage.until - successor.message.time > QUIET_SECONDS - 1:
         sentence = _("{name} became the coordinator, but nothing was published on 'servers'.", name=successor.server)
         return wrong(sentence, successor.message, unless=unread)
@@ -277,8 +315,10 @@ def _asks_a_follower(facts: Facts, outage: Outage) -> Conclusion | None:
             sentence = _(
                 "After the restart, {name} asks {middle} for the time, but {middle} asks {coordinator}. They disagree "
                 "on who is the coordinator.",
-                name=chain.to_middle.sender, middle=chain.middle, coordinator=chain.from_middle.receiver,
-            )  # fmt: skip
+                name=chain.to_middle.sender,
+                middle=chain.middle,
+                coordinator=chain.from_middle.receiver,
+            )
             return fragile(sentence, *sorted(chain, key=lambda message: message.number))
     return None
 
@@ -330,19 +370,25 @@ def _left_out(facts: Facts, outage: Outage) -> Conclusion | None:
     served_after_restart = facts.answered(outage.name, outage.until, outage.next_fault_time)
     if len(served_after_restart) < 3 * request_count or not facts.time_exchanges(0.0, facts.now):
         return None
-    since, until = served_after_restart[len(served_after_restart) // 3].request.time, outage.next_fault_time
-    gaps = [
-        gap
-        for server in facts.servers
-        for span in facts.fault_free_spans
-        for gap in facts.gaps(server, [request for request in facts.time_requests if request.author == server], span)
-    ]
-    if not gaps or max(gaps) > request_count + 1 or any(since < naming.message.time < until for naming in facts.announcements):
+    since = served_after_restart[len(served_after_restart) // 3].request.time
+    until = outage.next_fault_time
+    gaps = []
+    for server in facts.servers:
+        time_requests = [request for request in facts.time_requests if request.author == server]
+        for span in facts.fault_free_spans:
+            gaps += facts.gaps(server, time_requests, span)
+    if (
+        not gaps
+        or max(gaps) > request_count + 1
+        or any(since < naming.message.time < until for naming in facts.announcements)
+    ):
         return None
     exchanges = facts.time_exchanges(since, until)
     involved = participants(exchanges)
     left_out_servers = [
-        server for server in facts.servers if server not in involved and len(facts.answered(server, since, until)) > request_count + 1
+        server
+        for server in facts.servers
+        if server not in involved and len(facts.answered(server, since, until)) > request_count + 1
     ]
     if len(left_out_servers) >= (1 if exchanges else 2):
         sentence = _(

@@ -29,7 +29,9 @@ def decoded(messages: list[Message]) -> list[Message]:
     def is_certain(message: Message) -> bool:
         message_format = message.wire.format
         is_frequent = formats[message_format] > len(messages) / 20
-        return message_format in (usual_format, "json") or (is_frequent and not _can_be_read_as(usual_format, message.body))
+        return message_format in (usual_format, "json") or (
+            is_frequent and not _can_be_read_as(usual_format, message.body)
+        )
 
     return [message for message in messages if message.is_transparent and is_certain(message)]
 
@@ -61,8 +63,13 @@ def has_field(facts: Facts, scope: Scope, lacks_field: Callable[[Message], bool]
     demanded = set(scope.demanded)
     broken = [message for message in without_field if message in demanded]
     if offending := broken or without_field:
-        sentence = _(template, count=len(offending), total=len(examined), names=names(offender.author for offender in offending))
-        return (wrong if broken else not_clearly_demanded)(sentence, *examples(facts, offending))
+        sentence = _(
+            template, count=len(offending), total=len(examined), names=names(offender.author for offender in offending)
+        )
+        conclude = wrong if broken else not_clearly_demanded
+        return conclude(sentence, *examples(facts, offending))
     undecoded_count = len(messages) - len(examined)
-    left_out = [_("messages that Coreto cannot decode in full ({count})", count=undecoded_count)] if undecoded_count else []
+    left_out = (
+        [_("messages that Coreto cannot decode in full ({count})", count=undecoded_count)] if undecoded_count else []
+    )
     return checked(examined, needs="P9")._replace(left_out=[*left_out, *signals_left_out(scope)])

@@ -26,14 +26,15 @@ from coreto.tools.compose.plan import VISITOR
 
 GAPS = ("gap", "crowded", "shortened", "malformed", "oversized", "midstream", "encrypted", "old")
 """The tap's reasons for unread connections that may have carried ZeroMQ messages."""
-GUESSES_TRIED, EXAMPLES_MAX = 8, 3
+GUESSES_TRIED = 8
 """To find the guess on which a verdict rests, so many are left out one at a time."""
+EXAMPLES_MAX = 3
 WITHOUT_STEPS = ("members", "printing")
 """Demands that any record shows, also one that was made without them."""
 
 
 def conclusions(facts: Facts, reading: Sequence[Row], uncorrected: Facts | None = None) -> dict[SystemRule, Conclusion]:
-    """`uncorrected` are the facts without the group's own corrections, if it has made any."""
+    """Apply every rule of the edition. `uncorrected` are the facts without the group's own corrections, if any."""
     uncorrected_conclusions = conclusions(uncorrected, reading_of(uncorrected)) if uncorrected else {}
     guessed_rows = [row for row in reading if row.basis == "guessed"]
     certain_facts = facts.without({row.key for row in guessed_rows})
@@ -42,11 +43,19 @@ def conclusions(facts: Facts, reading: Sequence[Row], uncorrected: Facts | None 
     for rule in rules_of(facts.edition):
         conclusion = _conclusion(rule, facts)
         if guessed_rows and _conclusion(rule, certain_facts).result != conclusion.result:
-            rows = [row for row, facts_without_row in facts_without_each_row if _conclusion(rule, facts_without_row).result != conclusion.result]
+            rows = [
+                row
+                for row, facts_without_row in facts_without_each_row
+                if _conclusion(rule, facts_without_row).result != conclusion.result
+            ]
             conclusion = _resting_on(rows or guessed_rows, conclusion)
         elif conclusion.result in ("ok", "wrong") and (rows := _may_be_what_is_missing(rule, reading)):
             conclusion = _resting_on(rows, conclusion)
-        if PASSED.get(conclusion.result) and rule in uncorrected_conclusions and uncorrected_conclusions[rule].result == "wrong":
+        if (
+            PASSED.get(conclusion.result)
+            and rule in uncorrected_conclusions
+            and uncorrected_conclusions[rule].result == "wrong"
+        ):
             conclusion = _overturned_by_the_group(uncorrected_conclusions[rule], conclusion)
         conclusion = _after_crash(rule, conclusion, facts)
         conclusion_by_rule[rule] = _with_coverage(rule, _with_evidence(rule, conclusion, facts, reading))
@@ -55,8 +64,10 @@ def conclusions(facts: Facts, reading: Sequence[Row], uncorrected: Facts | None 
 
 def _overturned_by_the_group(uncorrected: Conclusion, corrected: Conclusion) -> Conclusion:
     """A `wrong` rests on no guess, so the teacher decides whether the correction or the check is right."""
-    reason = _("The group has corrected the reading. If that correction is right, the result is: {result}.",
-               result=_(RESULTS[corrected.result]))  # fmt: skip
+    reason = _(
+        "The group has corrected the reading. If that correction is right, the result is: {result}.",
+        result=_(RESULTS[corrected.result]),
+    )
     return _asked(uncorrected, reason)._replace(fix="", needs=())
 
 
@@ -65,7 +76,9 @@ def _after_crash(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> Conc
     program should have sent. A dead bot explains nothing of that kind while other bots work."""
     if conclusion.result != "no verdict" or not facts.crashed or conclusion.rows or rule.number == "P1":
         return conclusion
-    is_named = not facts.crashed.isdisjoint(re.findall(r"[\w.-]*\w", " ".join([conclusion.sentence, *conclusion.lines[:1]])))
+    is_named = not facts.crashed.isdisjoint(
+        re.findall(r"[\w.-]*\w", " ".join([conclusion.sentence, *conclusion.lines[:1]]))
+    )
     lacks_something = bool(conclusion.needs) or not any(conclusion.messages)
     are_spare_bots = bool(facts.bots.keys() - facts.crashed) and all(
         facts.presumed_role(name) == "client" for name in facts.crashed
@@ -79,7 +92,10 @@ def _with_coverage(rule: SystemRule, conclusion: Conclusion) -> Conclusion:
     if conclusion.result != "ok":
         return conclusion
     sentences = [conclusion.sentence, _("Cases examined: {count}.", count=conclusion.cases)]
-    if left_out := [*conclusion.left_out, *([_(rule.unexamined)] if rule.unexamined else [])]:
+    left_out = list(conclusion.left_out)
+    if rule.unexamined:
+        left_out.append(_(rule.unexamined))
+    if left_out:
         sentences.append(_("Not examined: {things}.", things="; ".join(left_out)))
     return conclusion._replace(sentence=" ".join(sentences).strip())
 
@@ -101,11 +117,14 @@ def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
     if not rule.demands:  # only the assignment makes something wrong
         return conclusion._replace(result="fragile")
     if conclusion.unless:
-        return _asked(conclusion, _("But some messages were not understood, and may be what is missing."), *conclusion.unless[:2])
+        return _asked(
+            conclusion, _("But some messages were not understood, and may be what is missing."), *conclusion.unless[:2]
+        )
     return _unless_excused(conclusion, facts) if rule.counts else conclusion
 
 
 def _asked(conclusion: Conclusion, reason: str, *messages: Message) -> Conclusion:
+    """Turn a conclusion into a question, for this reason."""
     evidence = list(dict.fromkeys((*conclusion.messages, *messages)))
     sentence = conclusion.sentence or _("Cases examined: {count}.", count=conclusion.cases)
     return conclusion._replace(result="no verdict", sentence=f"{sentence} {reason}", messages=evidence)
@@ -113,8 +132,10 @@ def _asked(conclusion: Conclusion, reason: str, *messages: Message) -> Conclusio
 
 def _resting_on(rows: Sequence[Row], conclusion: Conclusion) -> Conclusion:
     if conclusion.result != "no verdict":
-        reason = _("This rests on a guess about what a message means. If the guess is right, the result is: {result}.",
-                   result=_(RESULTS[conclusion.result]))  # fmt: skip
+        reason = _(
+            "This rests on a guess about what a message means. If the guess is right, the result is: {result}.",
+            result=_(RESULTS[conclusion.result]),
+        )
         conclusion = _asked(conclusion, reason)
     return conclusion._replace(rows=[row.key for row in rows])
 
@@ -148,26 +169,30 @@ def _with_evidence(rule: SystemRule, conclusion: Conclusion, facts: Facts, readi
     """Give a question the rows that could answer it, and something to look at if its rule has cited nothing."""
     if conclusion.result != "no verdict":
         return conclusion
-    doubtful_rows = [row for row in reading if row.basis in ("guessed", "unknown") and set(row.choices) & set(rule.reads)]
+    doubtful_rows = [
+        row for row in reading if row.basis in ("guessed", "unknown") and set(row.choices) & set(rule.reads)
+    ]
     conclusion = conclusion._replace(rows=conclusion.rows or [row.key for row in doubtful_rows])
     if any(conclusion.messages) or conclusion.lines:
         return conclusion
     rows = [row for row in reading if row.messages and (row.key in conclusion.rows or row.meaning in rule.reads)]
     if outage := next((candidate for candidate in facts.outages if candidate.since == conclusion.time), None):
         return _with_work_of_survivors(conclusion, facts, rows, outage)
-    return conclusion._replace(messages=[row.messages[-1] for row in rows[:EXAMPLES_MAX]], lines=_logs(rule, conclusion, facts))
+    return conclusion._replace(
+        messages=[row.messages[-1] for row in rows[:EXAMPLES_MAX]], lines=_logs(rule, conclusion, facts)
+    )
 
 
 def _with_work_of_survivors(conclusion: Conclusion, facts: Facts, rows: Sequence[Row], outage: Outage) -> Conclusion:
     """A question about an outage is answered by what the other servers sent and printed after the death."""
-    first_messages = (next((message for message in row.messages if outage.since < message.time < outage.until), None) for row in rows)
+    first_messages = (
+        next((message for message in row.messages if outage.since < message.time < outage.until), None) for row in rows
+    )
     evidence = sorted(filter(None, first_messages), key=lambda message: message.number)[:EXAMPLES_MAX]
     moment = evidence[0].time if evidence else outage.until
-    lines = [
-        line
-        for name in facts.survivors_of(outage)[:EXAMPLES_MAX]
-        for line in lines_around(facts, name, moment) or [_("{name} printed nothing.", name=name)]
-    ]
+    lines = []
+    for name in facts.survivors_of(outage)[:EXAMPLES_MAX]:
+        lines += lines_around(facts, name, moment) or [_("{name} printed nothing.", name=name)]
     return conclusion._replace(messages=evidence, lines=lines)
 
 
@@ -175,13 +200,13 @@ def _logs(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> list[str]:
     """Return lines from the logs of the containers that the question names, or else of those that its rule is about."""
     containers = [member.name for member in facts.record.members]
     named_containers = [name for name in containers if name in conclusion.sentence]
-    concerned = named_containers or [name for role in rule.about or ["server"] for name in facts.having(role)] or containers
+    containers_with_role = [name for role in rule.about or ["server"] for name in facts.having(role)]
+    concerned = named_containers or containers_with_role or containers
     until = min(facts.now, facts.end)
-    return [
-        line
-        for name in concerned[:EXAMPLES_MAX]
-        for line in last_lines(facts, name, until - 1, 3) or [_("{name} printed nothing.", name=name)]
-    ]
+    lines = []
+    for name in concerned[:EXAMPLES_MAX]:
+        lines += last_lines(facts, name, until - 1, 3) or [_("{name} printed nothing.", name=name)]
+    return lines
 
 
 def _with_first_causes(conclusion_by_rule: dict[SystemRule, Conclusion]) -> dict[SystemRule, Conclusion]:
@@ -207,7 +232,9 @@ def _with_first_causes(conclusion_by_rule: dict[SystemRule, Conclusion]) -> dict
             conclusion_by_rule[rule] = Conclusion("not reached", sentence, needs=["P1"])
         elif needs:
             sentence = f"{conclusion.sentence} " + _("This rule depends on {rules}.", rules=", ".join(needs))
-            conclusion_by_rule[rule] = conclusion._replace(result="not reached", sentence=sentence, needs=needs, is_cause=False)
+            conclusion_by_rule[rule] = conclusion._replace(
+                result="not reached", sentence=sentence, needs=needs, is_cause=False
+            )
         else:
             conclusion_by_rule[rule] = conclusion._replace(needs=())
     return conclusion_by_rule
@@ -231,7 +258,9 @@ def explanations(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> list
         return []
     findings = own_findings(facts)
     if "availability" in rule.demands:
-        findings = [finding for finding in facts.summary.findings if VISITOR not in finding.names and finding.time < facts.end]
+        findings = [
+            finding for finding in facts.summary.findings if VISITOR not in finding.names and finding.time < facts.end
+        ]
     return [finding for finding in findings if finding.code in rule.findings and _is_about(rule, finding, facts)]
 
 

@@ -69,7 +69,11 @@ def _crash(facts: Facts) -> Conclusion:
 
 def speaks_zeromq(facts: Facts) -> Conclusion:
     group_messages = [message for message in facts.messages if VISITOR not in (message.author, message.receiver)]
-    return checked(group_messages) if group_messages else question(_("No ZeroMQ message was seen."), lines=facts.summary.problems)
+    return (
+        checked(group_messages)
+        if group_messages
+        else question(_("No ZeroMQ message was seen."), lines=facts.summary.problems)
+    )
 
 
 def has_replicas(facts: Facts) -> Conclusion:
@@ -80,7 +84,8 @@ def has_replicas(facts: Facts) -> Conclusion:
 def has_replicas_for_members(facts: Facts) -> Conclusion:
     numbers = facts.edition.numbers
     members = numbers.members or 1
-    servers, bots = members * (numbers.servers or 1), members * (numbers.bots or 1)
+    servers = members * (numbers.servers or 1)
+    bots = members * (numbers.bots or 1)
     sentence = _(
         "A group of {count} needs {servers} servers and {bots} clients.", count=members, servers=servers, bots=bots
     )
@@ -89,7 +94,8 @@ def has_replicas_for_members(facts: Facts) -> Conclusion:
 
 def _has_enough(facts: Facts, servers: int, bots: int, reason: str) -> Conclusion:
     """A container that crashed does not count. It may be a missing program, though, so it makes nothing wrong."""
-    live_servers, live_bots = set(facts.servers) - facts.crashed, facts.bots.keys() - facts.crashed
+    live_servers = set(facts.servers) - facts.crashed
+    live_bots = facts.bots.keys() - facts.crashed
     sentence = _("Servers: {servers}. Bots: {bots}.", servers=len(live_servers), bots=len(live_bots)) + reason
     counts = [(live_servers, servers, "server"), (live_bots, bots, "client")]
     if all(len(live_names) >= minimum for live_names, minimum, _role in counts):
@@ -98,7 +104,8 @@ def _has_enough(facts: Facts, servers: int, bots: int, reason: str) -> Conclusio
     idle = {*facts.unexplained, *(set(facts.clients) - set(facts.bots) - facts.persons), *(failed & facts.persons)}
     idle |= facts.crashed
     for live_names, minimum, role in counts:
-        if live_names and len({*live_names, *(name for name in idle if facts.presumed_role(name) in (role, "unknown"))}) < minimum:
+        candidates = {name for name in idle if facts.presumed_role(name) in (role, "unknown")}
+        if live_names and len(live_names | candidates) < minimum:
             lines = [names(member.name for member in facts.record.members)]
             return wrong(sentence, lines=lines, time=facts.began)
     hint = _("If some services start only with a profile, add --profile.")
@@ -108,7 +115,8 @@ def _has_enough(facts: Facts, servers: int, bots: int, reason: str) -> Conclusio
 def has_envelope(facts: Facts) -> Conclusion:
     examined = []
     for message, service, fields, is_request in _with_fields(facts):
-        data, sent_service = message.value_of("data"), message.value_of("service")
+        data = message.value_of("data")
+        sent_service = message.value_of("service")
         if not isinstance(sent_service, str) or not isinstance(data, dict):
             return wrong(_("{name} sent a message without 'service' and 'data'.", name=message.author), message)
         if is_request and service and sent_service != service:
@@ -125,7 +133,8 @@ def has_envelope(facts: Facts) -> Conclusion:
                 "{name} sent '{service}' without '{field}'.", name=message.author, service=service, field=missing[0]
             )
             return wrong(sentence, message)
-        examined += [message] if service else []
+        if service:
+            examined.append(message)
     return _refuses_well_formed(facts) or checked(examined)
 
 
@@ -139,9 +148,13 @@ def _refuses_well_formed(facts: Facts) -> Conclusion | None:
         if len(checker_calls) >= CASES_MIN and all(call.is_refused for call in calls) and not is_taken:
             sentence = _(
                 "The servers refused all {count} requests for '{service}' that had the fields of the assignment. "
-                "Do they expect other names?", count=len(checker_calls), service=service,
-            )  # fmt: skip
-            return question(sentence, checker_calls[0].request, checker_calls[0].reply, needs=rule)._replace(is_cause=True)
+                "Do they expect other names?",
+                count=len(checker_calls),
+                service=service,
+            )
+            return question(sentence, checker_calls[0].request, checker_calls[0].reply, needs=rule)._replace(
+                is_cause=True
+            )
     return None
 
 
@@ -150,9 +163,15 @@ def _with_fields(facts: Facts) -> Iterator[tuple[Message, str, tuple[str, ...], 
     requests = [*(call.request for calls in facts.bots.values() for call in calls), *facts.reference_requests]
     used_services = {(request.sender, str(request.value_of("service"))) for request in requests}
     for request in requests:
-        if request.is_transparent and ((service := _due_service(facts, request, used_services)) or request.sender in facts.bots):
+        if request.is_transparent and (
+            (service := _due_service(facts, request, used_services)) or request.sender in facts.bots
+        ):
             yield request, service, REQUEST_FIELDS.get(service, ()), True
-    pairs = [(served_call.request, served_call.reply) for served_calls in facts.served.values() for served_call in served_calls]
+    pairs = [
+        (served_call.request, served_call.reply)
+        for served_calls in facts.served.values()
+        for served_call in served_calls
+    ]
     pairs += [(request, facts.replies.get(request.number)) for request in facts.reference_requests]
     for request, reply in pairs:
         if reply is not None and reply.is_transparent and request.wire.kind in REPLY_FIELDS:
@@ -162,7 +181,8 @@ def _with_fields(facts: Facts) -> Iterator[tuple[Message, str, tuple[str, ...], 
 def _due_service(facts: Facts, request: Message, used_services: set[tuple[str, str]]) -> str:
     """A request with a name of its own is an addition if its sender also uses the assignment's name for that purpose.
     Servers may also ask the reference for more than the assignment names."""
-    sent_service, expected_service = str(request.value_of("service")), SERVICES.get(facts.purpose(request), "")
+    sent_service = str(request.value_of("service"))
+    expected_service = SERVICES.get(facts.purpose(request), "")
     if sent_service in SERVICES.values():
         return sent_service
     is_further = request.receiver == facts.reference and facts.meaning.reason(request.wire) != "first"
@@ -172,7 +192,8 @@ def _due_service(facts: Facts, request: Message, used_services: set[tuple[str, s
 
 def has_format(facts: Facts) -> Conclusion:
     allowed_formats: set[str] = {*facts.edition.formats}
-    allowed_formats |= {name for name, payload_format in FORMATS.items() if payload_format.is_binary} if "binary" in allowed_formats else set()
+    if "binary" in allowed_formats:
+        allowed_formats |= {name for name, payload_format in FORMATS.items() if payload_format.is_binary}
     scope = scope_of(facts, facts.specified)
     messages = [message for message in scope.demanded if message.wire.format != "empty"]
     in_other_formats = [message for message in messages if message.wire.format not in allowed_formats]
@@ -219,11 +240,23 @@ def has_timestamps(facts: Facts) -> Conclusion:
     if (conclusion := has_field(facts, scope_of(facts, demanded), _lacks_time, template)).result == "wrong":
         return conclusion
     for server in facts.servers:
-        checker_posts = [served_call for served_call in facts.answered(server) if served_call.call.mark and served_call.call.purpose == "publish"]
-        if len(checker_posts) > 2 * CASES_MIN and all(served_call.reply and _echoes_time(served_call.request, served_call.reply) for served_call in checker_posts):
-            sentence = _("{name} repeats the timestamp of the request in its reply, even if that is seconds old.",
-                         name=server)  # fmt: skip
-            return wrong(sentence, checker_posts[-1].request, checker_posts[-1].reply, fix=_("read the clock anew for each message"))
+        checker_posts = [
+            served_call
+            for served_call in facts.answered(server)
+            if served_call.call.mark and served_call.call.purpose == "publish"
+        ]
+        if len(checker_posts) > 2 * CASES_MIN and all(
+            served_call.reply and _echoes_time(served_call.request, served_call.reply) for served_call in checker_posts
+        ):
+            sentence = _(
+                "{name} repeats the timestamp of the request in its reply, even if that is seconds old.", name=server
+            )
+            return wrong(
+                sentence,
+                checker_posts[-1].request,
+                checker_posts[-1].reply,
+                fix=_("read the clock anew for each message"),
+            )
     return _frozen([message for message in demanded if message.is_transparent]) or conclusion
 
 
@@ -251,14 +284,14 @@ def _frozen(messages: list[Message]) -> Conclusion | None:
     waited before it left, and a float of 32 bits has steps of two minutes."""
     messages_by_timestamp: dict[tuple[str, frozenset[object]], list[Message]] = defaultdict(list)
     for message in messages:
-        times, request = _precise_times(message), message.wire.request
+        times = _precise_times(message)
+        request = message.wire.request
         if times and message.pattern != "publication" and not (request and times <= _precise_times(Message(request))):
             messages_by_timestamp[message.author, times].append(message)
     for (name, times), alike_messages in messages_by_timestamp.items():
         is_coarse = any(isinstance(value, float) and value % 128 == 0 for value in times)
-        moments = {
-            message.time // (FROZEN_SECONDS / 5) for message in {message.body: message for message in alike_messages}.values()
-        }
+        distinct_messages = {message.body: message for message in alike_messages}.values()
+        moments = {message.time // (FROZEN_SECONDS / 5) for message in distinct_messages}
         is_only = all(other_times == times for author, other_times in messages_by_timestamp if author == name)
         if not is_coarse and len(moments) >= (CASES_MIN if is_only else CASES_MIN + 2):
             seconds = round(alike_messages[-1].time - alike_messages[0].time)

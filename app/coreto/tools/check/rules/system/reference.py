@@ -47,7 +47,9 @@ def has_ranks(facts: Facts) -> Conclusion:
             failures.append(wrong(sentence, replies[other][0], replies[server][0]))
     ranks = ", ".join(f"{server}: {rank}" for server, rank in facts.ranks.items())
     return worst(failures) or ok(
-        _("Ranks: {ranks}.", ranks=ranks), *(server_replies[0] for server_replies in replies.values() if server_replies), cases=len(facts.ranks)
+        _("Ranks: {ranks}.", ranks=ranks),
+        *(server_replies[0] for server_replies in replies.values() if server_replies),
+        cases=len(facts.ranks),
     )
 
 
@@ -78,11 +80,15 @@ def _without_rank(facts: Facts, server: str, replies: list[Message]) -> Conclusi
 
 def _numbers(facts: Facts, reply: Message) -> list[Leaf]:
     """Return what could be a rank, however it is written."""
-    clock, kind, servers = facts.meaning.clock(reply.wire), facts.meaning.kind(reply.wire), facts.meaning.server_names()
+    clock = facts.meaning.clock(reply.wire)
+    kind = facts.meaning.kind(reply.wire)
+    servers = facts.meaning.server_names()
     candidate_leaves = [
         leaf for leaf in reply.leaves if leaf != clock and leaf not in reply.content.times and str(leaf.value) != kind
     ]
-    leaf_words = [(leaf, word) for leaf in candidate_leaves for word in words_in(str(leaf.value)) if word not in servers]
+    leaf_words = [
+        (leaf, word) for leaf in candidate_leaves for word in words_in(str(leaf.value)) if word not in servers
+    ]
     return [leaf for leaf, word in leaf_words if is_counter(leaf.value) or word.isdigit()]
 
 
@@ -94,14 +100,18 @@ def keeps_list(facts: Facts) -> Conclusion:
     if flaw := worst(_lists_twice(facts, reply) for reply in lists) or _lists_no_ranks(facts, lists):
         return flaw
     conclusions = [_after_death(facts, outage) for outage in facts.outages if facts.survivors_of(outage)]
-    best = next((conclusion for conclusion in conclusions if conclusion and conclusion.result == "ok"), None) or worst(conclusions)
+    best = next((conclusion for conclusion in conclusions if conclusion and conclusion.result == "ok"), None) or worst(
+        conclusions
+    )
     sentence = _("The dead server was not seen to leave the list. The assignment sets no time limit for that.")
     return best or question(sentence, lists[-1], needs="P3 P26")
 
 
 def _lists_twice(facts: Facts, reply: Message) -> Conclusion | None:
+    if reply.time <= facts.first_fault_time:
+        return None
     entries = Counter(leaf for leaf in reply.leaves if leaf.is_listed and isinstance(leaf.value, str))
-    for leaf, count in entries.items() if reply.time > facts.first_fault_time else ():
+    for leaf, count in entries.items():
         if count > 1 and leaf.value in facts.meaning.server_names() and not says("coordinator", leaf.key):
             return wrong(_("The list has {name} twice.", name=leaf.value), reply, fix=_("keep one entry for each name"))
     return None
@@ -110,7 +120,9 @@ def _lists_twice(facts: Facts, reply: Message) -> Conclusion | None:
 def _lists_no_ranks(facts: Facts, lists: list[Message]) -> Conclusion | None:
     requested_lists = [reply for reply in lists if facts.purpose(reply) == "servers"]
     if requested_lists and all(reply.is_transparent and not _numbers(facts, reply) for reply in lists):
-        return wrong(_("The list has names, but no ranks."), requested_lists[-1], fix=_("list each server's rank with its name"))
+        return wrong(
+            _("The list has names, but no ranks."), requested_lists[-1], fix=_("list each server's rank with its name")
+        )
     return None
 
 
@@ -123,7 +135,9 @@ def _after_death(facts: Facts, outage: Outage) -> Conclusion | None:
         return None
     seconds = round(outage_lists[-1].time - outage.since)
     sentence = _("{name} was still on the list {seconds} s after its death.", name=outage.name, seconds=seconds)
-    if any(leaf.is_listed and (leaf.value is False or says("down", str(leaf.value))) for leaf in outage_lists[-1].leaves):
+    if any(
+        leaf.is_listed and (leaf.value is False or says("down", str(leaf.value))) for leaf in outage_lists[-1].leaves
+    ):
         return Conclusion("differs", sentence + " " + _("The list marks it as unavailable."), outage_lists[-1:])
     return wrong(sentence, outage_lists[-1]) if seconds >= LISTED_SECONDS - 5 else None
 
@@ -131,16 +145,22 @@ def _after_death(facts: Facts, outage: Outage) -> Conclusion | None:
 def interval(
     facts: Facts, server: str, messages: Sequence[Message], demanded_interval: int, span: tuple[float, float]
 ) -> Conclusion | None:
-    """Conclude if a server does not send something every `demanded_interval` messages. Groups disagree on which messages count,
-    and on whether the last one does, so this counts the fewest."""
+    """Conclude if a server does not send something every `demanded_interval` messages. Groups disagree on which
+    messages count, and on whether the last one does, so this counts the fewest."""
     intervals = intervals_of(facts, server, messages, span)
     longest = max((gap.publications for gap in intervals), default=0)
     fix = _("count the clients' messages, and send one every {count}", count=demanded_interval)
     if seconds := timer_seconds(intervals):
         counts = [gap.requests for gap in intervals]
-        sentence = _("{name} goes by a timer: it sends one every {seconds} s, whether {few} or {many} requests came.",
-                     name=server, seconds=round(seconds, 1), few=min(counts), many=max(counts))  # fmt: skip
-        return (wrong if longest > demanded_interval + 1 else differs)(sentence, *messages[1:3], fix=fix)
+        sentence = _(
+            "{name} goes by a timer: it sends one every {seconds} s, whether {few} or {many} requests came.",
+            name=server,
+            seconds=round(seconds, 1),
+            few=min(counts),
+            many=max(counts),
+        )
+        conclude = wrong if longest > demanded_interval + 1 else differs
+        return conclude(sentence, *messages[1:3], fix=fix)
     usual_intervals = regular(intervals)
     if usual_intervals and (count := round(median(gap.requests for gap in usual_intervals))) > demanded_interval + 1:
         sentence = _("{name} sends one every {count} client messages.", name=server, count=count)
@@ -163,11 +183,14 @@ def beats(facts: Facts) -> Conclusion:
 
 
 def _beats(facts: Facts, server: str) -> Conclusion:
-    demanded_interval, heartbeats = facts.edition.numbers.heartbeat_messages, facts.heartbeats(server)
+    demanded_interval = facts.edition.numbers.heartbeat_messages
+    heartbeats = facts.heartbeats(server)
     end = min((outage.since for outage in facts.outages if outage.name == server), default=facts.time_of("cut"))
     end = min([end, *(entry.time for entry in facts.exits if entry.name == facts.reference)])
     earlier = [heartbeat for heartbeat in heartbeats if heartbeat.time < end]
-    pace = interval(facts, server, heartbeats, demanded_interval, facts.fault_free_spans[0]) if demanded_interval else None
+    pace = (
+        interval(facts, server, heartbeats, demanded_interval, facts.fault_free_spans[0]) if demanded_interval else None
+    )
     silence = _falls_silent(facts, server, earlier, end)
     if silence and silence.result == "wrong":
         return silence
@@ -179,17 +202,24 @@ def _beats(facts: Facts, server: str) -> Conclusion:
 
 def _falls_silent(facts: Facts, server: str, heartbeats: list[Message], end: float) -> Conclusion | None:
     """Judge the work that a server did after its last heartbeat."""
-    demanded_interval, since = facts.edition.numbers.heartbeat_messages, heartbeats[-1].time if heartbeats else 0.0
+    demanded_interval = facts.edition.numbers.heartbeat_messages
+    since = heartbeats[-1].time if heartbeats else 0.0
     served_calls = facts.answered(server, since, end)
     if len(served_calls) < 3 * (demanded_interval or 1):
         return None
     seconds = served_calls[-1].request.time - served_calls[0].request.time
-    sentence = _("{name} answered {count} requests in {seconds} s, and sent no heartbeat to the reference.",
-                 name=server, count=len(served_calls), seconds=round(seconds))  # fmt: skip
+    sentence = _(
+        "{name} answered {count} requests in {seconds} s, and sent no heartbeat to the reference.",
+        name=server,
+        count=len(served_calls),
+        seconds=round(seconds),
+    )
     requests = [request for request in facts.to_reference[server] if request.time < end - 1]
     is_overdue = seconds > _patience(facts, server, heartbeats)
     if is_overdue and len(facts.replies_to(requests)) == len(requests):
-        unread = [message for message in facts.to_reference[server] if not facts.purpose(message) and message.time > since]
+        unread = [
+            message for message in facts.to_reference[server] if not facts.purpose(message) and message.time > since
+        ]
         return wrong(sentence, *heartbeats[-1:], served_calls[-1].reply, unless=unread[1:])
     return question(sentence, *heartbeats[-1:], served_calls[-1].reply) if is_overdue or demanded_interval else None
 

@@ -35,17 +35,28 @@ def answers(facts: Facts) -> Conclusion:
 def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
     """Only a bot's request counts, only if nobody else answered it, and only if the server had time and was alive."""
     end = min([facts.first_fault_time, facts.now, *(entry.time for entry in facts.exits if entry.name == server)])
-    ignored = [served_call for served_call in facts.served[server] if not served_call.reply and not served_call.call.reply and served_call.request.time < end]
-    ignored_bot_requests = [served_call for served_call in ignored if served_call.request.author != VISITOR and end - served_call.request.time > SETTLE_SECONDS / 2]
+    ignored = [
+        served_call
+        for served_call in facts.served[server]
+        if not served_call.reply and not served_call.call.reply and served_call.request.time < end
+    ]
+    ignored_bot_requests = [
+        served_call
+        for served_call in ignored
+        if served_call.request.author != VISITOR and end - served_call.request.time > SETTLE_SECONDS / 2
+    ]
     if not ignored_bot_requests:
         return None
-    first, answered = ignored_bot_requests[0], facts.answered(server, until=end)
+    first = ignored_bot_requests[0]
+    answered = facts.answered(server, until=end)
     lines = last_lines(facts, server, first.request.time)
     if not answered:
         return wrong(_("{name} received requests, and answered none.", name=server), first.request, lines=lines)
     sentence = _("Requests that {name} never answered: {count}.", name=server, count=len(ignored))
     has_stopped = answered[-1].request.time < first.request.time < end - SETTLE_SECONDS
-    ignores_this_kind = len(ignored) > 1 and first.call.purpose not in {served_call.call.purpose for served_call in answered}
+    ignores_this_kind = len(ignored) > 1 and first.call.purpose not in {
+        served_call.call.purpose for served_call in answered
+    }
     if has_stopped or ignores_this_kind or len(ignored_bot_requests) >= max(CASES_MIN, len(answered) / 3):
         return wrong(sentence, first.request, lines=lines)
     return fragile(sentence, first.request, lines=lines) if len(ignored_bot_requests) >= CASES_MIN else None
@@ -63,7 +74,9 @@ def _hangs(facts: Facts) -> Conclusion | None:
                     server=server,
                     name=served_call.call.request.sender,
                 )
-                return wrong(sentence, served_call.request, served_call.reply, fix=_("pass every reply on, with all its frames"))
+                return wrong(
+                    sentence, served_call.request, served_call.reply, fix=_("pass every reply on, with all its frames")
+                )
     return None
 
 
@@ -73,7 +86,8 @@ def logs_in(facts: Facts) -> Conclusion:
 
 
 def _login(facts: Facts, bot: str) -> Conclusion | None:
-    calls, logins = facts.bots[bot], facts.sent_by(bot, "login")
+    calls = facts.bots[bot]
+    logins = facts.sent_by(bot, "login")
     if not logins and len(calls) >= CASES_MIN:
         sentence = _("{name} sent {count} requests, and none is a login.", name=bot, count=len(calls))
         return wrong(sentence, calls[0].request, unless=[call.request for call in calls if not call.purpose])
@@ -81,7 +95,9 @@ def _login(facts: Facts, bot: str) -> Conclusion | None:
         return question(_("No login of {name} with a reply was recognised.", name=bot), calls[0].request, needs="P4")
     first_login = logins[0]
     if earlier_calls := facts.sent_by(bot, "publish", "create", until=first_login.time):
-        return wrong(_("{name} used the service before its login.", name=bot), earlier_calls[0].request, first_login.request)
+        return wrong(
+            _("{name} used the service before its login.", name=bot), earlier_calls[0].request, first_login.request
+        )
     if any(call.is_accepted for call in logins):
         return None
     later_calls = [call for call in calls if call.time > first_login.time and call.is_accepted]
@@ -90,7 +106,13 @@ def _login(facts: Facts, bot: str) -> Conclusion | None:
     sentence = _("The login of {name} was refused, and it went on without another try.", name=bot)
     # The edition with fixed names does not say what a client does after an error.
     conclude = differs if facts.has_fixed_names else wrong
-    return conclude(sentence, first_login.request, first_login.reply, later_calls[0].request, fix=_("repeat a login that is refused"))
+    return conclude(
+        sentence,
+        first_login.request,
+        first_login.reply,
+        later_calls[0].request,
+        fix=_("repeat a login that is refused"),
+    )
 
 
 def lists_channels(facts: Facts) -> Conclusion:
@@ -116,10 +138,17 @@ def lists_channels(facts: Facts) -> Conclusion:
 
 def _refuses_channels(facts: Facts) -> Conclusion | None:
     calls = facts.calls_for("create", facts.first_fault_time)
-    calls_for_new_channels = [call for call in calls if call.request.sender != VISITOR and call.channel not in facts.listed_channels]
+    calls_for_new_channels = [
+        call for call in calls if call.request.sender != VISITOR and call.channel not in facts.listed_channels
+    ]
     if calls_for_new_channels and len(calls) >= CASES_MIN and all(call.is_refused for call in calls):
         sentence = _("The servers refused every request to create a channel.")
-        return wrong(sentence, calls_for_new_channels[0].request, calls_for_new_channels[0].reply, fix=_("read in the reply why the server refused"))
+        return wrong(
+            sentence,
+            calls_for_new_channels[0].request,
+            calls_for_new_channels[0].reply,
+            fix=_("read in the reply why the server refused"),
+        )
     return None
 
 

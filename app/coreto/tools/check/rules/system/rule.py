@@ -11,7 +11,7 @@ from coreto.tools.check.rules.rule import Result, Rule
 from coreto.tools.check.system.facts import Facts
 
 CASES_MIN = 3
-"""A habit, and not a race, is what happens at least this often."""
+"""What happens at least this often is systematic, and no race."""
 NAMES_SHOWN = 6
 
 _GRAVITY = "wrong", "fragile", "no verdict", "differs", "ok"

@@ -29,9 +29,8 @@ _TIME = re.compile(r"\d{1,2}[:h]\d\d[:m]\d\d|(?<![\d:+-])\d{1,2}:\d\d|\d{9,}|\d\
 
 
 def displays(facts: Facts) -> Conclusion:
-    return worst(_display(facts, printed_messages.publications(facts, name)) for name in facts.bots) or checked(
-        [], needs="P3"
-    )
+    conclusions = (_display(facts, printed_messages.publications(facts, bot)) for bot in facts.bots)
+    return worst(conclusions) or checked([], needs="P3")
 
 
 def _display(facts: Facts, printout: Printed) -> Conclusion:
@@ -40,8 +39,12 @@ def _display(facts: Facts, printout: Printed) -> Conclusion:
         if not in_log and _prints_for_others(facts, name):
             sentence = _("{name} prints other bots' messages, but none of the check's.", name=name)
             return question(sentence, missing[0], lines=lines_around(facts, name, missing[0].time))
-        sentence = _("{name} received {total} of the check's messages, and printed {count}.", name=name,
-                     total=len(in_log) + len(missing), count=len(in_log))  # fmt: skip
+        sentence = _(
+            "{name} received {total} of the check's messages, and printed {count}.",
+            name=name,
+            total=len(in_log) + len(missing),
+            count=len(in_log),
+        )
         return _unprinted(facts, printout, sentence)
     if not in_log:
         return question(_("Too few of the check's messages reached {name}.", name=name), needs="P13 P14 P16")
@@ -66,50 +69,62 @@ def _prints_for_others(facts: Facts, name: str) -> bool:
     """Whether a bot printed a text that only others sent. Then it may only be slow."""
     own_texts = {call.text for call in facts.bots[name]}
     output = "\n".join(entry.text for entry in facts.log(name))
-    return any(len(text) > 5 and text in output for text in {call.text for call in facts.calls_for("publish")} - own_texts)
+    return any(
+        len(text) > 5 and text in output for text in {call.text for call in facts.calls_for("publish")} - own_texts
+    )
 
 
 def _incomplete(facts: Facts, printout: Printed) -> Conclusion | None:
     """Conclude if no printed publication has its channel and two times."""
     lines = [entry.text for entry in facts.log(printout.name)]
-    texts = {call.mark for call in facts.calls_for("publish")}
-    marks = [texts.intersection(MARK.findall(line)) for line in lines]
-    is_one_line = sum(bool(one and other and one != other) for one, other in pairwise(marks)) >= CASES_MIN
-    is_one_line = is_one_line or all(len(_TIME.findall(line)) > 1 for line in compress(lines, marks))
-    near, best = 0 if is_one_line else NEAR_LINES, (False, 0)
+    sent_marks = {call.mark for call in facts.calls_for("publish")}
+    marks_by_line = [sent_marks.intersection(MARK.findall(line)) for line in lines]
+    context_lines = 0 if _prints_on_one_line(lines, marks_by_line) else NEAR_LINES
+    has_channel = False
     for message in printout.shown[:20]:
-        own = set(marks_in(message)) - set(MARK.findall(message.wire.topic))
-        places = [place for place, found in enumerate(marks) if found & own]
-        text = "\n".join(
-            lines[place]
-            for place in sorted(
-                {one for place in places for one in range(max(place - near, 0), min(place + near + 1, len(lines)))}
-            )
-        )
-        best = max(best, (message.wire.topic.lstrip("#").lower() in text.lower(), min(len(_TIME.findall(text)), 2)))
-    if best == (True, 2):
-        return None
-    what = _("its channel") if not best[0] else _("the times of sending and of receipt")
-    example = next(line for line, found in zip(lines, marks, strict=True) if found & set(marks_in(printout.shown[0])))
+        text_marks = set(marks_in(message)) - set(MARK.findall(message.wire.topic))
+        near_indexes: set[int] = set()
+        for index, line_marks in enumerate(marks_by_line):
+            if line_marks & text_marks:
+                near_indexes.update(range(max(index - context_lines, 0), min(index + context_lines + 1, len(lines))))
+        text = "\n".join(lines[index] for index in sorted(near_indexes))
+        if message.wire.topic.lstrip("#").lower() in text.lower():
+            has_channel = True
+            if len(_TIME.findall(text)) >= 2:
+                return None
+    what = _("the times of sending and of receipt") if has_channel else _("its channel")
+    first_marks = set(marks_in(printout.shown[0]))
+    example = next(line for line, line_marks in zip(lines, marks_by_line, strict=True) if line_marks & first_marks)
     sentence = _("{name} prints a publication without {what}.", name=printout.name, what=what)
     return wrong(
         sentence, printout.shown[0], lines=[f"{printout.name} | {example}"], fix=_("also print {what}", what=what)
     )
 
 
+def _prints_on_one_line(lines: list[str], marks_by_line: list[set[str]]) -> bool:
+    """Whether each publication takes one line: different ones follow each other directly, or each has both times."""
+    neighbours = sum(
+        bool(marks and next_marks and marks != next_marks) for marks, next_marks in pairwise(marks_by_line)
+    )
+    return neighbours >= CASES_MIN or all(len(_TIME.findall(line)) > 1 for line in compress(lines, marks_by_line))
+
+
 def prints_messages(facts: Facts) -> Conclusion:
     printouts = list(printed_messages.exchanges(facts))
     if failure := worst(_exchange(facts, printout) for printout in printouts):
         return failure
-    unseen = {*facts.bots, *(server for server in facts.servers if facts.answered(server))} - {
-        result.name for result in printouts if result.shown
-    }
+    active_programs = {*facts.bots, *(server for server in facts.servers if facts.answered(server))}
+    unseen = active_programs - {printout.name for printout in printouts if printout.shown}
     if unseen or not facts.bots or not facts.servers:
         return question(_("Too few messages could be examined."), needs="P4")
     clock_printouts = list(printed_messages.clock_values(facts))
     if failure := worst(_lacks_clock_values(facts, printout) for printout in clock_printouts):
         return failure
-    examined = {(result.name, message) for result in (*printouts, *clock_printouts) for message in (*result.shown, *result.missing)}
+    examined = {
+        (result.name, message)
+        for result in (*printouts, *clock_printouts)
+        for message in (*result.shown, *result.missing)
+    }
     count = sum(len(printed_messages.handled_by(facts, name)) for name in (*facts.bots, *facts.servers)) - len(examined)
     left_out = [_("messages with nothing certain to look for in a log ({count})", count=count)] if count > 0 else []
     first = next(message for printout in printouts for message in printout.shown)
@@ -128,9 +143,13 @@ def _lacks_clock_values(facts: Facts, printout: Printed) -> Conclusion | None:
         return None
     sentence = _(
         "The log of {name} lacks the logical clock of {count} of {total} messages like this one: it prints them in "
-        "part, or not at all.", name=name, count=len(missing), total=len(in_log) + len(missing),
-    )  # fmt: skip
-    lines, fix = lines_around(facts, name, missing[0].time), _("print these messages too, with all their fields")
+        "part, or not at all.",
+        name=name,
+        count=len(missing),
+        total=len(in_log) + len(missing),
+    )
+    lines = lines_around(facts, name, missing[0].time)
+    fix = _("print these messages too, with all their fields")
     return Conclusion("differs", sentence, missing[:1], lines, fix=fix)
 
 
@@ -138,6 +157,10 @@ def _exchange(facts: Facts, printout: Printed) -> Conclusion | None:
     name, in_log, missing, _waiting = printout
     if not missing or (in_log and not _is_mostly_missing(printout)):
         return None
-    sentence = _("The log of {name} lacks the content of {count} of {total} messages like this one.", name=name,
-                 count=len(missing), total=len(in_log) + len(missing))  # fmt: skip
+    sentence = _(
+        "The log of {name} lacks the content of {count} of {total} messages like this one.",
+        name=name,
+        count=len(missing),
+        total=len(in_log) + len(missing),
+    )
     return _unprinted(facts, printout, sentence)

@@ -62,15 +62,19 @@ def _asks_through_the_broker(facts: Facts, requests: list[Message]) -> Conclusio
     coordinator = facts.coordinator(facts.synchronised_span[1])
     for request in requests:
         if request.sender != request.author and request.receiver != coordinator:
-            sentence = _("The request for the time goes through the broker, which gave it to {name}, not to the "
-                         "coordinator {coordinator}.", name=request.receiver,
-                         coordinator=coordinator or "?")  # fmt: skip
+            sentence = _(
+                "The request for the time goes through the broker, which gave it to {name}, not to the "
+                "coordinator {coordinator}.",
+                name=request.receiver,
+                coordinator=coordinator or "?",
+            )
             return fragile(sentence, request)
     return None
 
 
 def _asks_too_rarely(facts: Facts, server: str, requests: list[Message]) -> Conclusion | None:
-    demanded_interval, span = facts.edition.numbers.sync_messages or 1, facts.synchronised_span
+    demanded_interval = facts.edition.numbers.sync_messages or 1
+    span = facts.synchronised_span
     coordinator = facts.coordinator(span[1])
     involved = [request for request in requests if server in (request.author, request.receiver)]
     if not involved:
@@ -81,7 +85,13 @@ def _asks_too_rarely(facts: Facts, server: str, requests: list[Message]) -> Conc
     if server == coordinator or not sent_requests:  # the coordinator may poll, as in Berkeley's algorithm
         return None
     counts_messages = 0 < max(facts.gaps(server, sent_requests, span), default=0) <= demanded_interval + 1
-    failure = interval(facts, server, [request for request in sent_requests if request.receiver == coordinator], demanded_interval, span)
+    failure = interval(
+        facts,
+        server,
+        [request for request in sent_requests if request.receiver == coordinator],
+        demanded_interval,
+        span,
+    )
     is_certain = counts_messages or _keeps_its_coordinator(facts, sent_requests[-1])
     return failure or _works_without_asking(facts, server, involved[-1].time, is_certain=is_certain)
 
@@ -105,7 +115,11 @@ def _works_without_asking(facts: Facts, server: str, since: float, *, is_certain
     )
     if not is_certain:
         return question(sentence, served_calls[-1].reply)
-    return wrong(sentence, served_calls[-1].reply, unless=[message for message in _recurring_unread(facts) if message.author == server])
+    return wrong(
+        sentence,
+        served_calls[-1].reply,
+        unless=[message for message in _recurring_unread(facts) if message.author == server],
+    )
 
 
 def _corrects_its_clock(facts: Facts, requests: list[Message]) -> Conclusion:
@@ -141,13 +155,17 @@ def _never_asks(facts: Facts) -> Conclusion:
     unread = _recurring_unread(facts)
     if reference_requests := [request for request in facts.reference_requests if facts.purpose(request) == "time"]:
         return wrong(
-            _("The servers ask the reference for the time, and never the coordinator."), reference_requests[0], unless=unread
+            _("The servers ask the reference for the time, and never the coordinator."),
+            reference_requests[0],
+            unless=unread,
         )
     sentence = _("The servers answered {count} requests, and none asked another for the time.", count=sum(counts))
     if claimants := facts.rivals(facts.first_fault_time):
-        sentence += " " + _("Each of these announced itself as the coordinator: {names}. If one missed the "
-                            "announcement of another by chance, the next run may end differently.",
-                            names=names(claimants))  # fmt: skip
+        sentence += " " + _(
+            "Each of these announced itself as the coordinator: {names}. If one missed the "
+            "announcement of another by chance, the next run may end differently.",
+            names=names(claimants),
+        )
         return wrong(
             sentence, *list(claimants.values())[:2], unless=unread, fix=_("let each server accept the announced winner")
         )
