@@ -6,7 +6,7 @@ from coreto.tools.check.rules.catalogue import EVERY_RULE
 from coreto.tools.check.rules.rule import Verdict
 from coreto.tools.check.rules.system.catalogue import SYSTEM_RULES
 from coreto.tools.check.system.report import SystemReport
-from coreto.tools.check.system.stops import Stop
+from coreto.tools.check.system.stops import UnplannedStop
 
 HOSTILE = '=<img src=x onerror="document.title=1">&#?/'
 RULES = len(SYSTEM_RULES)
@@ -17,7 +17,7 @@ def group(name, **results):
         Verdict(rule=rule, result=results.get(rule, "ok"), title=EVERY_RULE[rule].title, cause=f"Seen: {name}.")
         for rule in SYSTEM_RULES
     )
-    stops = (Stop(61.0, "bot", "bot exited with status 1.", (name,)),)
+    stops = (UnplannedStop(61.0, "bot", "bot exited with status 1.", (name,)),)
     system = SystemReport(edition="2026", verdicts=verdicts, stops=stops)
     return Group(name, system=system, page=f"{folder.folder_name(name)}/{folder.PAGE}")
 

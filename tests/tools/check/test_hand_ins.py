@@ -20,7 +20,7 @@ from coreto.tools.check.programs.report import Job, Recipe
 from coreto.tools.check.programs.submission import SubmissionError
 from coreto.tools.check.reports import formats, pages, tables
 from coreto.tools.check.reports.gradebook import Gradebook, Outputs
-from coreto.tools.check.system.engine_run import Setup
+from coreto.tools.check.system.engine_run import SystemSetup
 from coreto.tools.check.system.record import Record, encode_record, read_record
 from coreto.tools.check.system.report import judge
 from tests.tools.check.system.simulation import recorded
@@ -139,7 +139,9 @@ def check_class(tmp_path, monkeypatch):
 
     def check(members=None):
         plan = folder.Plan(
-            job=Job("client", Recipe(())), setup=Setup(edition=read_edition("2026", 1)), members=read_members(members)
+            job=Job("client", Recipe(())),
+            setup=SystemSetup(edition=read_edition("2026", 1)),
+            members=read_members(members),
         )
         check.ran, check.members = [], []
         return folder.ClassCheck(plan, tmp_path / "out", lambda one, _out: judge(one), print).run(tmp_path / "class", 1)

@@ -7,7 +7,7 @@ import msgpack
 import pytest
 
 from coreto.tools.capture.meaning.words import says
-from coreto.tools.check.dialects import name_keys, other_publications, outcome_of, propose
+from coreto.tools.check.dialects import name_keys, other_publications, outcome_of, propose_dialect
 from coreto.tools.check.program_record import Act, Exchange, Message, body_of
 from coreto.wire.dialect import read_dialect
 from coreto.wire.publication import Publication
@@ -17,7 +17,7 @@ from tests.tools.check.recordings import asked, each, good
 
 @pytest.mark.parametrize("kind", ["client", "server", "reference"])
 def test_program_that_follows_the_protocol_needs_no_dialect(kind):
-    assert propose(good(kind)) == ""
+    assert propose_dialect(good(kind)) == ""
 
 
 def test_requests_with_different_field_names_can_be_read_with_the_proposed_dialect():
@@ -27,7 +27,7 @@ def test_requests_with_different_field_names_can_be_read_with_the_proposed_diale
         asked(0.3, "publicar", apelido="ana", sala="geral", conteudo="oi"),
         asked(0.4, "mensagem_privada", remetente="ana", para="bia", conteudo="oi"),
     )
-    text = propose(Exchange(requests))
+    text = propose_dialect(Exchange(requests))
     dialect = read_dialect([tomllib.loads(text)])
     found = [msgpack.unpackb(dialect.read_request(one.frames[0])) for one in requests]
     assert [one["service"] for one in found] == ["login", "channel", "publish", "message"]
@@ -39,7 +39,7 @@ def test_requests_with_different_field_names_can_be_read_with_the_proposed_diale
 def test_proposed_dialect_contains_the_field_names_of_the_server():
     exchange = each(good("server"), lambda fields: fields["data"].update(status="ok"), service="publish")
     exchange = each(exchange, lambda fields: fields["data"].update(lista=fields["data"].pop("users")), service="users")
-    assert tomllib.loads(propose(exchange)) == {"replies": {"keys": {"users": "lista"}, "status": {"OK": "ok"}}}
+    assert tomllib.loads(propose_dialect(exchange)) == {"replies": {"keys": {"users": "lista"}, "status": {"OK": "ok"}}}
 
 
 def test_field_names_that_a_client_reads_are_inferred_from_its_output():
@@ -48,7 +48,7 @@ def test_field_names_that_a_client_reads_are_inferred_from_its_output():
     assert b"caju17-texto" in frames[1]
     found = name_keys(dialect, said, "bia-autor: caju17-texto\n")
     understood = Act(time=1.0, name="understood", words={"dialect": json.dumps(found)})
-    publications = tomllib.loads(propose(Exchange((understood,))))["publications"]
+    publications = tomllib.loads(propose_dialect(Exchange((understood,))))["publications"]
     assert publications == {"format": "json", "keys": {"message": "texto", "user": "autor"}}
 
 

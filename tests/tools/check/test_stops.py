@@ -3,13 +3,17 @@
 import msgspec
 
 from coreto.cli import main
-from coreto.tools.check.system.record import Entry, encode_record
+from coreto.tools.check.system.record import TapInput, encode_record
 from coreto.tools.check.system.report import judge
 from tests.tools.check.system.simulation import recorded
 
 
 def with_exit(record, name, time):
-    entries = [*record.entries, Entry("logged", time, name, "KeyError: 'x'"), Entry("exited", time, name, number=1)]
+    entries = [
+        *record.entries,
+        TapInput("logged", time, name, "KeyError: 'x'"),
+        TapInput("exited", time, name, number=1),
+    ]
     return msgspec.structs.replace(record, entries=entries)
 
 
@@ -20,7 +24,7 @@ def test_what_the_check_kills_and_stops_is_no_stop_of_the_system():
 
 def test_exit_is_told_with_its_last_lines_and_the_kill_before_it():
     record = recorded("", part=3)
-    kill = next(act for act in record.acts if act.what == "kill")
+    kill = next(act for act in record.actions if act.kind == "kill")
     (stop,) = judge(with_exit(record, "b1", kill.time + 0.01)).stops
     assert stop.text == f"b1 exited with status 1. The check had just killed {kill.name}."
     assert stop.lines[-1] == "KeyError: 'x'"
@@ -28,8 +32,8 @@ def test_exit_is_told_with_its_last_lines_and_the_kill_before_it():
 
 def test_bot_that_sends_nothing_more_has_stopped_unless_the_recording_has():
     record = recorded("", part=2)
-    later = Entry("tick", max(entry.time for entry in record.entries) + 60)
-    record = msgspec.structs.replace(record, entries=[*record.entries, later], acts=[])
+    later = TapInput("tick", max(entry.time for entry in record.entries) + 60)
+    record = msgspec.structs.replace(record, entries=[*record.entries, later], actions=[])
     assert sorted(stop.name for stop in judge(record).stops) == ["b1", "b2"]
     assert judge(msgspec.structs.replace(record, is_cut_short=True)).stops == ()
 
@@ -38,7 +42,7 @@ def test_report_begins_with_the_reading_and_what_stopped_and_shows_each_wrong_wi
     tmp_path, capsys
 ):
     record = recorded("bot-deaf-clock", part=3)
-    kill = next(act for act in record.acts if act.what == "kill")
+    kill = next(act for act in record.actions if act.kind == "kill")
     (tmp_path / "system.record").write_bytes(encode_record(with_exit(record, "b1", kill.time + 0.01)))
     assert main(["check", "system", str(tmp_path), "--lang", "en"]) == 1
     text, page = capsys.readouterr().out, (tmp_path / "report.html").read_text("utf-8")

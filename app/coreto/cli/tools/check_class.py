@@ -39,7 +39,7 @@ from coreto.tools.check.reports.formats import FormatError, read_weights, report
 from coreto.tools.check.reports.gradebook import INDEX, Gradebook, Outputs
 from coreto.tools.check.reports.pages import REPLAY, group_page
 from coreto.tools.check.reports.text_report import report_lines
-from coreto.tools.check.system.engine_run import Setup, record_system
+from coreto.tools.check.system.engine_run import SystemSetup, record_system
 from coreto.tools.check.system.record import FILE as RECORD
 from coreto.tools.check.system.record import Record, encode_record, read_record
 from coreto.tools.check.system.report import SystemReport, judge
@@ -184,7 +184,7 @@ def _keep(
         (folder / REPLAY).unlink(missing_ok=True)
         if not record.entries:
             return judge(record, edition)
-        began = min((entry.time for entry in record.entries if entry.what == "started"), default=0.0)
+        began = min((entry.time for entry in record.entries if entry.kind == "started"), default=0.0)
         file = JournalFile(folder / REPLAY, msgspec.structs.replace(header("check"), started=began), say)
     except OSError as error:
         raise FormatError(_("{file} cannot be written: {reason}", file=folder, reason=error.strerror)) from None
@@ -206,8 +206,8 @@ def _edition(options: argparse.Namespace) -> Edition:
     return read_edition(options.edition or SYSTEM_EDITION, options.part)
 
 
-def _setup(options: argparse.Namespace) -> Setup:
-    return Setup(
+def _setup(options: argparse.Namespace) -> SystemSetup:
+    return SystemSetup(
         edition=_edition(options),
         profiles=tuple(options.profile),
         memory_mib=max(options.memory, CONTAINER_MIB_MIN),

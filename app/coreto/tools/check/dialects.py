@@ -26,7 +26,7 @@ from coreto.wire.publication import SERVERS_TOPIC, Publication, publication_maps
 from coreto.wire.refusal import RefusalError
 from coreto.wire.request_readers import READERS
 
-Values = dict[str, Any]
+DialectValues = dict[str, Any]
 """The content of a dialect file."""
 
 FIELDS: dict[str, tuple[str, ...]] = {
@@ -46,7 +46,7 @@ STATUSES = {
     "message": ("OK", "erro"),
 }
 """The status for success and the status for an error, for each service that has a status."""
-REPLY_DIALECTS: tuple[Values, ...] = (
+REPLY_DIALECTS: tuple[DialectValues, ...] = (
     {
         "replies": {
             "keys": {"users": "lista", "channels": "lista"},
@@ -57,10 +57,10 @@ REPLY_DIALECTS: tuple[Values, ...] = (
     *({"replies": {"status": {"sucesso": word, "OK": word}}} for word in ("sucesso", "OK", "ok", "success")),
 )
 """Replies that a client may expect instead of those in the assignment."""
-JOINING: Values = {"replies": {"accepted": ["channel_exists"]}}
+JOINING_DIALECT: DialectValues = {"replies": {"accepted": ["channel_exists"]}}
 """For a client that joins a channel with the request that creates it."""
 
-_SERVICES = {
+_SERVICE_CONCEPTS = {
     "login": ("login", "sign up"),
     "history": ("history",),
     "users": ("users",),
@@ -69,7 +69,7 @@ _SERVICES = {
     "publish": ("send",),
     "channel": ("room",),
 }
-_FIELDS = {
+_FIELD_CONCEPTS = {
     "user": ("user", "author"),
     "src": ("user", "author"),
     "dst": ("recipient",),
@@ -90,10 +90,10 @@ _REQUEST_SYNONYMS = {
     "dst": ("to", "recipient", "receiver", "dest", "destinatario"),
 }
 """Other names for the assignment's fields, which servers may look for in a request."""
-_BARE = re.compile(r"[\w-]+", re.ASCII)
+_BARE_KEY = re.compile(r"[\w-]+", re.ASCII)
 
 
-def _fits(concepts: tuple[str, ...], word: str) -> bool:
+def _matches_any(concepts: tuple[str, ...], word: str) -> bool:
     return any(says(concept, word) for concept in concepts)
 
 
@@ -148,10 +148,10 @@ def coreto_service(word: str) -> str:
     """Return Coreto's name for a program's service; return an ambiguous or unknown name unchanged."""
     if word in READERS or says("further service", word):
         return word
-    return next((service for service, concepts in _SERVICES.items() if _fits(concepts, word)), word)
+    return next((service for service, concepts in _SERVICE_CONCEPTS.items() if _matches_any(concepts, word)), word)
 
 
-def learn(dialect: Requests, request: Content) -> Requests:
+def learn_request_names(dialect: Requests, request: Content) -> Requests:
     """Return `dialect`, plus the service and field names in this request that differ from Coreto's."""
     service = coreto_service(request.service)
     if service in WRITES and service != request.service and len(request.data.keys() - {"timestamp", "clock"}) < 2:
@@ -164,7 +164,9 @@ def learn(dialect: Requests, request: Content) -> Requests:
     other_keys = [
         key for key in request.data if isinstance(key, str) and key not in (*FIELDS[service], "timestamp", "clock")
     ]
-    guessed_keys = {key: field for field in missing_fields for key in other_keys if _fits(_FIELDS[field], key)}
+    guessed_keys = {
+        key: field for field in missing_fields for key in other_keys if _matches_any(_FIELD_CONCEPTS[field], key)
+    }
     return msgspec.structs.replace(dialect, keys={**guessed_keys, **dialect.keys})
 
 
@@ -179,7 +181,7 @@ def _is_understood(service: str, data: Mapping[Any, Any]) -> bool:
 # Publications that a client may understand.
 
 
-def other_publications(publication: Publication) -> Iterator[tuple[Values, Frames]]:
+def other_publications(publication: Publication) -> Iterator[tuple[DialectValues, Frames]]:
     """Yield this publication in the formats of several other programs, each with the dialect for that format.
 
     Some publications contain every synonym of Coreto's keys, each with a different value. The client's output then
@@ -196,11 +198,11 @@ def other_publications(publication: Publication) -> Iterator[tuple[Values, Frame
         for values in known_dialects:
             candidate = {"publications": values["publications"] | {"format": encoding}}
             yield candidate, write_in(read_dialect([candidate]).publications, publication, None)
-    text_dialect: Values = {"publications": {"format": "text"}}
+    text_dialect: DialectValues = {"publications": {"format": "text"}}
     yield text_dialect, write_in(read_dialect([text_dialect]).publications, publication, None)
 
 
-def name_keys(values: Values, publication: Publication, output: str) -> Values:
+def name_keys(values: DialectValues, publication: Publication, output: str) -> DialectValues:
     """Find out from a client's output which keys the client reads; return the dialect with these keys."""
     sent_values = {"message": publication.message, "user": publication.user}
     matches = {key: re.search(re.escape(value) + r"-(\w+)", output) for key, value in sent_values.items()}
@@ -211,7 +213,7 @@ def name_keys(values: Values, publication: Publication, output: str) -> Values:
 # Replies and publications of a server.
 
 
-def _reply_words(exchange: Exchange) -> Values:
+def _reply_dialect(exchange: Exchange) -> DialectValues:
     """Return the table `[replies]` of a dialect: the statuses and keys with which a server's replies differ."""
     statuses: dict[str, str] = {}
     list_keys: dict[str, str] = {}
@@ -236,7 +238,7 @@ def _reply_words(exchange: Exchange) -> Values:
     return {"status": statuses, "keys": list_keys, "top": sorted(top_level_keys), "success": success_key}
 
 
-def _wanted_keys(exchange: Exchange) -> Values:
+def _request_dialect(exchange: Exchange) -> DialectValues:
     """Return the names of fields that a server's errors mention."""
     keys: dict[str, str] = {}
     for action in exchange.acts("manner"):
@@ -247,9 +249,9 @@ def _wanted_keys(exchange: Exchange) -> Values:
     return {"keys": keys}
 
 
-def _publication_words(exchange: Exchange) -> Values:
+def _publication_dialect(exchange: Exchange) -> DialectValues:
     """Return the table `[publications]` of a dialect: the format, keys and services that a server publishes with."""
-    dialect: Values = {"keys": {}, "services": {}}
+    dialect: DialectValues = {"keys": {}, "services": {}}
     for action in exchange.acts("published"):
         token = action.words["token"]
         for publication in exchange.publications(token):
@@ -271,21 +273,21 @@ def _publication_words(exchange: Exchange) -> Values:
 # The proposal.
 
 
-def propose(exchange: Exchange) -> str:
+def propose_dialect(exchange: Exchange) -> str:
     """Return the content of a dialect file for the program, or an empty string if Coreto understands the program
     without one."""
     request_dialect = Requests()
     for message in exchange.messages("broker", sent=True, program="client"):
-        request_dialect = learn(request_dialect, body_of(message))
-    values: list[Values] = [
+        request_dialect = learn_request_names(request_dialect, body_of(message))
+    values: list[DialectValues] = [
         json.loads(entry.words["dialect"])
         for entry in exchange.happenings
         if isinstance(entry, Act) and "dialect" in entry.words
     ]
     values.append({"requests": msgspec.to_builtins(request_dialect)})
     if exchange.acts("copy"):
-        values.append({"requests": _wanted_keys(exchange)})
-        values.append({"replies": _reply_words(exchange), "publications": _publication_words(exchange)})
+        values.append({"requests": _request_dialect(exchange)})
+        values.append({"replies": _reply_dialect(exchange), "publications": _publication_dialect(exchange)})
     proposed = msgspec.to_builtins(read_dialect(values))
     defaults = msgspec.to_builtins(PLAIN)
     lines: list[str] = []
@@ -299,5 +301,5 @@ def propose(exchange: Exchange) -> str:
 def _toml(value: object) -> str:
     if not isinstance(value, dict):
         return json.dumps(value, ensure_ascii=False)
-    pairs = (f"{key if _BARE.fullmatch(key) else _toml(key)} = {_toml(item)}" for key, item in value.items())
+    pairs = (f"{key if _BARE_KEY.fullmatch(key) else _toml(key)} = {_toml(item)}" for key, item in value.items())
     return f"{{ {', '.join(pairs)} }}"

@@ -8,7 +8,7 @@ import msgspec
 
 from coreto.tools.check.editions import Numbers, read_edition
 from coreto.tools.check.system.facts import Facts
-from coreto.tools.check.system.record import Member, Record, Recording
+from coreto.tools.check.system.record import ProjectContainer, Record, Recording
 from coreto.tools.check.system.report import judge
 from coreto.tools.check.system.steps import SystemSteps
 from coreto.tools.compose.plan import VISITOR
@@ -59,7 +59,7 @@ class Net:
 
 
 class World:
-    """The containers, the broker and the proxy; and the `Stage` of the check."""
+    """The containers, the broker and the proxy; and the `RunningSystem` of the check."""
 
     def __init__(self, habits, edition, servers):
         self.habits, self.wire = habits, Wire()
@@ -69,7 +69,7 @@ class World:
         names = [name for name in ("broker", "proxy", "reference", *self.servers, "b1", "b2") if name not in absent]
         self.is_shared = "one-volume" in habits
         mounts = {name: {"/data": "volume:" + ("all" if self.is_shared else name)} for name in self.servers}
-        members = [Member(name, name, mounts=mounts.get(name, {})) for name in names]
+        members = [ProjectContainer(name, name, mounts=mounts.get(name, {})) for name in names]
         self.recording = Recording(Record(edition=edition, members=members))
         self.addresses = {name: f"10.0.0.{place + 2}" for place, name in enumerate([*names, VISITOR])}
         self.ports = (5558, 5557) if "swapped-ports" in habits else (5557, 5558)
@@ -195,20 +195,20 @@ class World:
                 self.end(name, int(isinstance(error, TimeoutError)), killed=False)
         self.wire.now = max(self.wire.now, end)
 
-    def read(self):
+    def read_facts(self):
         self.flush()
         return Facts(self.recording, self.recording.record.edition)
 
-    def ask(self, target, frames, seconds):
+    def send_request(self, target, frames, seconds):
         is_answered = self.request(VISITOR, target.host, target.port, frames[-1]) is not None
         if not is_answered:
             self.sleep(seconds)
         return is_answered
 
-    def listen(self, host, port):
+    def subscribe_to_all(self, host, port):
         self.subscribe(VISITOR, "")
 
-    def do(self, what, name, others=()):
+    def perform(self, what, name, others=()):
         if what in ("kill", "stop"):
             if name not in self.running:
                 return False

@@ -107,7 +107,7 @@ class KeepsOneChannel:
 class ReturnsAndAsksAFollower:
     class Server:
         def elect_at_start(self):
-            if self.world.recording.record.acts:
+            if self.world.recording.record.actions:
                 self.coordinator = self.world.servers[0]
             else:
                 super().elect_at_start()

@@ -21,7 +21,7 @@ def test_finished_check_is_kept_even_if_its_containers_cannot_be_removed(monkeyp
         monkeypatch.setattr(engine_run, name, MagicMock(return_value=made))
     lines = []
     record = engine_run.record_system(
-        tmp_path, engine_run.Setup(edition=read_edition("2026")), lines.append, threading.Event()
+        tmp_path, engine_run.SystemSetup(edition=read_edition("2026")), lines.append, threading.Event()
     )
     assert (record.trouble, lines) == (trouble, told)
 

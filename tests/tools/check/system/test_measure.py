@@ -131,14 +131,14 @@ def test_servers_that_miss_their_first_election_are_restarted_before_a_second_lo
     class WakesLate:
         class Server:
             def elect(self):
-                if any((act.what, act.name) == ("restart", "server-1") for act in self.world.recording.record.acts):
+                if any((act.kind, act.name) == ("restart", "server-1") for act in self.world.recording.record.actions):
                     super().elect()
 
             def on_coordinator_lost(self):
                 pass
 
     recording = recording_of(planted(WakesLate, 4))
-    times = [act.time for act in recording.record.acts if act.name == "server-1"]
+    times = [act.time for act in recording.record.actions if act.name == "server-1"]
     assert times[1] - times[0] < SHORT_OUTAGE_SECONDS / 2
     assert report_of(recording).results()["P29"] == "wrong"
 
@@ -147,7 +147,7 @@ def test_survivor_that_had_already_made_itself_the_coordinator_owes_no_announcem
     class SplitsBeforeTheKill:
         class World:
             def files(self, name):
-                if name == "server-1" and len(self.recording.record.acts) < 2:
+                if name == "server-1" and len(self.recording.record.actions) < 2:
                     for server in (self.running[one] for one in self.servers):
                         server.coordinator = server.name
                         server.announce()
@@ -160,15 +160,15 @@ def test_survivor_that_had_already_made_itself_the_coordinator_owes_no_announcem
 def test_bot_is_not_blamed_for_a_request_that_died_with_its_server():
     class DiesWithARequest:
         class World:
-            def do(self, what, name, others=()):
-                if what == "kill" and not self.recording.record.acts[1:]:
+            def perform(self, what, name, others=()):
+                if what == "kill" and not self.recording.record.actions[1:]:
                     bot = self.running["bot-1"]
                     self.running[name].serve = lambda _request: None
                     self.turns.rotate(1 - self.turns.index(name) - 2)
                     assert bot.send_message("geral") is None
                     self.timers[:] = [timer for timer in self.timers if timer[2] is not bot]  # it waits for ever
                     self.timers.sort()
-                return super().do(what, name, others)
+                return super().perform(what, name, others)
 
     results = results_of(planted(DiesWithARequest, 5))
     assert (results["P33"], results["P19"], results["P4"]) == ("ok", "ok", "ok")

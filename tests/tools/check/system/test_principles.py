@@ -244,12 +244,12 @@ class AnnouncesABareNameAtEveryStart:
 class WorksOffAQueueAfterTheLastRestart:
     class Server:
         def after_reply(self):
-            if all(act.what != "stop" for act in self.world.recording.record.acts):
+            if all(act.kind != "stop" for act in self.world.recording.record.actions):
                 super().after_reply()
 
     class World:
-        def do(self, what, name, others=()):
-            is_done = super().do(what, name, others)
+        def perform(self, what, name, others=()):
+            is_done = super().perform(what, name, others)
             for _request in range(43 if what == "restart" and len(self.turns) == 1 else 0):
                 self.running["bot-1"].send_message("geral")
             return is_done
@@ -293,7 +293,7 @@ def test_server_that_hangs_at_a_request_of_the_check_is_not_blamed_for_its_silen
 
 
 def test_check_takes_the_key_of_its_clock_from_a_bot_that_sends_one():
-    messages = recording_of(in_2025(planted(FirstBotSendsNoClock, 4))).traffic.direct
+    messages = recording_of(in_2025(planted(FirstBotSendsNoClock, 4))).traffic.direct_messages
     assert next(one for one in messages if one.sender == "coreto").value_of("data", "lamport")
 
 
@@ -301,7 +301,7 @@ def test_quick_refusals_during_an_outage_count_as_a_standstill_and_get_their_own
     report = report_of(recording_of(named("RefusesWithoutAllPeers")))
     verdict = next(one for one in report.verdicts if one.rule == "P33")
     assert (verdict.result, "go on without the dead one" in verdict.fix) == ("wrong", True)
-    assert float(re.findall(r"reply was ([\d.]+) s", report.beyond[0])[0]) > 20
+    assert float(re.findall(r"reply was ([\d.]+) s", report.fault_costs[0])[0]) > 20
 
 
 def test_unprinted_message_is_shown_with_the_log_of_its_moment():

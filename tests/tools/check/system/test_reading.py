@@ -84,7 +84,7 @@ def test_correction_of_the_group_is_marked_for_the_teacher():
 
 
 def test_correction_that_the_experiments_would_have_needed_asks_for_a_new_run():
-    record = msgspec.structs.replace(misread_record(), acts=misread_record().acts[:1])
+    record = msgspec.structs.replace(misread_record(), actions=misread_record().actions[:1])
     rows = {row.key: "announcement" if "topic" in row.key else row.meaning for row in guesses(judge(record))}
     causes = {one.rule: one.cause for one in judge(record, teacher=Corrections.of_rows(rows)).verdicts}
     assert "only a new run can tell" in causes["P29"]

@@ -115,7 +115,7 @@ def test_what_the_assignment_leaves_open_or_cannot_be_seen_is_not_wrong(habits, 
 def test_requests_for_the_time_that_begin_after_the_kill_get_a_verdict_only_from_a_second_try():
     record = recorded("late-sync", part=4)
     assert judge(record).results()["P27"] == "ok"
-    first_try = msgspec.structs.replace(record, acts=record.acts[:2])
+    first_try = msgspec.structs.replace(record, actions=record.actions[:2])
     verdict = next(one for one in judge(first_try).verdicts if one.rule == "P27")
     assert (verdict.result, "only after" in verdict.cause) == ("no verdict", True)
 
@@ -146,7 +146,7 @@ def test_election_is_withheld_if_no_server_can_announce_its_result():
 
 def test_server_that_announces_itself_at_every_start_gets_no_credit_for_the_restarts_of_the_check():
     record = recorded("usurps no-catch-up", part=4)
-    assert sum(act.what == "kill" for act in record.acts) == 2
+    assert sum(act.kind == "kill" for act in record.actions) == 2
     results = not_ok(record)
     assert [results[rule] for rule in ("P27", "P28", "P29", "P30")] == ["wrong", *["not reached"] * 3]
 
@@ -160,7 +160,7 @@ def test_servers_that_never_ask_for_the_time_are_told_who_announced_itself():
 
 def test_slow_engine_changes_no_verdict():
     record = recorded("no-catch-up busy-engine")
-    assert record.looks[-1].time - record.acts[0].time > SECONDS_MAX
+    assert record.disk_scans[-1].time - record.actions[0].time > SECONDS_MAX
     assert not_ok(record) == not_ok(recorded("no-catch-up"))
 
 
@@ -170,7 +170,7 @@ def test_first_cause_is_named_even_if_its_rule_comes_later():
 
 
 def test_report_says_what_a_cut_cost():
-    _death, cut = judge(recorded("")).beyond
+    _death, cut = judge(recorded("")).fault_costs
     accepted, lacking = map(int, re.findall(r"\b\d+\b", cut))
     assert cut.startswith("Cut off from the other servers, s1 still accepted")
     assert lacking == accepted > 0

@@ -41,9 +41,9 @@ from coreto.tools.check.programs.report import RULES, CheckReport, Job
 from coreto.tools.check.programs.runner import run_enclosed
 from coreto.tools.check.programs.sandbox import enclosing_command
 from coreto.tools.check.programs.submission import FILE, Sort, SubmissionError, read_submission
-from coreto.tools.check.rules.rule import AnyRule, AnyVerdict, Verdict, due_rules, parts_of
+from coreto.tools.check.rules.rule import AnyRule, AnyVerdict, Verdict, applicable_rules, parts_of
 from coreto.tools.check.rules.system.catalogue import rules_of
-from coreto.tools.check.system.engine_run import Setup, StoppedError, record_system
+from coreto.tools.check.system.engine_run import StoppedError, SystemSetup, record_system
 from coreto.tools.check.system.record import Record
 from coreto.tools.check.system.report import SystemReport
 from coreto.tools.compose.folders import RESULTS_MARKER, listed
@@ -65,7 +65,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     """How to check every group."""
 
     job: Job
-    setup: Setup
+    setup: SystemSetup
     part: int | None = None
     members: Members = Members()
 
@@ -209,7 +209,7 @@ class ClassCheck:
         """Of the rules that depend on the kind of client, those for a person's client stand in."""
         for report in (one for one in reports if one.trouble):
             edition = self._plan.job.edition
-            rules = [rule for rule in due_rules(RULES[report.kind], edition) if rule.only != "bot"]
+            rules = [rule for rule in applicable_rules(RULES[report.kind], edition) if rule.only != "bot"]
             yield from _without_verdict(rules, edition, report.trouble)
         if system and system.trouble:
             edition = self._plan.for_group(name).setup.edition

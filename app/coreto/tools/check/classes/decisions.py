@@ -22,7 +22,7 @@ from coreto.texts.user_text import UnreadableError, as_typed, read_file, reason_
 from coreto.tools.capture.corrections import Corrections
 from coreto.tools.check.rules.catalogue import EVERY_RULE
 from coreto.tools.check.rules.rule import Result
-from coreto.tools.check.system.reading import quoted
+from coreto.tools.check.system.reading import toml_quoted
 from coreto.wire.names import printable
 
 FILE = "decisions.toml"
@@ -133,7 +133,7 @@ def _entry(entry: Decision | RowCorrection) -> str:
     lines = ["", "[[decision]]" if isinstance(entry, Decision) else "[[correction]]"]
     for key, value in msgspec.structs.asdict(entry).items():
         if key in ("row", "meaning") and value is not None:
-            lines.append(f"{key} = {quoted(value)}")
+            lines.append(f"{key} = {toml_quoted(value)}")
         elif value or key == "group":
             lines.append(f"{key} = {json.dumps(one_line(value), ensure_ascii=False)}")
     return "\n".join([*lines, ""])

@@ -127,7 +127,7 @@ def read_edition(name: str, part: int | None = None) -> Edition:
                     known=built_in_names,
                 )
             )
-        edition = _own(read_toml_file(path, BYTES_MAX), path.stem)
+        edition = _teachers_edition(read_toml_file(path, BYTES_MAX), path.stem)
     except TomlError as error:
         raise EditionError(str(error)) from None
     except OSError as error:
@@ -140,12 +140,12 @@ def built_in_text(name: str) -> str:
     return resources.files(__name__).joinpath(f"{name}.toml").read_text("utf-8")
 
 
-class _Base(msgspec.Struct):
+class _BaseSettings(msgspec.Struct):
     based_on: str | int | None = None
     without: tuple[str, ...] = ()
 
 
-class _Written(msgspec.Struct, kw_only=True):
+class _EditionFile(msgspec.Struct, kw_only=True):
     """The keys of a teacher's file, together with those of the edition that it is based on."""
 
     based_on: Any = None
@@ -161,23 +161,23 @@ def _built_in(name: str) -> dict[str, Any]:
     return TomlFile(built_in_text(name), f"{name}.toml").values
 
 
-def _own(file: TomlFile, name: str) -> Edition:
+def _teachers_edition(file: TomlFile, name: str) -> Edition:
     """Return a teacher's file on top of the edition that it is based on."""
     file_values = file.values
-    base_settings = {key: file_values[key] for key in _Base.__struct_fields__ if key in file_values}
-    file.refuse(differences(base_settings, _Base))
+    base_settings = {key: file_values[key] for key in _BaseSettings.__struct_fields__ if key in file_values}
+    file.refuse(differences(base_settings, _BaseSettings))
     based_on = base_settings.get("based_on")
     without = base_settings.get("without", ())
     if based_on is not None and str(based_on) not in BUILT_IN:
         file.refuse([(("based_on",), _("based_on must be one of: {known}", known=", ".join(BUILT_IN)))])
-    file.refuse(_unknown((("without", index), demand) for index, demand in enumerate(without)))
+    file.refuse(_unknown_demands((("without", index), demand) for index, demand in enumerate(without)))
     data = {} if based_on is None else _built_in(str(based_on))
     for demand in without:
         data.get("demands", {}).pop(demand, None)
     data = _overlaid(data, file_values | {"name": str(file_values.get("name", "")).strip() or name})
     if not data.get("demands"):
         file.refuse([((), _("it has no demands. Begin it with this line: {line}", line='based_on = "2026"'))])
-    file.refuse(differences(data, _Written))
+    file.refuse(differences(data, _EditionFile))
     file.refuse(_mistakes(data))
     return msgspec.convert({key: data[key] for key in data if key not in base_settings}, Edition, str_keys=True)
 
@@ -187,7 +187,7 @@ def _overlaid(base: dict[str, Any], changes: dict[str, Any]) -> dict[str, Any]:
     return base | changes | {key: _overlaid(base[key], changes[key]) for key in shared_tables}
 
 
-def _unknown(demands: Iterable[tuple[Key, str]]) -> Iterator[Difference]:
+def _unknown_demands(demands: Iterable[tuple[Key, str]]) -> Iterator[Difference]:
     known_demands = sorted({demand for name in BUILT_IN for demand in _built_in(name)["demands"]})
     for key, demand in demands:
         if demand not in known_demands:
@@ -203,7 +203,7 @@ def _mistakes(data: dict[str, Any]) -> Iterator[Difference]:
     """Yield the mistakes in a file whose values all have the right types."""
     parts = data["parts"]
     demands = data["demands"]
-    yield from _unknown((("demands", name), name) for name in demands)
+    yield from _unknown_demands((("demands", name), name) for name in demands)
     if data.get("formats") == []:
         yield ("formats",), _("formats is empty")
     valid_parts = [str(number) for number in range(1, PARTS_MAX + 1)]

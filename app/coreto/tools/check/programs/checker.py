@@ -23,7 +23,7 @@ from coreto.teaching.scenarios.model import ClusterPart
 from coreto.teaching.scenarios.run import EXPLAINED
 from coreto.teaching.scenarios.stage import Stage
 from coreto.texts import _
-from coreto.tools.check.dialects import propose
+from coreto.tools.check.dialects import propose_dialect
 from coreto.tools.check.programs.client_steps import ClientSteps, RealCluster, world_of
 from coreto.tools.check.programs.cpu_deadlines import TooSlowError, make_meter
 from coreto.tools.check.programs.launching import Launcher, built
@@ -109,7 +109,7 @@ def run_check(job: Job, folder: Path, make_operator: MakeOperator = None) -> Che
         report,
         verdicts=() if trouble else judge(RULES[job.kind], exchange, job.edition, job.only),
         exchange=exchange,
-        dialect=propose(exchange),
+        dialect=propose_dialect(exchange),
         trouble=trouble,
         in_force=tuple(in_force) if make_operator is None else (),
         seconds=round(time.monotonic() - began, 1),

@@ -25,10 +25,10 @@ from coreto.client.errors import ClientError
 from coreto.net.sockets import Context, connected_socket
 from coreto.texts import _
 from coreto.tools.check.dialects import (
-    JOINING,
+    JOINING_DIALECT,
     REPLY_DIALECTS,
     WRITES,
-    Values,
+    DialectValues,
     name_keys,
     other_publications,
     outcome_of,
@@ -232,16 +232,16 @@ class ClientSteps:
         has_complained = (
             not self._operator.is_alive or not self._answered(*WRITES) or self._complains(self._answered()[0])
         )
-        for values in ([JOINING] if is_refused else []) + list(REPLY_DIALECTS if has_complained else ()):
-            self._speak(values, JOINING if is_refused else {})
+        for values in ([JOINING_DIALECT] if is_refused else []) + list(REPLY_DIALECTS if has_complained else ()):
+            self._speak(values, JOINING_DIALECT if is_refused else {})
             if self._enter() and self._is_subscribed():
-                name = "joins by creating" if values is JOINING else "other replies"
+                name = "joins by creating" if values is JOINING_DIALECT else "other replies"
                 self._recorder.act(name, evidence, dialect=json.dumps(values))
                 return True
             self._interference.dialect = usual
         return False
 
-    def _speak(self, *values: Values) -> None:
+    def _speak(self, *values: DialectValues) -> None:
         known = msgspec.json.decode(msgspec.json.encode(self._interference.dialect))
         self._interference.dialect = read_dialect([known, *values])
 

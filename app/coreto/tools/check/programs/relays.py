@@ -18,7 +18,7 @@ from coreto.net.request_frames import DELIMITER
 from coreto.net.sockets import Context, Frames, Socket, bound_socket, connected_socket, send
 from coreto.net.worker import Worker
 from coreto.roles.role import DRAIN_MAX
-from coreto.tools.check.dialects import WRITES, learn
+from coreto.tools.check.dialects import WRITES, learn_request_names
 from coreto.tools.check.program_record import Message, Subscribed, content_of, is_covered, number_at, topic_of
 from coreto.tools.check.programs.recorder import Recorder
 from coreto.wire.codec import UndecodableError
@@ -105,7 +105,7 @@ class RequestTap(Worker):
         own = frames[len(route) :]
         raw = max(own, key=len)
         if interference.translates:
-            self._words = learn(self._words, content_of(raw))
+            self._words = learn_request_names(self._words, content_of(raw))
         meant = Dialect(requests=self._words).read_request(raw)
         service = content_of(meant).service
         keeps = service in WRITES and interference.keep_next

@@ -13,7 +13,7 @@ from coreto.tools.check.programs.limits import Limits
 from coreto.tools.check.rules.client_rules import CLIENT_RULES
 from coreto.tools.check.rules.judging import ProgramRule, ProgramVerdict
 from coreto.tools.check.rules.reference_rules import REFERENCE_RULES
-from coreto.tools.check.rules.rule import due_rules
+from coreto.tools.check.rules.rule import applicable_rules
 from coreto.tools.check.rules.server_rules import SERVER_RULES
 from coreto.wire.dialect import PLAIN, Dialect
 
@@ -109,7 +109,7 @@ def exit_status(reports: Iterable[CheckReport]) -> int:
 
 def needed(job: Job) -> frozenset[str]:
     """Return the numbers of the rules that a job judges, and of all rules that they depend on."""
-    rules = {rule.number: rule for rule in due_rules(RULES[job.kind], job.edition)}
+    rules = {rule.number: rule for rule in applicable_rules(RULES[job.kind], job.edition)}
     wanted = set(job.only or rules) & set(rules)
     while more := {need for number in wanted for need in rules[number].needs if need in rules} - wanted:
         wanted |= more

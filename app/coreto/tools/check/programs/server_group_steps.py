@@ -21,7 +21,7 @@ from coreto.tools.check.programs.report import Job
 from coreto.tools.check.programs.server_calls import Caller
 from coreto.tools.check.programs.server_copies import ServerCopies
 from coreto.tools.check.programs.stand_ins import Eavesdropper, StandInBroker, StandInReference
-from coreto.tools.check.rules.group_rules import CLOCK_RIGHT
+from coreto.tools.check.rules.group_rules import CLOCK_TOLERANCE_SECONDS
 from coreto.wire.publication import SERVERS_TOPIC
 
 NAME_SECONDS = 2.0
@@ -297,9 +297,11 @@ class GroupSteps:
         usual = ahead()
         ask_direct(group.context, addresses[0], "clock", time=time.time() + CLOCK_WRONG)
         before = ahead()
-        if abs(usual) < CLOCK_RIGHT and abs(before - CLOCK_WRONG) < 2 * CLOCK_RIGHT:
+        if abs(usual) < CLOCK_TOLERANCE_SECONDS and abs(before - CLOCK_WRONG) < 2 * CLOCK_TOLERANCE_SECONDS:
             seconds = self._recorder.allowed(CLOCK_SECONDS) / 2
-            is_right = group.keep_busy(seconds, lambda _seen: abs(ahead()) <= CLOCK_RIGHT, messages=2 * self._every)
+            is_right = group.keep_busy(
+                seconds, lambda _seen: abs(ahead()) <= CLOCK_TOLERANCE_SECONDS, messages=2 * self._every
+            )
             self._recorder.act("clock", before=f"{before:+.1f}", after="0" if is_right else f"{ahead():+.1f}")
 
     # Election.

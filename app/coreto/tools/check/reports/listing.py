@@ -10,7 +10,7 @@ from coreto.texts import N_, _
 from coreto.tools.check.editions import Edition
 from coreto.tools.check.programs.report import RULES
 from coreto.tools.check.rules.catalogue import EVERY_RULE
-from coreto.tools.check.rules.rule import AnyRule, Result, due_rules, parts_of
+from coreto.tools.check.rules.rule import AnyRule, Result, applicable_rules, parts_of
 from coreto.tools.check.rules.system.catalogue import SYSTEM_RULES
 
 FAMILIES = {"C": N_("Clients"), "S": N_("Servers"), "R": N_("References"), "P": N_("Whole systems")}
@@ -32,8 +32,8 @@ class Description(msgspec.Struct, frozen=True):
 def describe(for_programs: Edition, for_systems: Sequence[Edition], number: str = "") -> list[Description]:
     """Describe the rules that apply in these editions; or the one with this number, whether it applies or not."""
     due: list[tuple[Edition, Sequence[AnyRule]]]
-    due = [(for_programs, due_rules(rules, for_programs)) for kind, rules in RULES.items() if kind != "pair"]
-    due += [(edition, due_rules(SYSTEM_RULES.values(), edition)) for edition in for_systems]
+    due = [(for_programs, applicable_rules(rules, for_programs)) for kind, rules in RULES.items() if kind != "pair"]
+    due += [(edition, applicable_rules(SYSTEM_RULES.values(), edition)) for edition in for_systems]
     found = []
     for rule in EVERY_RULE.values():
         having = [edition for edition, rules in due if rule in rules]

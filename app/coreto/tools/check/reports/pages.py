@@ -203,9 +203,9 @@ def _system_end(report: SystemReport) -> Iterator[str]:
     if report.findings:
         yield tag("h2", _("What the tap found"))
         yield from (tag("p", finding) for finding in report.findings)
-    if report.beyond:
+    if report.fault_costs:
         yield tag("h2", _("Beyond the assignment, and in no grade"))
-        yield from (tag("p", line) for line in report.beyond)
+        yield from (tag("p", line) for line in report.fault_costs)
     yield tag("h2", _("What happened"))
     yield block(f"{moment(time)}  {what}" for time, what in report.events)
     replay = _("To see every message, run this in the folder of this page. The times above count from its beginning.")

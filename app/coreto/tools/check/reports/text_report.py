@@ -14,7 +14,7 @@ from coreto.tools.check.reports.reading import reading_lines
 from coreto.tools.check.rules.catalogue import EVERY_RULE
 from coreto.tools.check.rules.judging import ProgramVerdict
 from coreto.tools.check.rules.rule import MARKS, RESULTS, AnyVerdict, Result
-from coreto.tools.check.system.report import Exhibit, SystemReport
+from coreto.tools.check.system.report import EvidenceMessage, SystemReport
 from coreto.wire.names import printable
 
 SHOWN = ("wrong", "fragile", "differs")
@@ -120,7 +120,7 @@ def evidence_lines(verdict: AnyVerdict) -> Iterator[str]:
     if verdict.messages and isinstance(verdict.messages[0], Message):
         yield from _field_lines(verdict)
     for message in verdict.messages:
-        if isinstance(message, Exhibit):
+        if isinstance(message, EvidenceMessage):
             topic = f"[{message.topic}] " if message.topic else ""
             way = f"{moment(message.time)}  {message.sender} → {message.receiver}"
             yield f"{way}  {topic}{message.content or message.hex}"
@@ -173,9 +173,9 @@ def _system_lines(report: SystemReport) -> Iterator[str]:
         yield from (*passed, "")
     if report.findings:
         yield from (_("What the tap found"), *(f"  {finding}" for finding in report.findings), "")
-    if report.beyond:
+    if report.fault_costs:
         yield _("Beyond the assignment, and in no grade")
-        yield from (f"  {line}" for line in report.beyond)
+        yield from (f"  {line}" for line in report.fault_costs)
         yield ""
     yield from report.remarks
     yield _(PROPOSAL)

@@ -8,7 +8,7 @@ from itertools import groupby, pairwise
 from coreto.texts import N_, _
 from coreto.tools.check.dialects import FIELDS, WRITES, outcome_of
 from coreto.tools.check.program_record import Call, Exchange, Message, body_of, is_covered, meaning_of, number_at
-from coreto.tools.check.rules.judging import Finding, NotDueError, NotSeenError
+from coreto.tools.check.rules.judging import Finding, NotApplicableError, NotSeenError
 from coreto.tools.check.rules.rule import Rule
 from coreto.tools.check.rules.screen_rules import C10, C11, C12, C13, C14, C15, COMPLAINT
 from coreto.wire.limits import CLOCK_MAX
@@ -113,7 +113,7 @@ C2 = Rule(
 )
 
 
-def _stamps(exchange: Exchange) -> Iterator[Finding]:
+def _has_timestamp_and_clock(exchange: Exchange) -> Iterator[Finding]:
     for message in _requests(exchange):
         content = body_of(message)
         for field, demand in (("timestamp", "timestamp"), ("clock", "clock-field")):
@@ -133,7 +133,7 @@ C3 = Rule(
     why=N_("Without these two values, nobody can put the messages of several machines in order."),
     do=N_("send every request through one function, and add 'timestamp' and 'clock' there"),
     example='data["timestamp"] = time.time(); data["clock"] = clock',
-    judge=_stamps,
+    judge=_has_timestamp_and_clock,
     needs=("C1",),
 )
 
@@ -165,7 +165,7 @@ C4 = Rule(
 )
 
 
-def _rises(exchange: Exchange) -> Iterator[Finding]:
+def _increments_clock(exchange: Exchange) -> Iterator[Finding]:
     calls = exchange.calls("broker")
     pairs = [pair for pair in pairwise(calls) if _is_in_order(*pair)] or list(_next_on_connection(calls))
     if not pairs:
@@ -205,7 +205,7 @@ C5 = Rule(
     why=N_("Two messages with the same clock value cannot be put in order."),
     do=N_("add 1 before each message that you send, and send the new value"),
     example="clock += 1; send(clock)",
-    judge=_rises,
+    judge=_increments_clock,
     needs=("C4", "C17"),
 )
 
@@ -253,7 +253,7 @@ def _next_on_connection(calls: list[Call]) -> Iterator[tuple[Call, Call]]:
         last_calls[sender] = call
 
 
-_FOLLOW = N_("on receipt  clock = max(clock, received);  before sending  clock = clock + 1")
+_LAMPORT_ADVICE = N_("on receipt  clock = max(clock, received);  before sending  clock = clock + 1")
 
 C6 = Rule(
     number="C6",
@@ -261,7 +261,7 @@ C6 = Rule(
     title=N_("The clock value of a request is greater than that of the last reply received"),
     broken=N_("Your clock value is not greater than that of the last reply received."),
     why=N_("Your next request may depend on the last reply, so it must have a greater clock value (Lamport 1978)."),
-    do=_FOLLOW,
+    do=_LAMPORT_ADVICE,
     example='clock = max(clock, reply["data"]["clock"])',
     judge=_follows_replies,
     needs=("C5",),
@@ -270,7 +270,7 @@ C6 = Rule(
 
 def _follows_publications(exchange: Exchange) -> Iterator[Finding]:
     if exchange.acts("bot") and not exchange.acts("lead shown"):
-        raise NotDueError  # a bot need not read publications
+        raise NotApplicableError  # a bot need not read publications
     for action in exchange.acts("lead shown"):
         publications = exchange.publications(action.words["token"])[:1]
         later_requests = [
@@ -278,7 +278,7 @@ def _follows_publications(exchange: Exchange) -> Iterator[Finding]:
         ]
         publication_clock = number_at(body_of(publications[0])) if publications else None
         if publication_clock is None:
-            raise NotDueError  # the client reads a format in which the place of the clock is unknown
+            raise NotApplicableError  # the client reads a format in which the place of the clock is unknown
         request_clock = max((number_at(body_of(request)) or 0 for request in later_requests), default=0)
         if later_requests and request_clock <= publication_clock:
             sentence = _(
@@ -299,7 +299,7 @@ C7 = Rule(
     title=N_("The clock value of a request is greater than that of the last publication received"),
     broken=N_("Your clock value is not greater than that of the last publication received."),
     why=N_("A reply must have a higher clock value than the message that it answers."),
-    do=_FOLLOW,
+    do=_LAMPORT_ADVICE,
     example='clock = max(clock, publication["clock"])  # the same clock as for requests',
     judge=_follows_publications,
     needs=("C5", "C10"),
@@ -324,14 +324,14 @@ def _logs_in(exchange: Exchange) -> Iterator[Finding]:
             if name.casefold() in {known_name.casefold() for known_name in (*names, *exchange.typed(), "")}:
                 continue  # the checker may have typed another name than the program asked for
             sentence = _(
-                "You logged in as {names}, but wrote as {writer}.", names=_listed(names), writer=printable(name)
+                "You logged in as {names}, but wrote as {writer}.", names=_name_list(names), writer=printable(name)
             )
             yield Finding(sentence, (message,), key)
     if not names:
         raise NotSeenError
 
 
-def _listed(names: set[str]) -> str:
+def _name_list(names: set[str]) -> str:
     return ", ".join(sorted(map(printable, names)))
 
 
@@ -411,7 +411,7 @@ def bot_rounds(exchange: Exchange) -> list[list[Message]]:
     return [list(burst) for _channel, burst in groupby(posts, lambda request: meaning_of(request).data.get("channel"))]
 
 
-def _goes_round(exchange: Exchange) -> Iterator[Finding]:
+def _sends_in_cycles(exchange: Exchange) -> Iterator[Finding]:
     rounds = bot_rounds(exchange)
     bot = exchange.acts("bot")[0]
     observation = exchange.acts("bot watched")[0]
@@ -451,7 +451,7 @@ C16 = Rule(
     why=N_("Together, the bots of all groups produce the load that tests the servers."),
     do=N_("ask for the list of channels in every round, choose one, and send exactly 10 messages to it"),
     example='channel = random.choice(ask("channels")["channels"])',
-    judge=_goes_round,
+    judge=_sends_in_cycles,
     needs=("C1",),
     after="bot watched",
     only="bot",

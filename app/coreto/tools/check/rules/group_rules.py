@@ -11,7 +11,7 @@ from coreto.tools.check.program_record import Act, Exchange, body_of
 from coreto.tools.check.rules.judging import Finding, NotSeenError
 from coreto.tools.check.rules.rule import Rule
 
-CLOCK_RIGHT = 1.0
+CLOCK_TOLERANCE_SECONDS = 1.0
 """A server's clock is right if it is off by less than this many seconds."""
 CHANGES_MAX = 4
 """The servers have not agreed if the announced coordinator changes more often than this after one crash."""
@@ -23,7 +23,7 @@ def _require_certainty(action: Act) -> None:
         raise NotSeenError(action.words["doubt"])
 
 
-def _together(exchange: Exchange, name: str) -> list[Act]:
+def _actions_with_several_copies(exchange: Exchange, name: str) -> list[Act]:
     """Return the acts with this name; raise `NotSeenError` if there are none, or only one copy could run."""
     for action in exchange.acts("alone"):
         raise NotSeenError(action.words["why"])
@@ -32,7 +32,7 @@ def _together(exchange: Exchange, name: str) -> list[Act]:
     return exchange.acts(name)
 
 
-def _reports(exchange: Exchange) -> Iterator[Finding]:
+def _reports_to_reference(exchange: Exchange) -> Iterator[Finding]:
     action = exchange.acts("listened")[0]
     requests = exchange.messages("reference", sent=True)
     heartbeat_names = [
@@ -70,7 +70,7 @@ S7 = Rule(
     ),
     do=N_("ask for 'rank' at the start; send 'heartbeat' with your name every few seconds, in a thread of its own"),
     example='{"service": "heartbeat", "data": {"user": "servidor-1", "timestamp": t, "clock": 12}}',
-    judge=_reports,
+    judge=_reports_to_reference,
     needs=("S2",),
     after="listened",
 )
@@ -78,12 +78,12 @@ S7 = Rule(
 
 def _corrects_clock(exchange: Exchange) -> Iterator[Finding]:
     for action in exchange.acts("clock"):
-        if abs(float(action.words["after"])) > CLOCK_RIGHT:
+        if abs(float(action.words["after"])) > CLOCK_TOLERANCE_SECONDS:
             yield Finding(
                 _("The server's clock was {before} s off, and many messages later still {after} s.", **action.words)
             )
         return
-    observations = _together(exchange, "time exchanged")
+    observations = _actions_with_several_copies(exchange, "time exchanged")
     if observations[0].words["how"] == "other":
         sentence = _("The servers exchange messages about the time, but not the request 'clock' of the assignment.")
         yield Finding(sentence, result="differs")
@@ -118,7 +118,7 @@ S8 = Rule(
 
 
 def _elects(exchange: Exchange) -> Iterator[Finding]:
-    action = _together(exchange, "election")[0]
+    action = _actions_with_several_copies(exchange, "election")[0]
     names = [coordinator_in(message) for message in action.evidence]
     if not names:
         _require_certainty(action)
@@ -157,14 +157,14 @@ S9 = Rule(
 
 
 def _replicates(exchange: Exchange) -> Iterator[Finding]:
-    action = _together(exchange, "spread")[0]
+    action = _actions_with_several_copies(exchange, "spread")[0]
     if exchange.acts("shares files"):
         sentence = _("The copies have the same data only if they share one folder. If that disk fails, all is lost.")
         yield Finding(sentence, demand="own-files")
         yield Finding(sentence, result="fragile")
     elif action.words["missing"]:
         _require_certainty(action)
-        yield Finding(_(_MISSING[action.words["missing"]], **action.words))
+        yield Finding(_(_MISSING_TEXTS[action.words["missing"]], **action.words))
     for missed in exchange.acts("missed"):
         if missed.words["missing"]:
             sentence = _(
@@ -174,7 +174,7 @@ def _replicates(exchange: Exchange) -> Iterator[Finding]:
             yield Finding(sentence, result="fragile")
 
 
-_MISSING = {
+_MISSING_TEXTS = {
     "channels": N_("The channel '{name}' was created on copy 1, but was missing on copy {copy}."),
     "users": N_("The user '{name}' logged in on copy 1, but was missing on copy {copy}."),
     "messages": N_("The message '{name}' is in the files of copy 1, but not in those of copy {copy}."),

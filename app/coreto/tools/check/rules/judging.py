@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from coreto.texts import _
 from coreto.tools.check.editions import Edition
 from coreto.tools.check.program_record import Exchange, Message
-from coreto.tools.check.rules.rule import Result, Rule, Verdict, due_rules, parts_of
+from coreto.tools.check.rules.rule import Result, Rule, Verdict, applicable_rules, parts_of
 
 
 class Finding(msgspec.Struct, frozen=True):
@@ -39,7 +39,7 @@ class NotSeenError(Exception):
     """Raised if the check never reached the situation that the rule is about; the message may give the reason."""
 
 
-class NotDueError(Exception):
+class NotApplicableError(Exception):
     """Raised if the rule does not apply to this program."""
 
 
@@ -56,10 +56,10 @@ def judge(
     kinds = {"", "bot" if exchange.acts("bot") else "person", "copies" if exchange.acts("several") else ""}
     verdicts: list[ProgramVerdict] = []
     failed_rules: set[str] = set()
-    for rule in due_rules(rules, edition):
+    for rule in applicable_rules(rules, edition):
         if rule.only not in kinds:
             continue
-        with contextlib.suppress(NotDueError):
+        with contextlib.suppress(NotApplicableError):
             verdict, blocks = _verdict(rule, exchange, edition, failed_rules)
             verdicts.append(verdict)
             if blocks:
@@ -81,7 +81,7 @@ def _verdict(
     try:
         if rule.after and not exchange.acts(rule.after):
             raise NotSeenError
-        finding = _worst(rule, exchange, edition)
+        finding = _worst_finding(rule, exchange, edition)
         if finding is None and any(
             rule.number in action.words["rules"].split(",") for action in exchange.acts("untried")
         ):
@@ -106,7 +106,7 @@ def _verdict(
     return replace(verdict, demand=edition.cite(demand), part=parts_of([demand], edition)), finding.blocks
 
 
-def _worst(rule: ProgramRule, exchange: Exchange, edition: Edition) -> Finding | None:
+def _worst_finding(rule: ProgramRule, exchange: Exchange, edition: Edition) -> Finding | None:
     """Return the first finding that breaks a demand of the edition, or else the first one that is only a remark."""
     remark = None
     for finding in rule.judge(exchange):

@@ -10,12 +10,12 @@ from coreto.texts import N_, _
 from coreto.tools.check.program_record import Content, Exchange, Message, body_of, number_at
 from coreto.tools.check.rules.judging import Finding, NotSeenError
 from coreto.tools.check.rules.rule import Rule
-from coreto.tools.check.rules.server_rules import S1, S3, manner_findings
+from coreto.tools.check.rules.server_rules import S1, S3, dialect_findings
 from coreto.wire.names import printable
 
 
-def _ranks(exchange: Exchange) -> Iterator[Finding]:
-    yield from manner_findings(exchange)
+def _gives_unique_ranks(exchange: Exchange) -> Iterator[Finding]:
+    yield from dialect_findings(exchange)
     ranks: dict[str, tuple[int, Message]] = {}
     for action in exchange.acts("ranked"):
         name = action.words["name"]
@@ -47,7 +47,7 @@ R1 = Rule(
     why=N_("The ranks decide the election. If they are equal or change, there can be two coordinators, or none."),
     do=N_("keep a table of names and ranks, and give a new name the next number"),
     example="rank = ranks.setdefault(name, len(ranks) + 1)",
-    judge=_ranks,
+    judge=_gives_unique_ranks,
 )
 
 
@@ -69,7 +69,7 @@ def _values(row: object) -> list[object]:
     return [value for value in values if isinstance(value, str | int | float)]
 
 
-def _lists(exchange: Exchange) -> Iterator[Finding]:
+def _lists_live_servers(exchange: Exchange) -> Iterator[Finding]:
     for action in exchange.acts("list"):
         reply = body_of(action.evidence[0])
         rows = rows_of(reply)
@@ -109,7 +109,7 @@ R2 = Rule(
     why=N_("The servers elect their coordinator from this list. A server that is down must not win."),
     do=N_("store the time of each heartbeat, and remove a server from the list after a few seconds without one"),
     example='[{"name": n, "rank": r} for n, r in ranks.items() if now - heard[n] < 10]',
-    judge=_lists,
+    judge=_lists_live_servers,
     needs=("R1", "R3"),
     after="list",
 )

@@ -124,7 +124,7 @@ class Verdict(msgspec.Struct, Generic[M], frozen=True, kw_only=True):
     """The teacher's words."""
 
 
-def due_rules(rules: Iterable[Rule[J_co]], edition: Edition) -> list[Rule[J_co]]:
+def applicable_rules(rules: Iterable[Rule[J_co]], edition: Edition) -> list[Rule[J_co]]:
     """Return the rules that have a demand in this edition, and the advice that belongs to them."""
     applicable: dict[str, Rule[J_co]] = {}
     for rule in rules:

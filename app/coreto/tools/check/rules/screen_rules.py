@@ -11,15 +11,15 @@ from coreto.tools.check.program_record import Act, Exchange, Message, body_of
 from coreto.tools.check.rules.judging import Finding, NotSeenError
 from coreto.tools.check.rules.rule import Rule
 
-_NOTHING = pattern("missing value")
+_MISSING_VALUE = pattern("missing value")
 """Matches what programs print for a field that a publication does not have."""
 COMPLAINT = pattern("complaint")
-_RAW = re.compile(r"\ufffd|\\x[89a-f][0-9a-f]|<Buffer |\[B@")
+_RAW_BYTES = re.compile(r"\ufffd|\\x[89a-f][0-9a-f]|<Buffer |\[B@")
 """Matches bytes that were printed without being decoded, in Python, Node.js, Java or C."""
 
 
 def is_raw(output: str) -> bool:
-    return _RAW.search(output) is not None and ("timestamp" in output or "<Buffer " in output or "[B@" in output)
+    return _RAW_BYTES.search(output) is not None and ("timestamp" in output or "<Buffer " in output or "[B@" in output)
 
 
 def is_shown(output: str, action: Act) -> bool:
@@ -30,7 +30,7 @@ def is_shown(output: str, action: Act) -> bool:
 # What the user sees.
 
 
-def _shows(exchange: Exchange) -> Iterator[Finding]:
+def _shows_messages(exchange: Exchange) -> Iterator[Finding]:
     test_messages = exchange.acts("said")
     first = test_messages[0]
     last = test_messages[-1]
@@ -39,10 +39,10 @@ def _shows(exchange: Exchange) -> Iterator[Finding]:
         text = shown_messages[0].words["text"]
         if missing_words := [word for word in text.split() if word not in output]:
             sentence = _("The message appeared without '{missing}'.", missing=missing_words[0])
-            yield Finding(sentence, _about(exchange, shown_messages[0]), result="fragile")
+            yield Finding(sentence, _publication_of(exchange, shown_messages[0]), result="fragile")
         return
     output = _printed_after(exchange, first)
-    evidence = _about(exchange, first)
+    evidence = _publication_of(exchange, first)
     for action in exchange.acts("understood"):
         if action.words["format"] != "msgpack":
             sentence = _(
@@ -60,7 +60,7 @@ def _shows(exchange: Exchange) -> Iterator[Finding]:
     line = next((line for line in _printed_after(exchange, last).splitlines() if token in line), "")
     if is_raw(output):
         yield Finding(_("The client printed the bytes of a publication without decoding them."), evidence)
-    elif line and not _NOTHING.search(line.partition(token)[0]):
+    elif line and not _MISSING_VALUE.search(line.partition(token)[0]):
         yield Finding(_("The message appeared without the name of its sender, {user}.", user=user), evidence)
     elif exchange.acts("pair"):
         text = _one_line(last.words["text"])
@@ -89,7 +89,7 @@ def _one_line(text: str) -> str:
     return " ".join(text.split())
 
 
-def _about(exchange: Exchange, action: Act) -> tuple[Message, ...]:
+def _publication_of(exchange: Exchange, action: Act) -> tuple[Message, ...]:
     """Return the publication that an action of the checker caused."""
     return tuple(exchange.publications(action.words["token"])[:1])
 
@@ -102,7 +102,7 @@ C10 = Rule(
     why=N_("A chat that shows only what you wrote yourself is not a chat."),
     do=N_("read the SUB socket in a thread of its own, decode the second frame, and print 'user' and 'message'"),
     example='topic, body = sub.recv_multipart(); m = msgpack.unpackb(body); print(m["user"], m["message"])',
-    judge=_shows,
+    judge=_shows_messages,
     needs=("C9",),
     after="said",
     only="person",
@@ -117,7 +117,7 @@ def _compares_topics(exchange: Exchange) -> Iterator[Finding]:
             other=action.words["other"],
             topic=action.words["topic"],
         )
-        yield Finding(sentence, _about(exchange, action))
+        yield Finding(sentence, _publication_of(exchange, action))
     if not any(
         next_message.words["token"] in exchange.printed(action.time) for next_message in exchange.acts("after aside")
     ):
@@ -142,7 +142,7 @@ C11 = Rule(
 )
 
 
-def _tells_errors(exchange: Exchange) -> Iterator[Finding]:
+def _reports_errors(exchange: Exchange) -> Iterator[Finding]:
     action = exchange.acts("refused")[-1]
     output = exchange.printed(action.evidence[0].time, action.time).replace(action.words["text"], "")
     if not COMPLAINT.search(output) and not any(
@@ -162,7 +162,7 @@ C12 = Rule(
     why=N_("Without a warning, the user believes that the message was sent."),
     do=N_("look at 'status' in every reply; if it is 'erro', print the error message, and return to the prompt"),
     example='if reply["data"]["status"] == "erro": print("!", reply["data"]["message"])',
-    judge=_tells_errors,
+    judge=_reports_errors,
     needs=("C8", "C17"),
     after="refused",
     only="person",
@@ -220,11 +220,13 @@ def _does_things_once(exchange: Exchange) -> Iterator[Finding]:
             yield Finding(sentence, (withheld_request, later_requests[0]), "id")
     for action in exchange.acts("repeated"):
         if exchange.printed(action.time).count(action.words["token"]) > 1:
-            yield Finding(_("A publication that arrived twice was shown twice."), _about(exchange, action), "seq")
+            yield Finding(
+                _("A publication that arrived twice was shown twice."), _publication_of(exchange, action), "seq"
+            )
     for action in exchange.acts("dropped"):
         if action.words["token"] not in exchange.printed(action.time):
             sentence = _("A publication was lost. Your client received the next one, but never fetched the lost one.")
-            yield Finding(sentence, _about(exchange, exchange.acts("after drop")[0]), "seq")
+            yield Finding(sentence, _publication_of(exchange, exchange.acts("after drop")[0]), "seq")
 
 
 C14 = Rule(

@@ -9,19 +9,19 @@ from coreto.tools.capture.delivery import matches
 from coreto.tools.check.dialects import STATUSES, listed_names, outcome_of
 from coreto.tools.check.program_record import Act, Call, Content, Exchange, Hop, Message, body_of, number_at, topic_of
 from coreto.tools.check.rules.group_rules import S7, S8, S9, S11
-from coreto.tools.check.rules.judging import Finding, NotDueError, NotSeenError
+from coreto.tools.check.rules.judging import Finding, NotApplicableError, NotSeenError
 from coreto.tools.check.rules.rule import Rule
 from coreto.wire.limits import CLOCK_MAX
 from coreto.wire.names import printable
 
-ASKERS: tuple[Hop, ...] = ("broker", "server")
+REQUESTING_HOPS: tuple[Hop, ...] = ("broker", "server")
 """The checker sends requests in these roles: as the broker to a server, and as a server to a reference."""
 BURST = 50
 """Number of messages that are sent in a row; all of them must be published."""
 
 
-def _answered(exchange: Exchange) -> list[tuple[Call, Content]]:
-    calls = [call for hop in ASKERS for call in exchange.calls(hop, asked_by_program=False)]
+def _answered_calls(exchange: Exchange) -> list[tuple[Call, Content]]:
+    calls = [call for hop in REQUESTING_HOPS for call in exchange.calls(hop, asked_by_program=False)]
     replies = [(call, body_of(call.answer)) for call in calls if call.answer is not None]
     if not replies:
         raise NotSeenError
@@ -32,7 +32,9 @@ def _answers_everything(exchange: Exchange) -> Iterator[Finding]:
     for action in exchange.acts("unanswered"):
         sentence = _("There was no reply to the request '{service}'.", service=action.words["service"])
         demand = action.words["service"] if action.words["service"] in ("rank", "list", "heartbeat") else ""
-        yield Finding(_with_end(sentence, action), action.evidence, demand=demand, blocks=not exchange.acts("working"))
+        yield Finding(
+            _with_exit_reason(sentence, action), action.evidence, demand=demand, blocks=not exchange.acts("working")
+        )
     for action in exchange.acts("no reply to nonsense"):
         service = body_of(action.evidence[0]).service
         if service:
@@ -41,12 +43,12 @@ def _answers_everything(exchange: Exchange) -> Iterator[Finding]:
             )
         else:
             sentence = _("There was no reply to bytes that are not a request.")
-        yield Finding(_with_end(sentence, action), action.evidence, result="fragile")
+        yield Finding(_with_exit_reason(sentence, action), action.evidence, result="fragile")
     if not exchange.acts("disturbed") and not exchange.acts("rejected"):
-        _answered(exchange)
+        _answered_calls(exchange)
 
 
-def _with_end(sentence: str, action: Act) -> str:
+def _with_exit_reason(sentence: str, action: Act) -> str:
     exit_reason = action.words["ended"]
     if not exit_reason:
         return sentence
@@ -68,7 +70,7 @@ S1 = Rule(
 )
 
 
-def manner_findings(exchange: Exchange) -> Iterator[Finding]:
+def dialect_findings(exchange: Exchange) -> Iterator[Finding]:
     """Yield the findings on valid requests that a program refused, or accepted only in other words."""
     for action in exchange.acts("rejected"):
         sentence = _("The program refused a correct '{service}': {said}", **action.words)
@@ -80,7 +82,7 @@ def manner_findings(exchange: Exchange) -> Iterator[Finding]:
                 **action.words,
             )
             yield Finding(sentence, action.evidence, demand="envelope", blocks=False)
-    for call, reply in _answered(exchange):
+    for call, reply in _answered_calls(exchange):
         if reply.encoding == "json":
             yield Finding(_("A reply was in JSON, not in MessagePack."), call.evidence, demand="format", blocks=False)
         elif not reply.encoding:
@@ -91,7 +93,7 @@ def manner_findings(exchange: Exchange) -> Iterator[Finding]:
 
 
 def _uses_statuses(exchange: Exchange) -> Iterator[Finding]:
-    yield from manner_findings(exchange)
+    yield from dialect_findings(exchange)
     for action in exchange.acts("listed"):
         service = action.words["service"]
         reply = body_of(action.evidence[-1])
@@ -109,7 +111,7 @@ def _uses_statuses(exchange: Exchange) -> Iterator[Finding]:
                 found=printable(names),
             )
             yield Finding(sentence, action.evidence, service, "differs")
-    for call, reply in _answered(exchange):
+    for call, reply in _answered_calls(exchange):
         service = body_of(call.asked).service
         status = reply.data.get("status")
         if service in STATUSES and status not in STATUSES[service]:
@@ -138,7 +140,7 @@ S2 = Rule(
 
 
 def _stamps_replies(exchange: Exchange) -> Iterator[Finding]:
-    for call, reply in _answered(exchange):
+    for call, reply in _answered_calls(exchange):
         request_clock = number_at(body_of(call.asked))
         reply_clock = number_at(reply)
         evidence = call.evidence
@@ -159,7 +161,7 @@ def _stamps_replies(exchange: Exchange) -> Iterator[Finding]:
                 sentence, evidence, "clock", demand="clock-send" if reply_clock == request_clock else "clock-receive"
             )
     for action in exchange.acts("published"):
-        for message in _delivered(exchange, action, action.words["token"]):
+        for message in _delivered_publications(exchange, action, action.words["token"]):
             if body_of(message).fields and b"clock" not in message.frames[-1]:
                 yield Finding(_("A publication had no 'clock'."), (message,), demand="clock-field")
 
@@ -176,7 +178,7 @@ S3 = Rule(
 )
 
 
-def _refuses(exchange: Exchange) -> Iterator[Finding]:
+def _refuses_impossible_requests(exchange: Exchange) -> Iterator[Finding]:
     for action in exchange.acts("impossible"):
         if outcome_of(body_of(action.evidence[-1])):
             sentence = _("{what}: the reply reported success.", what=action.words["what"])
@@ -195,13 +197,13 @@ S4 = Rule(
     why=N_("The user believes that the message was delivered, but nobody gets it."),
     do=N_("before you publish, check that the channel or the recipient exists"),
     example='if channel not in channels: return {"status": "erro", "message": "canal não existe"}',
-    judge=_refuses,
+    judge=_refuses_impossible_requests,
     needs=("S2",),
     after="asked everything",
 )
 
 
-def _delivered(exchange: Exchange, action: Act, token: str) -> list[Message]:
+def _delivered_publications(exchange: Exchange, action: Act, token: str) -> list[Message]:
     """Return the publications of a message that reach the subscribers of its topic."""
     return [
         publication
@@ -216,7 +218,9 @@ def _publishes(exchange: Exchange) -> Iterator[Finding]:
         user = action.words["user"]
         tokens = action.words["tokens"].split(",")
         demand = "direct" if action.words["service"] == "message" else "publish"
-        delivered = [publications[0] for token in tokens if (publications := _delivered(exchange, action, token))]
+        delivered = [
+            publications[0] for token in tokens if (publications := _delivered_publications(exchange, action, token))
+        ]
         misrouted = [publication for publication in exchange.publications(tokens[-1]) if topic in topic_of(publication)]
         if not delivered and misrouted:
             sentence = _(
@@ -254,7 +258,9 @@ S5 = Rule(
 def _publishes_all(exchange: Exchange) -> Iterator[Finding]:
     action = exchange.acts("published")[0]
     tokens = action.words["tokens"].split(",")
-    lost_numbers = [number for number, token in enumerate(tokens, 1) if not _delivered(exchange, action, token)]
+    lost_numbers = [
+        number for number, token in enumerate(tokens, 1) if not _delivered_publications(exchange, action, token)
+    ]
     if lost_numbers:
         yield Finding(
             _(
@@ -284,7 +290,7 @@ S6 = Rule(
 )
 
 
-def _remembers(exchange: Exchange) -> Iterator[Finding]:
+def _keeps_data_after_restart(exchange: Exchange) -> Iterator[Finding]:
     action = exchange.acts("restarted")[0]
     lost_kind = action.words["lost"]
     if lost_kind and action.words["doubt"]:
@@ -315,7 +321,7 @@ S10 = Rule(
     ),
     do=N_("write to a file or database, and close or flush it, before you send the reply"),
     example='db.execute("INSERT INTO users VALUES (?)", (user,)); db.commit(); reply(ok)',
-    judge=_remembers,
+    judge=_keeps_data_after_restart,
     needs=("S2",),
     after="restarted",
     unseen=N_("The server could not be started again."),
@@ -325,7 +331,7 @@ S10 = Rule(
 def _keeps_private(exchange: Exchange) -> Iterator[Finding]:
     actions = [action for action in exchange.acts("published") if action.words["service"] == "message"]
     if not actions:
-        raise NotDueError
+        raise NotApplicableError
     topic = actions[0].words["topic"]
     for message in exchange.publications(actions[0].words["token"]):
         if topic not in topic_of(message):
@@ -351,7 +357,7 @@ S12 = Rule(
 )
 
 
-def _resists(exchange: Exchange) -> Iterator[Finding]:
+def _resists_harmful_requests(exchange: Exchange) -> Iterator[Finding]:
     for action in exchange.acts("reserved name"):
         yield Finding(_("The server accepted a channel called 'servers'."), action.evidence, "status")
     for action in exchange.acts("huge clock"):
@@ -373,7 +379,7 @@ S13 = Rule(
     ),
     do=N_("refuse the names that servers use; ignore a clock value far above your own"),
     example="if received < clock + 1_000_000: clock = max(clock, received)",
-    judge=_resists,
+    judge=_resists_harmful_requests,
     needs=("S2",),
     result="fragile",
     after="poisoned",

@@ -12,7 +12,7 @@ from coreto.tools.capture.meaning.content import Message, is_counter
 from coreto.tools.capture.meaning.lamport import OVERTAKEN_MAX
 from coreto.tools.capture.meaning.words import says
 from coreto.tools.check.system.facts import READ_SECONDS, Facts
-from coreto.tools.check.system.requests import Call
+from coreto.tools.check.system.requests import ClientCall
 from coreto.tools.check.system.step_actions import CLOCK_LEAD
 from coreto.tools.check.system.timeline import NEVER
 from coreto.tools.check.system.traffic import MARK, marks_in
@@ -20,7 +20,7 @@ from coreto.tools.check.system.traffic import MARK, marks_in
 ECHOES_MIN = 3
 
 
-class Pair(NamedTuple):
+class MessagePair(NamedTuple):
     """Two messages whose logical clocks are compared."""
 
     earlier: Message
@@ -30,9 +30,11 @@ class Pair(NamedTuple):
 def is_clock_guessed(facts: Facts) -> bool:
     """Whether it is uncertain which field is the logical clock. A number that replies merely repeat may be a request's
     sequence number, unless its key says otherwise."""
-    clocks = (facts.meaning.clock(message.wire) for message in facts.clocked)
+    clocks = (facts.meaning.clock(message.wire) for message in facts.clocked_messages)
     is_named = any(leaf and says("logical clock", leaf.key) for leaf in clocks)
-    return not is_named and bool(with_unclear_clock(facts) or echoed_clock(facts) or _may_number_requests(facts))
+    return not is_named and bool(
+        messages_with_unclear_clock(facts) or echoed_clock(facts) or _may_number_requests(facts)
+    )
 
 
 def _may_number_requests(facts: Facts) -> bool:
@@ -45,9 +47,9 @@ def _may_number_requests(facts: Facts) -> bool:
     return 2 * repeats > len(pairs)
 
 
-def with_unclear_clock(facts: Facts) -> list[Message]:
+def messages_with_unclear_clock(facts: Facts) -> list[Message]:
     """Return the messages with numbers of which none is known to be the clock, if a program has sent many of them."""
-    messages = [message for message in facts.clocked if message.is_transparent]
+    messages = [message for message in facts.clocked_messages if message.is_transparent]
     unclear_messages = [
         message for message in messages if facts.clock_of(message) is None and may_have_clock(facts, message)
     ]
@@ -57,15 +59,17 @@ def with_unclear_clock(facts: Facts) -> list[Message]:
     return unclear_messages if is_frequent else []
 
 
-def jumps(facts: Facts) -> list[Pair]:
+def clock_jumps(facts: Facts) -> list[MessagePair]:
     """Return each received message that was ahead of its receiver's clock, with the next message of that receiver."""
-    pairs = [pair for pair in _caused(facts) if have_clocks(facts, pair) and not _is_quoted(facts, pair)]
-    pairs += [pair for bot in facts.bots for pair in after_publications(facts, bot)]
-    previous_message = {pair.later: pair.earlier for pair in in_sequence(facts) if have_clocks(facts, pair)}
+    pairs = [pair for pair in _causal_pairs(facts) if have_clocks(facts, pair) and not _is_quoted(facts, pair)]
+    pairs += [pair for bot in facts.bots for pair in requests_after_publications(facts, bot)]
+    previous_message = {
+        pair.later: pair.earlier for pair in consecutive_on_connection(facts) if have_clocks(facts, pair)
+    }
     return [
-        Pair(received, sent)
+        MessagePair(received, sent)
         for received, sent in pairs
-        if sent not in previous_message or not rises(facts, Pair(received, previous_message[sent]))
+        if sent not in previous_message or not clock_rises(facts, MessagePair(received, previous_message[sent]))
     ]
 
 
@@ -85,15 +89,15 @@ def may_have_clock(facts: Facts, message: Message) -> bool:
     return any(says("logical clock", key) for key in keys if key != kind)
 
 
-def have_clocks(facts: Facts, pair: Pair) -> bool:
+def have_clocks(facts: Facts, pair: MessagePair) -> bool:
     return all(facts.clock_of(message) is not None for message in pair)
 
 
-def rises(facts: Facts, pair: Pair) -> bool:
+def clock_rises(facts: Facts, pair: MessagePair) -> bool:
     return (facts.clock_of(pair.earlier) or 0) < (facts.clock_of(pair.later) or 0)
 
 
-def after_publications(facts: Facts, bot: str) -> Iterator[Pair]:
+def requests_after_publications(facts: Facts, bot: str) -> Iterator[MessagePair]:
     """Yield a publication that is far ahead of a bot's last reply, and the bot's next request. A bot may read its
     subscriptions late, so a request that stays behind counts only if the bot had printed the publication."""
     print_times = {mark: entry.time for entry in reversed(facts.log(bot)) for mark in MARK.findall(entry.text)}
@@ -113,18 +117,18 @@ def after_publications(facts: Facts, bot: str) -> Iterator[Pair]:
             if (facts.clock_of(delivery) or 0) <= far_ahead:
                 continue
             printed_at = max(print_times.get(mark, NEVER) for mark in sent_marks.intersection(marks_in(delivery)))
-            pair = Pair(delivery, next_call.request)
-            if rises(facts, pair) or printed_at + READ_SECONDS < next_call.time:
+            pair = MessagePair(delivery, next_call.request)
+            if clock_rises(facts, pair) or printed_at + READ_SECONDS < next_call.time:
                 yield pair
                 break
 
 
-def echoed_clock(facts: Facts) -> Pair | None:
+def echoed_clock(facts: Facts) -> MessagePair | None:
     """Return a request and its reply, if a program answers every request with the value that it got. A counter of its
     own could match by chance only while the values go up in steps of 1."""
-    pairs_by_sender: dict[str, list[Pair]] = defaultdict(list)
+    pairs_by_sender: dict[str, list[MessagePair]] = defaultdict(list)
     exempt_sender = "" if facts.has_fixed_names else facts.reference
-    for pair in _caused(facts):
+    for pair in _causal_pairs(facts):
         if pair.later.wire.request and pair.later.sender != exempt_sender and have_clocks(facts, pair):
             pairs_by_sender[pair.later.sender].append(pair)
     for pairs in pairs_by_sender.values():
@@ -135,25 +139,25 @@ def echoed_clock(facts: Facts) -> Pair | None:
     return None
 
 
-def in_sequence(facts: Facts) -> Iterator[Pair]:
+def consecutive_on_connection(facts: Facts) -> Iterator[MessagePair]:
     """Yield each two messages in a row from a socket that must receive in between, so that they were made in order."""
     connections: dict[tuple[int, str], list[Message]] = defaultdict(list)
-    for message in facts.clocked:
+    for message in facts.clocked_messages:
         if message.sender == message.author and (message.pattern == "reply" or message.sender in facts.bots):
             connections[message.wire.connection, message.sender].append(message)
     for messages in connections.values():
         for first, second in pairwise(messages):
             if first.body != second.body or first.pattern == "reply":
-                yield Pair(first, second)
+                yield MessagePair(first, second)
 
 
-def setbacks(facts: Facts) -> list[Pair]:
+def clock_setbacks(facts: Facts) -> list[MessagePair]:
     """Return each two replies in a row from a REP socket between which the clock fell far. A reply that is sent again
     from a cache has its old value."""
-    send_counts = Counter((message.sender, message.body) for message in facts.clocked)
+    send_counts = Counter((message.sender, message.body) for message in facts.clocked_messages)
     return [
         pair
-        for pair in in_sequence(facts)
+        for pair in consecutive_on_connection(facts)
         if pair.later.wire.sender_socket == "REP"
         and send_counts[pair.later.sender, pair.later.body] == 1
         and have_clocks(facts, pair)
@@ -161,7 +165,7 @@ def setbacks(facts: Facts) -> list[Pair]:
     ]
 
 
-def against_highest(facts: Facts, messages: list[Message]) -> list[Pair]:
+def paired_with_highest(facts: Facts, messages: list[Message]) -> list[MessagePair]:
     """Pair each message with the one that had its author's highest value until then. A restart begins a new count, and
     a message that goes to several servers, or is sent again, counts once."""
     starts = {name: facts.starts_of(name) for name in {message.sender for message in messages}}
@@ -174,17 +178,17 @@ def against_highest(facts: Facts, messages: list[Message]) -> list[Pair]:
         seen_bodies.add((message.sender, message.body))
         incarnation = message.sender, bisect(starts[message.sender], message.time)
         if highest_so_far := highest_by_incarnation.get(incarnation):
-            pairs.append(Pair(highest_so_far, message))
-        if highest_so_far is None or rises(facts, Pair(highest_so_far, message)):
+            pairs.append(MessagePair(highest_so_far, message))
+        if highest_so_far is None or clock_rises(facts, MessagePair(highest_so_far, message)):
             highest_by_incarnation[incarnation] = message
     return pairs
 
 
-def in_turn(facts: Facts) -> Iterator[Pair]:
+def consecutive_replies(facts: Facts) -> Iterator[MessagePair]:
     """Yield each two replies in a row to different connections, if the second was asked for after the first had left.
     Many programs open a connection for each request."""
     last_replies: dict[tuple[str, int], Message] = {}
-    for message in facts.clocked:
+    for message in facts.clocked_messages:
         if message.sender == message.author and (request := message.wire.request) is not None:
             previous_reply = last_replies.get((message.sender, message.wire.port))
             if (
@@ -192,30 +196,30 @@ def in_turn(facts: Facts) -> Iterator[Pair]:
                 and previous_reply.wire.connection != message.wire.connection
                 and previous_reply.number < request.number
             ):
-                yield Pair(previous_reply, message)
+                yield MessagePair(previous_reply, message)
             last_replies[message.sender, message.wire.port] = message
 
 
-def asked_and_published(facts: Facts) -> Iterator[Pair]:
+def requests_with_posts(facts: Facts) -> Iterator[MessagePair]:
     """Yield each of the check's requests to publish, and the publication that the same server made of it."""
     for server in facts.servers:
-        for served_call in facts.answered(server):
+        for served_call in facts.answered_calls(server):
             call = served_call.call
             if not call.mark or call.purpose != "publish":
                 continue
             post = facts.post_of(call)
             if post and post.sender == server:
-                yield Pair(served_call.request, post)
+                yield MessagePair(served_call.request, post)
 
 
-def posts_in_turn(facts: Facts) -> Iterator[Pair]:
+def consecutive_posts(facts: Facts) -> Iterator[MessagePair]:
     """Yield each two publications of a server, if the second was asked for after the first had left."""
-    for (_first_request, first_post), (second_request, second_post) in pairwise(asked_and_published(facts)):
+    for (_first_request, first_post), (second_request, second_post) in pairwise(requests_with_posts(facts)):
         if first_post.wire.connection == second_post.wire.connection and first_post.number < second_request.number:
-            yield Pair(first_post, second_post)
+            yield MessagePair(first_post, second_post)
 
 
-def published_and_answered(facts: Facts) -> Iterator[Pair]:
+def posts_with_replies(facts: Facts) -> Iterator[MessagePair]:
     """Yield a publication and the reply that a server sent for the same request: one with the reply's clock value, if
     there is any. A value deep inside a copy for other servers may be data, and not the clock of the message."""
     posts = set(facts.posts)
@@ -224,41 +228,41 @@ def published_and_answered(facts: Facts) -> Iterator[Pair]:
         if message in posts or ((leaf := facts.meaning.clock(message.wire)) and len(leaf.path) == 1):
             for text in message.texts:
                 carriers[message.sender, text].append(message)
-    for server, served_calls in facts.served.items():
+    for server, served_calls in facts.served_calls.items():
         for served_call in served_calls:
             call = served_call.call
             reply = served_call.reply
             publications = carriers.get((server, call.text))
             if call.mark and call.text and reply and publications:
                 with_same_clock = (post for post in publications if facts.clock_of(post) == facts.clock_of(reply))
-                yield Pair(next(with_same_clock, publications[0]), reply)
+                yield MessagePair(next(with_same_clock, publications[0]), reply)
 
 
-def _is_quoted(facts: Facts, pair: Pair) -> bool:
+def _is_quoted(facts: Facts, pair: MessagePair) -> bool:
     """Whether the first clock value is nested deeper than the second, and so belongs to a quoted message."""
     paths = [leaf.path for message in pair if (leaf := facts.meaning.clock(message.wire))]
     earlier_depth, later_depth = (sum(key != "data" for key in path) for path in paths)
     return earlier_depth > later_depth
 
 
-def _caused(facts: Facts) -> Iterator[Pair]:
+def _causal_pairs(facts: Facts) -> Iterator[MessagePair]:
     """Yield each message that a program had certainly read before it made the second one."""
-    for served_calls in facts.served.values():
-        yield from (Pair(served.request, served.reply) for served in served_calls if served.reply)
+    for served_calls in facts.served_calls.values():
+        yield from (MessagePair(served.request, served.reply) for served in served_calls if served.reply)
     for request in (*facts.peer_requests, *facts.reference_requests):
-        yield from (Pair(request, reply) for reply in facts.replies_to([request]))
-    for server, requests in facts.to_reference.items():
-        served_calls = facts.answered(server)
+        yield from (MessagePair(request, reply) for reply in facts.replies_to([request]))
+    for server, requests in facts.requests_to_reference.items():
+        served_calls = facts.answered_calls(server)
         for reply in facts.replies_to(requests):
             read_at = reply.time + READ_SECONDS
             later_reply = next((served.reply for served in served_calls if served.request.time > read_at), None)
-            if later_reply and facts.next_fault(reply.time) > later_reply.time:
-                yield Pair(reply, later_reply)
+            if later_reply and facts.next_fault_after(reply.time) > later_reply.time:
+                yield MessagePair(reply, later_reply)
     for calls in facts.bots.values():
-        yield from _in_lockstep(calls)
+        yield from _awaited_replies(calls)
 
 
-def _in_lockstep(calls: list[Call]) -> Iterator[Pair]:
+def _awaited_replies(calls: list[ClientCall]) -> Iterator[MessagePair]:
     """Yield each reply to a bot, and the bot's next request if it waited for that reply. A DEALER socket need not wait,
     but a bot whose requests always follow the replies does."""
     pairs = [(call.request, call.reply, next_call.request) for call, next_call in pairwise(calls) if call.reply]
@@ -266,4 +270,4 @@ def _in_lockstep(calls: list[Call]) -> Iterator[Pair]:
     for earlier_request, reply, request in pairs:
         has_waited = reply.number < request.number and (always_waits or request.wire.sender_socket == "REQ")
         if has_waited and reply.wire.connection == request.wire.connection and earlier_request.body != request.body:
-            yield Pair(reply, request)
+            yield MessagePair(reply, request)

@@ -18,9 +18,9 @@ from coreto.tools.capture.corrections import NO_CORRECTIONS, Corrections
 from coreto.tools.capture.files import CORRECTIONS_FILE, find_protos, read_corrections
 from coreto.tools.check.editions import Edition
 from coreto.tools.check.system.facts import Facts
-from coreto.tools.check.system.file_search import LITTER
-from coreto.tools.check.system.record import Deed, Member, Record, Recording
-from coreto.tools.check.system.step_actions import Target
+from coreto.tools.check.system.file_search import TOOLCHAIN_FILES
+from coreto.tools.check.system.record import ActionKind, ProjectContainer, Record, Recording
+from coreto.tools.check.system.step_actions import RequestTarget
 from coreto.tools.check.system.steps import SystemSteps
 from coreto.tools.compose import files
 from coreto.tools.compose.builds import Progress
@@ -46,7 +46,7 @@ class StoppedError(Exception):
     """Raised if a check is asked to stop. Its containers have been removed."""
 
 
-class Setup(msgspec.Struct, frozen=True, kw_only=True):
+class SystemSetup(msgspec.Struct, frozen=True, kw_only=True):
     """How to run a project."""
 
     edition: Edition
@@ -59,14 +59,14 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
 
 def record_system(
     folder: Path,
-    setup: Setup,
+    setup: SystemSetup,
     report_progress: Callable[[str], None],
     stop: threading.Event,
     teacher_corrections: Corrections = NO_CORRECTIONS,
 ) -> Record:
     """Build and start a project, use it, and inject faults. Whatever prevents that is in the record's `trouble`. The
     steps follow the teacher's corrections too."""
-    record = Record(edition=setup.edition, teacher=teacher_corrections)
+    record = Record(edition=setup.edition, teacher_corrections=teacher_corrections)
     limits = Limits(
         memory_mib=setup.memory_mib,
         build_seconds=setup.build_seconds,
@@ -84,18 +84,18 @@ def record_system(
     try:
         file = Path(setup.file) if setup.file else None
         with Run(Engine.find(), folder, limits=limits, sink=forward_fault, file=file, profiles=setup.profiles) as run:
-            record.members = [_member(container) for container in run.containers.values()]
-            record.protos = _protos(run.folder)
+            record.members = [_project_container(container) for container in run.containers.values()]
+            record.protos = _proto_files(run.folder)
             corrections_file = (run.folder / setup.file).parent / CORRECTIONS_FILE
             has_own_corrections = setup.file and corrections_file.is_file()
             record.corrections = read_corrections(corrections_file if has_own_corrections else run.folder)
-            run.build(_reporter(report_progress, stop), report_progress)
+            run.build(_build_reporter(report_progress, stop), report_progress)
             record.build_seconds = time.monotonic() - started_at
             run.observer = recording = Recording(record)
             listeners.append(recording)
             run.start()
-            with closing(_Stage(run, recording, stop)) as stage:
-                SystemSteps(stage, recording, report_progress).run()
+            with closing(_EngineSystem(run, recording, stop)) as system:
+                SystemSteps(system, recording, report_progress).run()
             run.finish()
             is_finished = True
     except ExplainedError as error:
@@ -108,7 +108,7 @@ def record_system(
     return record
 
 
-def _reporter(report_progress: Callable[[str], None], stop: threading.Event) -> Callable[[Progress], None]:
+def _build_reporter(report_progress: Callable[[str], None], stop: threading.Event) -> Callable[[Progress], None]:
     reported_services: set[tuple[str, ...]] = set()
 
     def report(progress: Progress) -> None:
@@ -121,21 +121,21 @@ def _reporter(report_progress: Callable[[str], None], stop: threading.Event) -> 
     return report
 
 
-def _member(container: Container) -> Member:
+def _project_container(container: Container) -> ProjectContainer:
     mounts = {
         mount.target: f"{mount.kind}:{mount.source or container.name + mount.target}".removesuffix("/")
         for mount in container.mounts
         if not mount.read_only
     }
-    return Member(container.name, container.service, container.interactive, mounts)
+    return ProjectContainer(container.name, container.service, container.interactive, mounts)
 
 
-def _protos(folder: Path) -> dict[str, bytes]:
+def _proto_files(folder: Path) -> dict[str, bytes]:
     proto_paths = [path for path in find_protos(folder) if path.stat().st_size <= PROTO_BYTES_MAX]
     return {path.relative_to(folder).as_posix(): path.read_bytes() for path in proto_paths[:PROTOS_MAX]}
 
 
-class _Stage:
+class _EngineSystem:
     """The `Stage` on which the steps work, implemented by a `Run` on a container engine."""
 
     def __init__(self, run: Run, recording: Recording, stop: threading.Event) -> None:
@@ -144,7 +144,7 @@ class _Stage:
         self._recording = recording
         self._context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
         self._addresses: dict[tuple[str, int], str] = {}
-        self._sockets: dict[Target, zmq.Socket[bytes]] = {}
+        self._sockets: dict[RequestTarget, zmq.Socket[bytes]] = {}
         self._subscribers: list[zmq.Socket[bytes]] = []
 
     def close(self) -> None:
@@ -162,13 +162,13 @@ class _Stage:
                     break
                 subscriber.recv_multipart()
 
-    def read(self) -> Facts:
+    def read_facts(self) -> Facts:
         if self._stop.is_set():
             raise StoppedError
         with self._run.lock:
             return Facts(self._recording, self._recording.record.edition)
 
-    def ask(self, target: Target, frames: Sequence[bytes], seconds: float) -> bool:
+    def send_request(self, target: RequestTarget, frames: Sequence[bytes], seconds: float) -> bool:
         if target not in self._sockets:
             socket_type = zmq.REQ if target.socket == "REQ" else zmq.DEALER
             self._sockets[target] = self._connect(socket_type, target.host, target.port)
@@ -181,11 +181,11 @@ class _Stage:
         self._sockets.pop(target).close(linger=0)
         return False
 
-    def listen(self, host: str, port: int) -> None:
+    def subscribe_to_all(self, host: str, port: int) -> None:
         self._subscribers.append(self._connect(zmq.SUB, host, port))
         self._subscribers[-1].subscribe(b"")
 
-    def do(self, kind: Deed, name: str, others: Sequence[str] = ()) -> bool:
+    def perform(self, kind: ActionKind, name: str, others: Sequence[str] = ()) -> bool:
         if kind not in ("restart", "heal") and self._run.state(name) != "running":
             return False
         match kind:
@@ -215,7 +215,7 @@ class _Stage:
     def files(self, name: str) -> tuple[Mapping[str, bytes], bool]:
         mounts = next(member.mounts for member in self._recording.record.members if member.name == name)
         changed_paths = self._run.changed_files(name)
-        paths = {path for path in changed_paths if not LITTER.search(path) and path not in mounts}
+        paths = {path for path in changed_paths if not TOOLCHAIN_FILES.search(path) and path not in mounts}
         if len(paths) > PATHS_MAX:
             paths = {posixpath.dirname(path) if path.count("/") > 1 else path for path in paths}
         contents: dict[str, bytes] = {}

@@ -1,7 +1,7 @@
 """All that the rules may ask about a run. Each table is computed once, when it is first needed.
 
-`Timeline` has the containers and the check's actions, and `Requests` the clients. This adds the servers: ranks, lists,
-heartbeats, requests for the time, and announcements.
+`Timeline` has the containers and the check's actions, and `ClientFacts` the clients. This adds the servers: ranks,
+lists, heartbeats, requests for the time, and announcements.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from coreto.tools.capture.meaning.content import Message
 from coreto.tools.capture.meaning.words import says
-from coreto.tools.check.system.requests import Requests
+from coreto.tools.check.system.requests import ClientFacts
 from coreto.tools.check.system.timeline import NEVER, Outage
 from coreto.tools.check.system.traffic import marks_in
 from coreto.tools.compose.plan import VISITOR
@@ -21,14 +21,14 @@ READ_SECONDS = 0.5
 """A thread that has received a message has acted on it after this time."""
 
 
-class Naming(NamedTuple):
+class CoordinatorClaim(NamedTuple):
     """A message that says which server coordinates."""
 
     message: Message
     server: str
 
 
-class Chain(NamedTuple):
+class TimeRequestChain(NamedTuple):
     """C asks B for the time, and B asks A: C and B disagree on who coordinates."""
 
     to_middle: Message
@@ -51,7 +51,7 @@ def hubs_of(exchanges: Sequence[Message]) -> set[str]:
     return set.intersection(*ends) - {chain.middle for chain in chains_in(exchanges)}
 
 
-def chains_in(exchanges: Sequence[Message]) -> list[Chain]:
+def chains_in(exchanges: Sequence[Message]) -> list[TimeRequestChain]:
     """Return the servers that are asked for the time by one server, and ask another. A coordinator that reads the
     others' clocks also asks those who ask it, and is no such middle."""
     last_by_direction = {(message.sender, message.receiver): message for message in exchanges}
@@ -60,35 +60,37 @@ def chains_in(exchanges: Sequence[Message]) -> list[Chain]:
         for (sender, receiver), message in last_by_direction.items()
         if (receiver, sender) not in last_by_direction
     ]
-    return [Chain(first, second) for first in one_way for second in one_way if first.receiver == second.sender]
+    return [
+        TimeRequestChain(first, second) for first in one_way for second in one_way if first.receiver == second.sender
+    ]
 
 
-class Facts(Requests):
+class Facts(ClientFacts):
     """A recording, with the coordination of its servers."""
 
     # The reference.
 
     @cached_property
     def reference(self) -> str:
-        return next(iter(self.having("reference")), "")
+        return next(iter(self.hosts_with_role("reference")), "")
 
     @cached_property
-    def to_reference(self) -> dict[str, list[Message]]:
+    def requests_to_reference(self) -> dict[str, list[Message]]:
         """The messages of each server to the reference."""
         messages_by_server: dict[str, list[Message]] = {server: [] for server in self.servers}
-        references = self.having("reference")
-        for message in self.direct:
+        references = self.hosts_with_role("reference")
+        for message in self.direct_messages:
             if message.receiver in references and message.sender in messages_by_server:
                 messages_by_server[message.sender].append(message)
         return messages_by_server
 
     @cached_property
     def reference_requests(self) -> list[Message]:
-        return [request for requests in self.to_reference.values() for request in requests]
+        return [request for requests in self.requests_to_reference.values() for request in requests]
 
     def heartbeats(self, server: str) -> list[Message]:
         """Return a server's heartbeats. Its first request after a start is none: that registers the server."""
-        requests = self.to_reference[server]
+        requests = self.requests_to_reference[server]
         start_times = [0.0, *(outage.until for outage in self.outages if outage.name == server)]
         registrations = {
             next((message for message in requests if message.time >= start), None) for start in start_times
@@ -98,11 +100,11 @@ class Facts(Requests):
         ]
 
     @cached_property
-    def listings(self) -> list[tuple[Message, Message]]:
+    def server_listings(self) -> list[tuple[Message, Message]]:
         """The requests that the reference answers with its list, each with its reply."""
         pairs = [
             (message, self.replies[message.number])
-            for message in self.direct
+            for message in self.direct_messages
             if message.receiver == self.reference and message.number in self.replies
         ]
         meaning = self.meaning
@@ -116,13 +118,13 @@ class Facts(Requests):
                 shapes.add(meaning.shape(request.wire))
         return [(request, reply) for request, reply in pairs if meaning.shape(request.wire) in shapes]
 
-    def removal(self, outage: Outage) -> Message | None:
+    def first_list_without(self, outage: Outage) -> Message | None:
         """Return the first list during an outage that has a survivor, but not the dead server."""
         was_listed = outage.name in self.meaning.server_names().values() and any(
             self.meaning.servers_in(message.wire) == {outage.name}
-            for message in self.to_reference.get(outage.name, ())[:3]
+            for message in self.requests_to_reference.get(outage.name, ())[:3]
         )
-        for _request, reply in self.listings:
+        for _request, reply in self.server_listings:
             listed_servers = self.meaning.servers_in(reply.wire)
             was_listed = was_listed or outage.name in listed_servers
             is_during_outage = outage.since < reply.time < outage.until
@@ -134,16 +136,16 @@ class Facts(Requests):
     def ranks(self) -> dict[str, int]:
         """The first rank of each server that got one."""
         rank_by_server = {}
-        for server, requests in self.to_reference.items():
+        for server, requests in self.requests_to_reference.items():
             likely_rank_requests = sorted(requests[:5], key=lambda message: self.purpose(message) != "rank")
             ranks = (self.meaning.rank(reply.wire) for reply in self.replies_to(likely_rank_requests))
             if (rank := next((rank for rank in ranks if rank is not None), None)) is not None:
                 rank_by_server[server] = rank
-        return {} if self._counts_servers(rank_by_server) else rank_by_server
+        return {} if self._is_server_count(rank_by_server) else rank_by_server
 
-    def _counts_servers(self, ranks: dict[str, int]) -> bool:
+    def _is_server_count(self, ranks: dict[str, int]) -> bool:
         """Whether a number that no key calls a rank is the number of servers: in the end, each is sent that number."""
-        first_replies = self.replies_to(requests[0] for requests in self.to_reference.values() if requests)
+        first_replies = self.replies_to(requests[0] for requests in self.requests_to_reference.values() if requests)
         if len(ranks) < 2 or any(says("rank", leaf.key) for reply in first_replies for leaf in reply.leaves):
             return False
         shapes = {self.meaning.shape(reply.wire) for reply in first_replies}
@@ -164,7 +166,7 @@ class Facts(Requests):
         channels = {call.channel for call in self.calls}
         direct_messages = [
             hop
-            for request in self.direct
+            for request in self.direct_messages
             if request.sender in servers
             for hop in self.hops(request)
             if hop.receiver in servers
@@ -208,7 +210,7 @@ class Facts(Requests):
         return [message for message in self.peer_messages if self.purpose(message) == "election"]
 
     @cached_property
-    def unread_peer_messages(self) -> list[Message]:
+    def unrecognised_peer_messages(self) -> list[Message]:
         """What servers sent each other that was not understood. It may carry whatever seems to be missing."""
         return [
             message
@@ -217,18 +219,18 @@ class Facts(Requests):
         ]
 
     @cached_property
-    def specified(self) -> list[Message]:
+    def specified_messages(self) -> list[Message]:
         """The messages whose form the assignment clearly fixes: those between clients and servers, those with the
         reference, and those by which servers coordinate. `message_scope` sorts the others."""
         bot_requests = [call.request for calls in self.bots.values() for call in calls]
         server_requests = [*self.peer_requests, *self.reference_requests]
         replies = [
             served_call.reply
-            for served_calls in self.served.values()
+            for served_calls in self.served_calls.values()
             for served_call in served_calls
             if served_call.reply
         ]
-        announcements = [naming.message for naming in self.announcements]
+        announcements = [claim.message for claim in self.announcements]
         messages = {
             *bot_requests,
             *replies,
@@ -240,17 +242,19 @@ class Facts(Requests):
         return sorted(messages, key=lambda message: message.number)
 
     @cached_property
-    def clocked(self) -> list[Message]:
+    def clocked_messages(self) -> list[Message]:
         """The messages that must have a logical clock. Only the edition with fixed names demands one of the
         reference."""
-        exempt_senders = [] if self.has_fixed_names else self.having("reference")
+        exempt_senders = [] if self.has_fixed_names else self.hosts_with_role("reference")
         return [
-            message for message in self.specified if message.sender not in exempt_senders or message.pattern != "reply"
+            message
+            for message in self.specified_messages
+            if message.sender not in exempt_senders or message.pattern != "reply"
         ]
 
     @cached_property
     def tap_misread_the_clock(self) -> bool:
-        return any(self.meaning.revises_clock(message.wire) for message in self.clocked)
+        return any(self.meaning.revises_clock(message.wire) for message in self.clocked_messages)
 
     # The coordinator.
 
@@ -258,16 +262,16 @@ class Facts(Requests):
         is_ignored = self.meaning.act(message.wire) == "announcement" and not self.purpose(message)
         return "" if is_ignored else self.meaning.coordinator(message.wire)
 
-    def announced(self, since: float, until: float) -> list[Naming]:
-        return [naming for naming in self.announcements if since < naming.message.time < until]
+    def announcements_between(self, since: float, until: float) -> list[CoordinatorClaim]:
+        return [claim for claim in self.announcements if since < claim.message.time < until]
 
     @cached_property
-    def on_servers(self) -> list[Message]:
+    def servers_topic_messages(self) -> list[Message]:
         """The publications on the topic of announcements, other than copies."""
         return [message for message in self.peer_messages if self.meaning.lane(message.wire) == "topic"]
 
     @cached_property
-    def announcements(self) -> list[Naming]:
+    def announcements(self) -> list[CoordinatorClaim]:
         """The announcements of a coordinator. A server whose name in messages is not known is taken to announce
         itself, as the assignment asks."""
         topic_messages = [
@@ -275,24 +279,24 @@ class Facts(Requests):
             for message in self.publications
             if self.meaning.lane(message.wire) == "topic" and self.purpose(message) and not self.has_mark(message)
         ]
-        namings = []
+        claims = []
         for message in topic_messages:
             if announcement := self.meaning.announcement(message.wire):
                 server = announcement.name if announcement.name in self.servers else message.sender
-                namings.append(Naming(message, server))
-        return namings
+                claims.append(CoordinatorClaim(message, server))
+        return claims
 
     @cached_property
-    def namings(self) -> list[Naming]:
+    def coordinator_claims(self) -> list[CoordinatorClaim]:
         """The announcements, and what else servers and the reference say about the coordinator, except to clients."""
         requests = [*self.peer_messages, *self.reference_requests]
         messages = [*requests, *self.replies_to(requests)]
-        field_namings = [
-            Naming(message, server)
+        claims_in_fields = [
+            CoordinatorClaim(message, server)
             for message in messages
             if (server := self._named_coordinator(message)) in self.servers
         ]
-        return sorted({*field_namings, *self.announcements}, key=lambda naming: naming.message.number)
+        return sorted({*claims_in_fields, *self.announcements}, key=lambda claim: claim.message.number)
 
     @property
     def knows_a_coordinator(self) -> bool:
@@ -321,13 +325,15 @@ class Facts(Requests):
     def coordinator(self, at: float = NEVER) -> str:
         """Return the server that acts as the coordinator at a time, or an empty string if the messages do not show it.
         Whom the others ask counts for more than what was announced."""
-        last_announcement = [naming for naming in self.announcements if naming.message.time < at][-1:]
+        last_announcement = [claim for claim in self.announcements if claim.message.time < at][-1:]
         last_restart_time = max(since for since, _until in self.fault_free_spans if since < at)
-        since = max([last_restart_time, *(naming.message.time for naming in last_announcement)])
+        since = max([last_restart_time, *(claim.message.time for claim in last_announcement)])
         recent_exchanges = self.time_exchanges(since, at)[-2 * len(self.servers) :]
         hubs = hubs_of(recent_exchanges)
-        recent_namings = last_announcement or [naming for naming in self.namings if naming.message.time < at][-3:]
-        named_servers = {naming.server for naming in recent_namings}
+        recent_claims = (
+            last_announcement or [claim for claim in self.coordinator_claims if claim.message.time < at][-3:]
+        )
+        named_servers = {claim.server for claim in recent_claims}
         if len(hubs) == 1:
             return hubs.pop()
         if len(named_servers) == 1 and (named_servers <= hubs or not hubs):
@@ -342,33 +348,35 @@ class Facts(Requests):
         announced itself may have missed that it was overruled."""
         last_restart_time = max(since for since, _until in self.fault_free_spans if since < at)
         coordinator = self.coordinator(at)
-        rival_times = [message.time for server, message in self.rivals(at).items() if server != coordinator]
-        since = max([last_restart_time, *rival_times])
+        competing_claim_times = [
+            message.time for server, message in self.competing_claims(at).items() if server != coordinator
+        ]
+        since = max([last_restart_time, *competing_claim_times])
         return any(coordinator in (message.sender, message.receiver) for message in self.time_exchanges(since, at))
 
-    def rivals(self, at: float) -> dict[str, Message]:
+    def competing_claims(self, at: float) -> dict[str, Message]:
         """Return the servers whose own last announcement names themselves, if there are several."""
-        last_announcements = {
-            naming.message.sender: naming for naming in self.announcements if naming.message.time < at
-        }
+        last_announcements = {claim.message.sender: claim for claim in self.announcements if claim.message.time < at}
         self_announcements = {
-            server: naming.message for server, naming in last_announcements.items() if naming.server == server
+            server: claim.message for server, claim in last_announcements.items() if claim.server == server
         }
         return self_announcements if len(self_announcements) > 1 else {}
 
-    def hit_coordinator(self, outage: Outage) -> bool:
+    def killed_coordinator(self, outage: Outage) -> bool:
         """Whether the check killed a server that the others took for the coordinator."""
-        was_contested = self.rivals(outage.since) or (self.rivals(NEVER) and not self.successor(outage))
+        was_contested = self.competing_claims(outage.since) or (
+            self.competing_claims(NEVER) and not self.successor(outage)
+        )
         is_accepted = self.is_coordinated(outage.since) or not was_contested
         return self.coordinator(outage.since) == outage.name and is_accepted
 
-    def successor(self, outage: Outage) -> Naming | None:
+    def successor(self, outage: Outage) -> CoordinatorClaim | None:
         """Return the first sign that a survivor has become the coordinator."""
         survivors = self.survivors_of(outage)
-        outage_namings = [naming for naming in self.namings if outage.since < naming.message.time < outage.until]
-        namings = [naming for naming in self.announcements if naming in outage_namings] or outage_namings
-        if namings and namings[-1].server in survivors:
-            return next(naming for naming in namings if naming.server == namings[-1].server)
+        outage_claims = [claim for claim in self.coordinator_claims if outage.since < claim.message.time < outage.until]
+        claims = [claim for claim in self.announcements if claim in outage_claims] or outage_claims
+        if claims and claims[-1].server in survivors:
+            return next(claim for claim in claims if claim.server == claims[-1].server)
         # Servers that exchanged the time before the death show nothing by going on with it.
         earlier_routes = {
             (message.sender, message.receiver)
@@ -376,22 +384,22 @@ class Facts(Requests):
         }
         new_exchanges = [
             message
-            for message in self.time_exchanges(outage.died, outage.until)
+            for message in self.time_exchanges(outage.died_at, outage.until)
             if (message.sender, message.receiver) not in earlier_routes
         ]
-        return Naming(new_exchanges[0], new_exchanges[0].receiver) if len(new_exchanges) > 1 else None
+        return CoordinatorClaim(new_exchanges[0], new_exchanges[0].receiver) if len(new_exchanges) > 1 else None
 
     @cached_property
-    def kills(self) -> list[Outage]:
+    def kill_outages(self) -> list[Outage]:
         """The outages after which the server was started again, or is still to be."""
-        kill_times = {action.time for action in self.record.acts if action.what == "kill"}
+        kill_times = {action.time for action in self.record.actions if action.kind == "kill"}
         return [outage for outage in self.outages if outage.since in kill_times]
 
     @cached_property
-    def election(self) -> Outage | None:
+    def election_outage(self) -> Outage | None:
         """The outage by which the election is judged: one that hit a coordinator at work, if there is any."""
         coordinator_outages = [
-            outage for outage in self.kills if self.survivors_of(outage) and self.hit_coordinator(outage)
+            outage for outage in self.kill_outages if self.survivors_of(outage) and self.killed_coordinator(outage)
         ]
         return max(
             coordinator_outages,
@@ -399,6 +407,6 @@ class Facts(Requests):
             default=None,
         )
 
-    def visits(self) -> list[Message]:
+    def checker_requests(self) -> list[Message]:
         """Return the check's own requests."""
-        return [message for message in self.direct if message.sender == VISITOR]
+        return [message for message in self.direct_messages if message.sender == VISITOR]

@@ -9,7 +9,7 @@ import zlib
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 
-from coreto.tools.check.system.record import Look, Member, Stored
+from coreto.tools.check.system.record import DiskScan, ProjectContainer, StoredFile
 from coreto.tools.check.system.traffic import MARK
 
 FILES_MAX = 2_000
@@ -17,14 +17,14 @@ UNPACKED_BYTES_MAX = 64 << 20
 OPAQUE_RATIO = 0.9
 OPAQUE_BYTES = 64
 """A file of `OPAQUE_BYTES` or more that cannot be compressed below `OPAQUE_RATIO` is compressed or encrypted."""
-LITTER = re.compile(
+TOOLCHAIN_FILES = re.compile(
     r"/(node_modules|__pycache__|\.git|\.npm|\.cache|\.m2|\.gradle|\.dotnet|hsperfdata_\w+|site-packages|go-build\w*)(/|$)"
     r"|^/(proc|sys|dev|run|etc|usr/lib|usr/local/lib)/|\.(pyc|class|jar|so|dll|node)$"
 )
 """What interpreters and package managers write."""
 
 _GZIP_MAGIC = b"\x1f\x8b"
-_PACKED = (
+_COMPRESSED_MAGICS = (
     _GZIP_MAGIC,
     b"PK\x03\x04",  # zip
     b"\x28\xb5\x2f\xfd",  # Zstandard
@@ -40,21 +40,23 @@ _BASE_64 = re.compile(rb"[A-Za-z0-9+/]{12,}")
 _HEX = re.compile(rb"(?:[0-9a-fA-F]{2}){6,}")
 
 
-def look(
-    member: Member, files: Mapping[str, bytes], search_texts: Collection[str], time: float, *, is_whole: bool
-) -> Look:
+def scan_files(
+    member: ProjectContainer, files: Mapping[str, bytes], search_texts: Collection[str], time: float, *, is_whole: bool
+) -> DiskScan:
     """Return which marks, and which of the `search_texts` texts, are in each file. `is_whole`: no file was left out."""
-    paths = [path for path in files if not LITTER.search(path)]
+    paths = [path for path in files if not TOOLCHAIN_FILES.search(path)]
     spellings_by_text = {
         text: {text.encode("utf-8", "replace").lower(), json.dumps(text)[1:-1].encode().lower()}
         for text in search_texts
     }
-    stored_files = tuple(_stored(member, path, files[path], spellings_by_text) for path in paths[:FILES_MAX])
-    return Look(time, member.name, stored_files, is_whole and len(paths) <= FILES_MAX)
+    stored_files = tuple(_scan_file(member, path, files[path], spellings_by_text) for path in paths[:FILES_MAX])
+    return DiskScan(time, member.name, stored_files, is_whole and len(paths) <= FILES_MAX)
 
 
-def _stored(member: Member, path: str, raw: bytes, spellings_by_text: Mapping[str, set[bytes]]) -> Stored:
-    content = b"\n".join([path.encode("utf-8", "replace"), *_readings(raw)])
+def _scan_file(
+    member: ProjectContainer, path: str, raw: bytes, spellings_by_text: Mapping[str, set[bytes]]
+) -> StoredFile:
+    content = b"\n".join([path.encode("utf-8", "replace"), *_decodings(raw)])
     lowercase_content = content.lower()
     found_texts = {mark.decode() for mark in _MARK.findall(lowercase_content)}
     found_texts |= {
@@ -64,14 +66,14 @@ def _stored(member: Member, path: str, raw: bytes, spellings_by_text: Mapping[st
     }
     sample = raw[: 1 << 16]
     is_dense = len(sample) >= OPAQUE_BYTES and len(zlib.compress(sample, 1)) > OPAQUE_RATIO * len(sample)
-    is_opaque = raw.startswith(_PACKED) or (is_dense and not _is_text(sample))
+    is_opaque = raw.startswith(_COMPRESSED_MAGICS) or (is_dense and not _is_text(sample))
     mount_points = [point for point in member.mounts if f"{path}/".startswith(f"{point.rstrip('/')}/")]
     mount_point = max(mount_points, key=len, default=None)
     if mount_point is None:
         location = f"{member.name}:{path}"
     else:
         location = member.mounts[mount_point] + path[len(mount_point.rstrip("/")) :]
-    return Stored(
+    return StoredFile(
         path,
         location,
         zlib.crc32(raw),
@@ -92,7 +94,7 @@ def _is_torn(raw: bytes) -> bool:
     return text[:1] in b"{[" and opening_brackets > closing_brackets
 
 
-def _readings(raw: bytes) -> list[bytes]:
+def _decodings(raw: bytes) -> list[bytes]:
     """Return the bytes, and what they contain as UTF-16, gzip, Base64 or hexadecimal digits."""
     if raw.startswith(_GZIP_MAGIC):
         raw = _gunzipped(raw)

@@ -33,15 +33,17 @@ def intervals_of(facts: Facts, server: str, messages: Sequence[Message], span: t
     since, until = span
     times = [message.time for message in messages if since < message.time < until]
     seconds = [after - before for before, after in pairwise(times)]
-    publications = facts.gaps(server, messages, span, only_publications=bool(facts.calls_for("publish")))
-    checker_request_times = [request.time for request in facts.visits()]
+    publications = facts.request_counts_between(
+        server, messages, span, only_publications=bool(facts.calls_for("publish"))
+    )
+    checker_request_times = [request.time for request in facts.checker_requests()]
     quiet_flags = [
         not any(before < time < after for time in checker_request_times) for before, after in pairwise(times)
     ]
-    return list(map(Interval, seconds, facts.gaps(server, messages, span), publications, quiet_flags))
+    return list(map(Interval, seconds, facts.request_counts_between(server, messages, span), publications, quiet_flags))
 
 
-def regular(intervals: Sequence[Interval]) -> list[Interval]:
+def regular_intervals(intervals: Sequence[Interval]) -> list[Interval]:
     """Return the intervals with the usual number of requests, if there is such a number. A thread may send late."""
     counts = [interval.requests for interval in intervals if interval.requests]
     usual_intervals = [

@@ -28,24 +28,24 @@ def mark(number: int) -> str:
     return f"qz{number % MARKS_MAX:04d}"
 
 
-def as_text(number: int, model: str) -> str:
+def marked_text(number: int, model: str) -> str:
     return mark(number).ljust(min(len(model), TEXT_LETTERS_MAX), "x")
 
 
-def as_name(number: int, model: str) -> str:
+def marked_name(number: int, model: str) -> str:
     """Return a mark with the leading signs of `model`: a server may demand one in front of a name, such as `#`."""
     signs = _SIGNS.match(model)
     return (signs[0] if signs else "") + mark(number)
 
 
-def repeated(request: Message, number: int, now: float, changes: Mapping[Path, object]) -> list[bytes]:
+def repeated_request(request: Message, number: int, now: float, changes: Mapping[Path, object]) -> list[bytes]:
     """Return the frames of a request as its sender might send it again at `now`, with other values in some fields. A
     field that the format cannot change stays as it is."""
     fresh_values: dict[Path, object] = {}
     for path, value in request.content.fields.items():
         # A session or a token must stay as the server knows it.
         if isinstance(value, str) and is_identifier(value) and not (path and says("session", path[-1])):
-            fresh_values[path] = _identifier(value, number)
+            fresh_values[path] = _fresh_identifier(value, number)
     for leaf in request.content.times:
         if not leaf.is_listed and (timestamp := later_time(leaf.value, request.time, now - request.time)) is not None:
             fresh_values[leaf.path] = timestamp
@@ -57,11 +57,11 @@ def repeated(request: Message, number: int, now: float, changes: Mapping[Path, o
         frame_index = int(path[0][1:]) - len(parts) if is_leading else -1
         path_in_frame = path[1:] if is_leading else path
         with suppress(UnreplaceableError):
-            frames[frame_index] = _replaced(frames[frame_index], parts[frame_index], path_in_frame, value)
+            frames[frame_index] = _with_field_replaced(frames[frame_index], parts[frame_index], path_in_frame, value)
     return frames
 
 
-def _replaced(frame: bytes, part: Payload, path: Path, value: object) -> bytes:
+def _with_field_replaced(frame: bytes, part: Payload, path: Path, value: object) -> bytes:
     if part.codec is None:
         return frame
     if isinstance(part.value, str) and fields_of(part) != part.value:  # a string with fields, or with a number
@@ -71,7 +71,7 @@ def _replaced(frame: bytes, part: Payload, path: Path, value: object) -> bytes:
     return part.codec.replace(frame, path, value)
 
 
-def _identifier(old: str, number: int) -> str:
+def _fresh_identifier(old: str, number: int) -> str:
     """Change the first eight digits, which hold neither the version nor the variant of a UUID."""
     return hashlib.sha256(f"{old}{number}".encode()).hexdigest()[:8] + old[8:]
 

@@ -12,12 +12,12 @@ from coreto.tools.check.system.facts import Facts
 from coreto.tools.compose.plan import VISITOR
 
 
-class Scope(NamedTuple):
+class MessageScope(NamedTuple):
     """All messages of a group's programs, by what the assignment says about them."""
 
     demanded: list[Message]
     """The demand clearly covers these, so one that breaks it is `wrong`."""
-    further: list[Message]
+    ambiguous: list[Message]
     """The assignment can be read in two ways for these, so one that breaks the demand only `differs`. Examples are
     replication, whose format is free, what a broker writes itself, and messages that the assignment does not name."""
     signals: list[Message]
@@ -26,14 +26,14 @@ class Scope(NamedTuple):
 
 
 def relays_of(facts: Facts) -> set[str]:
-    return {*facts.having("broker"), *facts.having("proxy")}
+    return {*facts.hosts_with_role("broker"), *facts.hosts_with_role("proxy")}
 
 
-def scope_of(facts: Facts, demanded: list[Message]) -> Scope:
+def scope_of(facts: Facts, demanded: list[Message]) -> MessageScope:
     demanded_numbers = {message.number for message in demanded}
     relays = relays_of(facts)
-    scope = Scope(demanded, further=[], signals=[])
-    for message in facts.recorded:
+    scope = MessageScope(demanded, ambiguous=[], signals=[])
+    for message in facts.all_messages:
         if message.number in demanded_numbers or message.wire.origin is not None or message.sender == VISITOR:
             continue
         stays_at_relay = message.receiver in relays and message.pattern != "publication" and not message.wire.passed
@@ -41,5 +41,5 @@ def scope_of(facts: Facts, demanded: list[Message]) -> Scope:
         if (message.sender in relays or stays_at_relay) and not has_fields:
             scope.signals.append(message)
         else:
-            scope.further.append(message)
+            scope.ambiguous.append(message)
     return scope

@@ -23,7 +23,7 @@ _STATUS = re.compile(r"(?:[^\W\d]|[.-]){1,30}|\d{1,3}")
 """A word or a code. A word with digits is a name or an identifier."""
 
 
-class Reply(NamedTuple):
+class ReplyStatus(NamedTuple):
     """The status of a reply."""
 
     name: str
@@ -37,7 +37,7 @@ class ReplyRow(NamedTuple):
     is_guess: bool = False
 
 
-def read_reply(request: Message, reply: Message, meaning: Meaning) -> Reply:
+def read_reply(request: Message, reply: Message, meaning: Meaning) -> ReplyStatus:
     """Return the status of a reply. Without a known field, that is what the reply has beyond its request, its sender,
     its list and the time."""
     known_words = {*request.content.tokens, *meaning.server_names()}
@@ -49,23 +49,25 @@ def read_reply(request: Message, reply: Message, meaning: Meaning) -> Reply:
         status_words = [
             word for word in re.findall(r"[\w=-]+", status.word) if word not in known_words and not MARK.search(word)
         ]
-        return Reply((" ".join(status_words) or status.word)[:WORD_MAX], status.is_success)
+        return ReplyStatus((" ".join(status_words) or status.word)[:WORD_MAX], status.is_success)
     return _unnamed_status([leaf for leaf in leaves if str(leaf.value) not in known_words])
 
 
-def _unnamed_status(leaves: Sequence[Leaf]) -> Reply:
+def _unnamed_status(leaves: Sequence[Leaf]) -> ReplyStatus:
     status_words = [str(leaf.value) for leaf in leaves if isinstance(leaf.value, str) and _STATUS.fullmatch(leaf.value)]
     if successes := [word for word in status_words if says("success", word)]:
-        return Reply(successes[0], True)
+        return ReplyStatus(successes[0], True)
     status_words += [f"{leaf.key}=true" for leaf in leaves if leaf.value is True]
-    return Reply(" ".join(sorted(status_words))[:WORD_MAX] or NO_STATUS, None)
+    return ReplyStatus(" ".join(sorted(status_words))[:WORD_MAX] or NO_STATUS, None)
 
 
-def reply_rows(cases: Sequence[tuple[str, Reply, bool]], corrections: Mapping[str, Outcome]) -> dict[str, ReplyRow]:
+def reply_rows(
+    cases: Sequence[tuple[str, ReplyStatus, bool]], corrections: Mapping[str, Outcome]
+) -> dict[str, ReplyRow]:
     """Return what each status means. `cases` has the purpose of each request, the status of its reply, and whether the
     request took effect."""
     effective_statuses = {reply.name for _purpose, reply, took_effect in cases if took_effect}
-    by_purpose: dict[str, set[Reply]] = defaultdict(set)
+    by_purpose: dict[str, set[ReplyStatus]] = defaultdict(set)
     for purpose, reply, _took_effect in cases:
         by_purpose[purpose].add(reply)
     rows = {}
@@ -77,11 +79,13 @@ def reply_rows(cases: Sequence[tuple[str, Reply, bool]], corrections: Mapping[st
         elif reply.says_success is False:
             rows[reply.name] = ReplyRow("refusal")
         else:
-            rows[reply.name] = _by_contrast(reply, list(by_purpose.values()), effective_statuses)
+            rows[reply.name] = _row_by_contrast(reply, list(by_purpose.values()), effective_statuses)
     return rows
 
 
-def _by_contrast(reply: Reply, replies_by_purpose: list[set[Reply]], effective_statuses: set[str]) -> ReplyRow:
+def _row_by_contrast(
+    reply: ReplyStatus, replies_by_purpose: list[set[ReplyStatus]], effective_statuses: set[str]
+) -> ReplyRow:
     """An unknown status is doubtful if the same requests also get another, or the system has one word for success."""
     other_replies = set().union(*(replies for replies in replies_by_purpose if reply in replies)) - {reply}
     if any(other.name in effective_statuses or other.says_success for other in other_replies):

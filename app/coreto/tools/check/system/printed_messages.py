@@ -14,7 +14,7 @@ from typing import NamedTuple
 from coreto.tools.capture.meaning.content import Message
 from coreto.tools.check.system.facts import Facts
 from coreto.tools.check.system.record import LINES_MAX
-from coreto.tools.check.system.requests import Call, Served
+from coreto.tools.check.system.requests import ClientCall, ServedCall
 from coreto.tools.check.system.traffic import MARK, marks_in
 from coreto.tools.compose.logs import LEFT_OUT
 
@@ -31,25 +31,25 @@ _WHOLE_NUMBER = re.compile(r"(?<!\d)(?<!\d[.:])(\d+)(?:\.0)?(?!\d|[.:]\d)")
 """No part of a time of day, or of a decimal fraction."""
 
 
-class Printed(NamedTuple):
+class Printout(NamedTuple):
     """The messages of one kind that a program should have printed."""
 
     name: str
-    shown: list[Message]
+    in_log: list[Message]
     missing: list[Message]
     """Those that have had their time, and are not in its log."""
     waiting: list[Message]
 
 
-def is_whole(facts: Facts, name: str) -> bool:
+def has_complete_log(facts: Facts, name: str) -> bool:
     """Whether the record has every line that a container printed."""
-    return facts.lines < LINES_MAX and not any(LEFT_OUT.match(entry.text) for entry in facts.log(name))
+    return facts.log_line_count < LINES_MAX and not any(LEFT_OUT.match(entry.text) for entry in facts.log(name))
 
 
-def publications(facts: Facts, name: str) -> Printed:
+def printed_publications(facts: Facts, name: str) -> Printout:
     """Judge the check's messages that reached a bot. It may leave out its own user's, which these can seem to be."""
     printed_marks = {mark for entry in facts.log(name) for mark in MARK.findall(entry.text)}
-    deliveries = _delivered(facts, name).items()
+    deliveries = _deliveries_by_call(facts, name).items()
     user = facts.user_of(name)
     printed_messages = [message for call, message in deliveries if call.mark in printed_marks]
     unprinted_messages = [
@@ -59,14 +59,14 @@ def publications(facts: Facts, name: str) -> Printed:
         deadline = printed_messages[-1].time
         waiting = []
     else:
-        _run_start, run_end = _life_of(facts, name, facts.now)
+        _run_start, run_end = _run_span(facts, name, facts.now)
         deadline = run_end - PRINT_SECONDS
         waiting = [message for message in unprinted_messages if message.time >= deadline]
     missing = [message for message in unprinted_messages if message.time < deadline]
-    return Printed(name, printed_messages, missing, waiting)
+    return Printout(name, printed_messages, missing, waiting)
 
 
-def _delivered(facts: Facts, name: str) -> dict[Call, Message]:
+def _deliveries_by_call(facts: Facts, name: str) -> dict[ClientCall, Message]:
     topics = {message.wire.topic for message in facts.subscriptions if message.sender == name}
     calls_by_mark = {call.mark: call for call in facts.calls_for("publish") if call.mark}
     deliveries = {}
@@ -79,26 +79,27 @@ def _delivered(facts: Facts, name: str) -> dict[Call, Message]:
     return deliveries
 
 
-def exchanges(facts: Facts) -> Iterator[Printed]:
+def printed_exchanges(facts: Facts) -> Iterator[Printout]:
     """Judge each kind of request that a bot sent or a server received, and the lists that it got or gave in reply."""
     calls_by_program = {
-        bot: [Served(call, call.request, call.reply) for call in calls if call.reply]
+        bot: [ServedCall(call, call.request, call.reply) for call in calls if call.reply]
         for bot, calls in facts.bots.items()
     }
-    calls_by_program |= {server: facts.answered(server) for server in facts.servers}
+    calls_by_program |= {server: facts.answered_calls(server) for server in facts.servers}
     for name, served_calls in calls_by_program.items():
         for purpose in ("login", "create", "publish"):
             texts_by_request = {
-                served.request: _plain({served.call.user, served.call.channel, served.call.text})
+                served.request: _search_texts({served.call.user, served.call.channel, served.call.text})
                 for served in served_calls
                 if served.call.purpose == purpose
             }
-            yield _printed(facts, name, texts_by_request, together=False)
-        yield _printed(facts, name, _lists(facts, name, served_calls), together=True)
+            yield _printout(facts, name, texts_by_request, together=False)
+        yield _printout(facts, name, _channel_lists(facts, name, served_calls), together=True)
 
 
 def handled_by(facts: Facts, name: str) -> list[Message]:
-    """Return what a program sent or received, except the publications that reach a bot: `publications` has those."""
+    """Return what a program sent or received, except the publications that reach a bot: `printed_publications` has
+    those."""
     is_bot = name in facts.bots
     return [
         message
@@ -107,37 +108,37 @@ def handled_by(facts: Facts, name: str) -> list[Message]:
     ]
 
 
-def clock_values(facts: Facts) -> Iterator[Printed]:
+def printed_clock_values(facts: Facts) -> Iterator[Printout]:
     """Judge each kind of message that a bot or a server sent or received, by its logical clock. Every message has
     another value, and a number looks the same however it is printed."""
     for name in (*facts.bots, *facts.servers):
-        if not is_whole(facts, name):
+        if not has_complete_log(facts, name):
             continue
         log = facts.log(name)
         numbers = {number for entry in log for number in _WHOLE_NUMBER.findall(entry.text)}
         times = [entry.time for entry in log]
-        printouts_by_kind: dict[object, Printed] = {}
+        printouts_by_kind: dict[object, Printout] = {}
         for message in handled_by(facts, name):
             if (clock := facts.clock_of(message)) is None:
                 continue
             kind = message.sender == name, message.pattern, facts.meaning.shape(message.wire)
-            printout = printouts_by_kind.setdefault(kind, Printed(name, [], [], []))
+            printout = printouts_by_kind.setdefault(kind, Printout(name, [], [], []))
             if str(clock) in numbers:
-                printout.shown.append(message)
+                printout.in_log.append(message)
                 continue
-            _run_start, run_end = _life_of(facts, name, message.time)
+            _run_start, run_end = _run_span(facts, name, message.time)
             if bisect(times, message.time + LAG_SECONDS) < bisect(times, run_end):
                 printout.missing.append(message)  # a later line has come out, so this one waits in no buffer
         yield from printouts_by_kind.values()
 
 
-def _lists(facts: Facts, name: str, served_calls: list[Served]) -> dict[Message, frozenset[str]]:
+def _channel_lists(facts: Facts, name: str, served_calls: list[ServedCall]) -> dict[Message, frozenset[str]]:
     """Return the replies with a list of channels, each with the names to look for in the log.
 
     Other lines have the names of channels too, but hardly those of the check's next to all others. But the check's
     channels may make a list too long to be printed, so a list that was printed before they came is enough."""
     lists = {
-        served_call.reply: _plain(facts.listed(served_call.call))
+        served_call.reply: _search_texts(facts.listed_names(served_call.call))
         for served_call in served_calls
         if served_call.reply and served_call.call.purpose == "list"
     }
@@ -145,24 +146,24 @@ def _lists(facts: Facts, name: str, served_calls: list[Served]) -> dict[Message,
     for reply, names in lists.items():
         if reply not in marked_lists and len(names) > 1:
             lines = (entry.text for entry in facts.log(name) if abs(entry.time - reply.time) < LAG_SECONDS)
-            if any(_has(line.lower(), names, together=False) for line in lines):
+            if any(_contains_all(line.lower(), names, together=False) for line in lines):
                 return {reply: names}
     return marked_lists or lists
 
 
-def _printed(facts: Facts, name: str, texts_by_message: dict[Message, frozenset[str]], *, together: bool) -> Printed:
+def _printout(facts: Facts, name: str, texts_by_message: dict[Message, frozenset[str]], *, together: bool) -> Printout:
     """Sort messages by whether the log has the texts that show that they were printed."""
     log = facts.log(name)
     messages = [message for message, texts in texts_by_message.items() if texts][:CASES_MAX]
     output = "\n".join(entry.text for entry in log).lower()
     distinct_texts = {texts_by_message[message] for message in messages}
-    printed_texts = {texts for texts in distinct_texts if _has(output, texts, together=together)}
-    printout = Printed(name, [], [], [])
+    printed_texts = {texts for texts in distinct_texts if _contains_all(output, texts, together=together)}
+    printout = Printout(name, [], [], [])
     for message in messages:
         if texts_by_message[message] in printed_texts:
-            printout.shown.append(message)
+            printout.in_log.append(message)
             continue
-        run_start, run_end = _life_of(facts, name, message.time)
+        run_start, run_end = _run_span(facts, name, message.time)
         last_line_time = max((entry.time for entry in log if run_start <= entry.time <= run_end), default=0.0)
         if message.time < last_line_time - LAG_SECONDS or (
             not printed_texts and message.time < run_end - PRINT_SECONDS
@@ -173,7 +174,7 @@ def _printed(facts: Facts, name: str, texts_by_message: dict[Message, frozenset[
     return printout
 
 
-def _has(output: str, texts: frozenset[str], *, together: bool) -> bool:
+def _contains_all(output: str, texts: frozenset[str], *, together: bool) -> bool:
     """Whether the output has all texts. With `together`, they must be near each other, as in one printed list."""
     if not together:
         return all(text in output for text in texts)
@@ -183,18 +184,18 @@ def _has(output: str, texts: frozenset[str], *, together: bool) -> bool:
     return any(all(text in output[max(offset - reach, 0) : offset + reach] for text in texts) for offset in offsets)
 
 
-def _plain(texts: set[str]) -> frozenset[str]:
+def _search_texts(texts: set[str]) -> frozenset[str]:
     """Return what shows that these texts were printed."""
     runs = [max(_PLAIN.findall(text), key=len, default="").strip().lower()[:30] for text in texts]
     return frozenset(run for run in runs if len(run) > 1)
 
 
-def _life_of(facts: Facts, name: str, time: float) -> tuple[float, float]:
+def _run_span(facts: Facts, name: str, time: float) -> tuple[float, float]:
     """Return when the run of a container began and ended in which something happened."""
     run_start = max(
         (outage.until for outage in facts.outages if outage.name == name and outage.until <= time), default=0.0
     )
-    ends = [outage.died for outage in facts.outages if outage.name == name and outage.died >= time]
+    ends = [outage.died_at for outage in facts.outages if outage.name == name and outage.died_at >= time]
     if name in facts.servers:
-        ends.append(facts.time_of("stop"))
+        ends.append(facts.time_of_first("stop"))
     return run_start, min([*ends, facts.now])

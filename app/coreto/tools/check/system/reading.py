@@ -45,7 +45,7 @@ Basis = Literal["shown", "guessed", "unknown", "group", "teacher"]
 """Where a row's meaning comes from: the traffic has shown it, it is a guess, or the group or the teacher gave it."""
 
 
-class Row(NamedTuple):
+class MeaningRow(NamedTuple):
     """A kind of message, a status of replies, the field of the logical clock, or the role of a container."""
 
     key: str
@@ -56,11 +56,11 @@ class Row(NamedTuple):
     choices: tuple[str, ...]
 
 
-def reading_of(facts: Facts) -> list[Row]:
-    return [*_kinds(facts), *_replies(facts), *_clock(facts), *_roles(facts)]
+def reading_of(facts: Facts) -> list[MeaningRow]:
+    return [*_kind_rows(facts), *_reply_rows(facts), *_clock_rows(facts), *_role_rows(facts)]
 
 
-def unmatched_corrections(facts: Facts, reading: Sequence[Row]) -> tuple[str, ...]:
+def unmatched_corrections(facts: Facts, reading: Sequence[MeaningRow]) -> tuple[str, ...]:
     """Return the keys of corrections for which there is no row, or whose meaning their row cannot have."""
     choices = {f"kinds/{facts.meaning.kind(row.messages[0].wire)}": get_args(Act) for row in reading if row.messages}
     choices |= {f"roles/{host.address}": get_args(Role) for host in facts.hosts.values()}
@@ -76,10 +76,10 @@ def unmatched_corrections(facts: Facts, reading: Sequence[Row]) -> tuple[str, ..
 def correction_line(key: str, meaning: object) -> str:
     """Return the line of `[tap]` that gives a row this meaning."""
     setting, _slash, name = key.partition("/")
-    return f"{setting}{'.' + quoted(name) if name else ''} = {quoted(meaning)}"
+    return f"{setting}{'.' + toml_quoted(name) if name else ''} = {toml_quoted(meaning)}"
 
 
-def quoted(value: object) -> str:
+def toml_quoted(value: object) -> str:
     """Return a value as TOML that reads back exactly, whatever an editor does to quotes and invisible characters."""
     text = json.dumps(value, ensure_ascii=False)
     return "".join(
@@ -88,7 +88,7 @@ def quoted(value: object) -> str:
     )
 
 
-def _kinds(facts: Facts) -> Iterator[Row]:
+def _kind_rows(facts: Facts) -> Iterator[MeaningRow]:
     messages_by_kind: dict[tuple[str, str], list[Message]] = defaultdict(list)
     other_publications = [
         publication
@@ -107,9 +107,9 @@ def _kinds(facts: Facts) -> Iterator[Row]:
             purpose = Counter(map(facts.purpose, messages)).most_common(1)[0][0]
             group_messages = [message for message in messages if message.author != VISITOR] or messages
             basis = "group" if name in facts.corrections.kinds else _basis(facts, purpose, group_messages)
-            yield Row(f"kinds/{name}", purpose, basis, group_messages, CHOICES[lane])
+            yield MeaningRow(f"kinds/{name}", purpose, basis, group_messages, CHOICES[lane])
     if facts.posts:
-        yield Row("kinds/post", "post", "shown", facts.posts, ())
+        yield MeaningRow("kinds/post", "post", "shown", facts.posts, ())
 
 
 def _basis(facts: Facts, purpose: str, messages: Sequence[Message]) -> Basis:
@@ -126,7 +126,7 @@ def _basis(facts: Facts, purpose: str, messages: Sequence[Message]) -> Basis:
     return "shown" if is_shown else "guessed"
 
 
-def _replies(facts: Facts) -> Iterator[Row]:
+def _reply_rows(facts: Facts) -> Iterator[MeaningRow]:
     replies: dict[str, list[Message]] = defaultdict(list)
     for call in facts.calls:
         if call.status and call.reply:
@@ -135,17 +135,19 @@ def _replies(facts: Facts) -> Iterator[Row]:
         basis: Basis = "guessed" if row.is_guess else "shown"
         if name in facts.corrections.replies:
             basis = "group"
-        yield Row(f"replies/{name}", row.outcome, basis, replies[name], get_args(Outcome))
+        yield MeaningRow(f"replies/{name}", row.outcome, basis, replies[name], get_args(Outcome))
 
 
-def _clock(facts: Facts) -> Iterator[Row]:
+def _clock_rows(facts: Facts) -> Iterator[MeaningRow]:
     if "clock-field" not in facts.edition.demands:
         return
     field_by_message = {}
-    for message in facts.clocked:
+    for message in facts.clocked_messages:
         if leaf := facts.meaning.clock(message.wire):
             field_by_message[message] = ".".join(leaf.path)
-    numeric_fields = sorted({".".join(leaf.path) for message in facts.clocked for leaf in message.content.counters})
+    numeric_fields = sorted(
+        {".".join(leaf.path) for message in facts.clocked_messages for leaf in message.content.counters}
+    )
     usual_field = Counter(field_by_message.values() or [""]).most_common(1)[0][0]
     basis: Basis
     if facts.corrections.lamport is not None:
@@ -154,15 +156,15 @@ def _clock(facts: Facts) -> Iterator[Row]:
         basis = "unknown"
     else:
         basis = "guessed" if is_clock_guessed(facts) else "shown"
-    yield Row("lamport/", usual_field, basis, list(field_by_message), (*numeric_fields, ""))
+    yield MeaningRow("lamport/", usual_field, basis, list(field_by_message), (*numeric_fields, ""))
 
 
-def _roles(facts: Facts) -> Iterator[Row]:
+def _role_rows(facts: Facts) -> Iterator[MeaningRow]:
     for name, host in facts.hosts.items():
         basis: Basis = "unknown" if host.role == "unknown" else "shown"
         if name in facts.corrections.roles:
             basis = "group"
-        yield Row(f"roles/{name}", host.role, basis, (), get_args(Role))
+        yield MeaningRow(f"roles/{name}", host.role, basis, (), get_args(Role))
 
 
 # The behaviour that confirms what the name of a request suggests.
@@ -198,7 +200,7 @@ def _names_its_sender(facts: Facts, messages: Sequence[Message]) -> bool:
     return all(message.sender in facts.meaning.servers_in(message.wire) for message in messages)
 
 
-def _is_sign_of_life(facts: Facts, messages: Sequence[Message]) -> bool:
+def _is_heartbeat(facts: Facts, messages: Sequence[Message]) -> bool:
     goes_to_reference = messages[0].receiver == facts.reference
     return _recurs(facts, messages) or (goes_to_reference and _names_its_sender(facts, messages))
 
@@ -214,8 +216,8 @@ def _recurs(facts: Facts, messages: Sequence[Message]) -> bool:
 
 def _follows_a_change(facts: Facts, messages: Sequence[Message]) -> bool:
     """Whether it is sent when a server has died or started, or is followed by an announcement."""
-    start_times = [requests[0].time for requests in facts.to_reference.values() if requests]
-    spans = [(outage.since, outage.until + START_SECONDS) for outage in facts.kills]
+    start_times = [requests[0].time for requests in facts.requests_to_reference.values() if requests]
+    spans = [(outage.since, outage.until + START_SECONDS) for outage in facts.kill_outages]
     spans += [(time, time + START_SECONDS) for time in start_times]
     spans += [(naming.message.time - START_SECONDS / 2, naming.message.time) for naming in facts.announcements]
     count_in_spans = sum(any(since < message.time < until for since, until in spans) for message in messages)
@@ -247,8 +249,8 @@ _CONFIRMATIONS: dict[tuple[str, str], Callable[[Facts, Sequence[Message]], bool]
     ("publish", "named"): _has_channel_and_text,
     ("direct", "named"): _has_channel_and_text,
     ("rank", "named"): _gets_a_rank,
-    ("heartbeat", "named"): _is_sign_of_life,
-    ("heartbeat", "repeats"): _is_sign_of_life,
+    ("heartbeat", "named"): _is_heartbeat,
+    ("heartbeat", "repeats"): _is_heartbeat,
     ("time", "named"): _recurs,
     ("election", "named"): _calls_an_election,
     ("announcement", "named"): _announces,

@@ -27,13 +27,13 @@ LINES_MAX = 100_000
 """Recording stops at these limits. Bots that wait between their messages stay below a tenth of each."""
 RECORD_BYTES_MAX = 2 * CAPTURE_BYTES_MAX
 
-Deed = Literal["listen", "kill", "restart", "cut", "heal", "stop", "shift"]
+ActionKind = Literal["listen", "kill", "restart", "cut", "heal", "stop", "shift"]
 
 
-class Entry(msgspec.Struct, frozen=True, array_like=True):
+class TapInput(msgspec.Struct, frozen=True, array_like=True):
     """One input of the tap: captured bytes, a line of a log, the start of a container, and so on."""
 
-    what: Literal["feed", "name", "started", "logged", "exited", "killed", "tick", "fault"]
+    kind: Literal["feed", "name", "started", "logged", "exited", "killed", "tick", "fault"]
     time: float = 0.0
     name: str = ""
     text: str = ""
@@ -41,7 +41,7 @@ class Entry(msgspec.Struct, frozen=True, array_like=True):
     data: bytes = b""
 
 
-class Member(msgspec.Struct, frozen=True):
+class ProjectContainer(msgspec.Struct, frozen=True):
     """A container of the project."""
 
     name: str
@@ -51,14 +51,14 @@ class Member(msgspec.Struct, frozen=True):
     """For each writable mount point, the name of what is mounted. Two containers share what has the same name."""
 
 
-class Stored(msgspec.Struct, frozen=True):
+class StoredFile(msgspec.Struct, frozen=True):
     """A file that a server could have written."""
 
     path: str
-    place: str = msgspec.field(name="place")
+    location: str = msgspec.field(name="place")
     """Equal for two servers if, and only if, they have the same file."""
     digest: int
-    holds: frozenset[str] = msgspec.field(default=frozenset(), name="holds")
+    found_texts: frozenset[str] = msgspec.field(default=frozenset(), name="holds")
     """The marks, names and texts that were found in it."""
     is_opaque: bool = False
     """Whether it is compressed or encrypted, so that it may hold more."""
@@ -67,24 +67,24 @@ class Stored(msgspec.Struct, frozen=True):
     """Whether it is empty, or JSON that ends in the middle, as when a program is killed while it writes."""
 
 
-class Look(msgspec.Struct, frozen=True):
+class DiskScan(msgspec.Struct, frozen=True):
     """The files of one server at one time."""
 
     time: float
     server: str
-    files: tuple[Stored, ...] = ()
+    files: tuple[StoredFile, ...] = ()
     is_complete: bool = True
 
 
-def held(scans: Iterable[Look]) -> frozenset[str]:
+def texts_found_in(scans: Iterable[DiskScan]) -> frozenset[str]:
     """Return the texts that any of these scans found. One scan may catch a file half written."""
-    return frozenset[str]().union(*(file.holds for scan in scans for file in scan.files))
+    return frozenset[str]().union(*(file.found_texts for scan in scans for file in scan.files))
 
 
-class Act(msgspec.Struct, frozen=True):
+class SystemAction(msgspec.Struct, frozen=True):
     """Something that the check did."""
 
-    what: Deed = msgspec.field(name="what")
+    kind: ActionKind = msgspec.field(name="what")
     time: float
     name: str = ""
 
@@ -96,15 +96,15 @@ class Record(msgspec.Struct, kw_only=True):
     edition: Edition
     """The demands that the check was run for."""
     name: str = ""
-    members: list[Member] = []
+    members: list[ProjectContainer] = []
     protos: dict[str, bytes] = {}
     corrections: Corrections = msgspec.field(default_factory=Corrections)
     """The group's own."""
-    teacher: Corrections = msgspec.field(default_factory=Corrections, name="teacher")
+    teacher_corrections: Corrections = msgspec.field(default_factory=Corrections, name="teacher")
     """The teacher's corrections at the time of the run."""
-    entries: list[Entry] = []
-    acts: list[Act] = msgspec.field(default_factory=list, name="acts")
-    looks: list[Look] = msgspec.field(default_factory=list, name="looks")
+    entries: list[TapInput] = []
+    actions: list[SystemAction] = msgspec.field(default_factory=list, name="acts")
+    disk_scans: list[DiskScan] = msgspec.field(default_factory=list, name="looks")
     trouble: str = msgspec.field(default="", name="trouble")
     """Why the system did not run, or did not run to the end."""
     trouble_lines: list[str] = msgspec.field(default_factory=list, name="trouble_lines")
@@ -120,18 +120,18 @@ class Recording:
     def __init__(self, record: Record, sink: Sink | None = None) -> None:
         """`sink` gets the events of a journal."""
         self.record = record
-        self.corrections = record.corrections.updated(record.teacher)
+        self.corrections = record.corrections.updated(record.teacher_corrections)
         self.traffic = Traffic()
-        self.events: list[Entry] = []
+        self.events: list[TapInput] = []
         """The starts and ends of containers."""
-        self.logs: dict[str, list[Entry]] = {}
+        self.logs: dict[str, list[TapInput]] = {}
         self._cached_calls: dict[int, object] = {}
         self._cached_inference = 0
         self.now = 0.0
         """The latest time on the engine's clock, which may differ from this computer's."""
         self._sink = sink
         self._bytes = 0
-        self.lines = 0
+        self.log_line_count = 0
         with tempfile.TemporaryDirectory(prefix="coreto-protos-") as folder:
             for index, (file, text) in enumerate(record.protos.items()):
                 (Path(folder) / str(index)).mkdir()
@@ -152,7 +152,7 @@ class Recording:
         recording.finish()
         return recording
 
-    def calls(self, inference: int) -> dict[int, object]:
+    def call_cache(self, inference: int) -> dict[int, object]:
         """Return the cache in which `Requests` keeps the requests that it has interpreted. It is emptied whenever the
         tap has inferred the meaning of messages anew, which `inference` counts."""
         if self._cached_inference != inference:
@@ -167,39 +167,39 @@ class Recording:
         if self._bytes > CAPTURE_BYTES_MAX or len(self.traffic.messages) > MESSAGES_MAX:
             self.record.is_cut_short = True
         else:
-            self._add(Entry("feed", number=source, data=data))
+            self._add(TapInput("feed", number=source, data=data))
 
     def name(self, address: str, name: str) -> None:
-        self._add(Entry("name", name=name, text=address))
+        self._add(TapInput("name", name=name, text=address))
 
     def started(self, name: str, time: float) -> None:
-        self._add(Entry("started", time, name))
+        self._add(TapInput("started", time, name))
 
     def logged(self, name: str, text: str, time: float) -> None:
-        if self.lines < LINES_MAX:
-            self._add(Entry("logged", time, name, text))
+        if self.log_line_count < LINES_MAX:
+            self._add(TapInput("logged", time, name, text))
 
     def exited(self, name: str, status: int, time: float, *, killed: bool = False) -> None:
-        self._add(Entry("killed" if killed else "exited", time, name, number=status))
+        self._add(TapInput("killed" if killed else "exited", time, name, number=status))
 
     def tick(self, now: float) -> None:
-        self._add(Entry("tick", now))
+        self._add(TapInput("tick", now))
 
     def fault(self, event: object) -> None:
         if isinstance(event, FaultChanged):
-            self._add(Entry("fault", self.now, data=msgspec.json.encode(event)))
+            self._add(TapInput("fault", self.now, data=msgspec.json.encode(event)))
 
     def finish(self) -> None:
         self.tap.finish()
         self.tap.meaning.infer(is_last=True)
 
-    def _add(self, entry: Entry) -> None:
+    def _add(self, entry: TapInput) -> None:
         self.record.entries.append(entry)
         self._play(entry)
 
-    def _play(self, entry: Entry) -> None:
+    def _play(self, entry: TapInput) -> None:
         self.now = max(self.now, entry.time)
-        match entry.what:
+        match entry.kind:
             case "feed":
                 self.tap.feed(entry.data, entry.number)
             case "name":
@@ -208,12 +208,12 @@ class Recording:
                 self.events.append(entry)
                 self.tap.started(entry.name, entry.time)
             case "logged":
-                self.lines += 1
+                self.log_line_count += 1
                 self.logs.setdefault(entry.name, []).append(entry)
                 self.tap.logged(entry.name, entry.text, entry.time)
             case "exited" | "killed":
                 self.events.append(entry)
-                self.tap.exited(entry.name, entry.number, entry.time, killed=entry.what == "killed")
+                self.tap.exited(entry.name, entry.number, entry.time, killed=entry.kind == "killed")
             case "tick":
                 self.tap.tick(entry.time)
             case "fault" if self._sink is not None:

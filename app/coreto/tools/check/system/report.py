@@ -13,13 +13,13 @@ from coreto.tools.capture.corrections import NO_CORRECTIONS, Corrections
 from coreto.tools.capture.meaning.content import Message
 from coreto.tools.check.editions import PARTS_MAX, Edition
 from coreto.tools.check.rules.rule import Result, Verdict, parts_of
-from coreto.tools.check.rules.system.availability import costs
-from coreto.tools.check.rules.system.judging import conclusions, explanations, own_findings
-from coreto.tools.check.rules.system.rule import Conclusion, SystemRule, names
+from coreto.tools.check.rules.system.availability import fault_costs
+from coreto.tools.check.rules.system.judging import conclusions, explanations, findings_about_group
+from coreto.tools.check.rules.system.rule import Conclusion, SystemRule, name_list
 from coreto.tools.check.system.facts import Facts
-from coreto.tools.check.system.reading import Basis, Row, correction_line, reading_of, unmatched_corrections
+from coreto.tools.check.system.reading import Basis, MeaningRow, correction_line, reading_of, unmatched_corrections
 from coreto.tools.check.system.record import Record, Recording
-from coreto.tools.check.system.stops import Stop, stops_in
+from coreto.tools.check.system.stops import UnplannedStop, stops_in
 from coreto.wire.names import printable
 
 CONTENT_MAX = 300
@@ -30,7 +30,7 @@ FINDINGS_SHOWN = 3
 ALL_FINDINGS_SHOWN = 30
 ROWS_MAX = 120
 
-_ACTS = {
+_ACTION_TEXTS = {
     "kill": N_("{name} is killed"),
     "restart": N_("{name} is restarted"),
     "cut": N_("{name} is cut off"),
@@ -40,7 +40,7 @@ _ACTS = {
 }
 
 
-class Exhibit(msgspec.Struct, frozen=True):
+class EvidenceMessage(msgspec.Struct, frozen=True):
     """A message that a report shows as evidence."""
 
     time: float
@@ -55,7 +55,7 @@ class Exhibit(msgspec.Struct, frozen=True):
 
 
 class ReadingRow(msgspec.Struct, frozen=True):
-    """A `Row` of the reading, with one of its messages."""
+    """A `MeaningRow` of the reading, with one of its messages."""
 
     key: str
     meaning: str
@@ -64,10 +64,10 @@ class ReadingRow(msgspec.Struct, frozen=True):
     senders: str
     receivers: str
     count: int
-    example: Exhibit | None
+    example: EvidenceMessage | None
 
 
-SystemVerdict = Verdict[Exhibit]
+SystemVerdict = Verdict[EvidenceMessage]
 
 
 class SystemReport(msgspec.Struct, frozen=True, kw_only=True):
@@ -83,12 +83,12 @@ class SystemReport(msgspec.Struct, frozen=True, kw_only=True):
     """The inferred role of each container."""
     events: tuple[tuple[float, str], ...] = ()
     remarks: tuple[str, ...] = ()
-    beyond: tuple[str, ...] = msgspec.field(default=(), name="beyond")
+    fault_costs: tuple[str, ...] = msgspec.field(default=(), name="beyond")
     """What the faults cost. It is in no grade."""
     messages: int = 0
     seconds: float = 0.0
     build_seconds: float = 0.0
-    stops: tuple[Stop, ...] = ()
+    stops: tuple[UnplannedStop, ...] = ()
     reading: tuple[ReadingRow, ...] = ()
     corrections: tuple[str, ...] = ()
     """The lines of `[tap]` with which the group has corrected the reading."""
@@ -115,7 +115,7 @@ def judge(
     teacher: Corrections = NO_CORRECTIONS,
 ) -> SystemReport:
     """Return the verdicts for an edition; by default, for the one that was recorded. `sink` gets the replay. `group`
-    has the corrections that the group has made since the run, and `teacher` all of the teacher's."""
+    has the corrections that the group has made since the run, and `teacher_corrections` all of the teacher's."""
     edition = edition or record.edition
     report = SystemReport(
         edition=edition.name, seconds=round(record.seconds), build_seconds=round(record.build_seconds)
@@ -125,15 +125,15 @@ def judge(
         lines = tuple(printable(line, LINE_MAX) for line in record.trouble_lines[-LINES_MAX:])
         return msgspec.structs.replace(report, trouble=record.trouble, trouble_lines=lines)
     group_corrections = record.corrections.updated(group)
-    corrected_record = msgspec.structs.replace(record, corrections=group_corrections, teacher=teacher)
+    corrected_record = msgspec.structs.replace(record, corrections=group_corrections, teacher_corrections=teacher)
     facts = Facts(Recording.replay(corrected_record, sink), edition)
     reading = [row._replace(basis="teacher") if row.key in teacher.by_row() else row for row in reading_of(facts)]
-    corrections_during_run = record.corrections.updated(record.teacher).by_row()
+    corrections_during_run = record.corrections.updated(record.teacher_corrections).by_row()
     new_meanings = {meaning for _key, meaning in facts.corrections.by_row().items() - corrections_during_run.items()}
     unmatched_keys = unmatched_corrections(facts, reading)
     uncorrected_facts = None
     if group_corrections != NO_CORRECTIONS:
-        uncorrected_record = msgspec.structs.replace(record, corrections=NO_CORRECTIONS, teacher=teacher)
+        uncorrected_record = msgspec.structs.replace(record, corrections=NO_CORRECTIONS, teacher_corrections=teacher)
         uncorrected_facts = Facts(Recording.replay(uncorrected_record), edition)
     conclusion_by_rule = conclusions(facts, reading, uncorrected_facts)
     rules = sorted(
@@ -147,7 +147,9 @@ def judge(
         verdicts=verdicts,
         reading=tuple(_reading_row(row, facts) for row in reading[:ROWS_MAX]),
         corrections=tuple(printable(correction_line(*row), LINE_MAX) for row in group_corrections.by_row().items()),
-        findings=tuple(printable(finding.text, 2 * LINE_MAX) for finding in own_findings(facts)[:ALL_FINDINGS_SHOWN]),
+        findings=tuple(
+            printable(finding.text, 2 * LINE_MAX) for finding in findings_about_group(facts)[:ALL_FINDINGS_SHOWN]
+        ),
         roles={
             member.name: facts.hosts[member.name].role if member.name in facts.hosts else "unknown"
             for member in record.members
@@ -158,7 +160,7 @@ def judge(
             *(_("The correction of {row} matches no row.", row=printable(key)) for key in unmatched_keys),
         ),
         unmatched=unmatched_keys,
-        beyond=tuple(costs(facts)),
+        fault_costs=tuple(fault_costs(facts)),
         messages=len(facts.messages),
         stops=stops_in(facts),
     )
@@ -174,17 +176,17 @@ def _after_correction(rule: SystemRule, conclusion: Conclusion, meanings: set[st
     return conclusion._replace(sentence=f"{conclusion.sentence} {advice}")
 
 
-def _reading_row(row: Row, facts: Facts) -> ReadingRow:
-    senders = names(message.author for message in row.messages)
-    receivers = names(message.receiver for message in row.messages)
-    example = _exhibit(row.messages[0], facts) if row.messages else None
+def _reading_row(row: MeaningRow, facts: Facts) -> ReadingRow:
+    senders = name_list(message.author for message in row.messages)
+    receivers = name_list(message.receiver for message in row.messages)
+    example = _evidence_message(row.messages[0], facts) if row.messages else None
     return ReadingRow(
         row.key, row.meaning, row.basis, row.choices[:ROWS_MAX], senders, receivers, len(row.messages), example
     )
 
 
 def _verdict(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> SystemVerdict:
-    exhibits = tuple(_exhibit(message, facts) for message in conclusion.messages if message is not None)
+    exhibits = tuple(_evidence_message(message, facts) for message in conclusion.messages if message is not None)
     time = exhibits[-1].time if exhibits else None
     return Verdict(
         rule=rule.number,
@@ -195,7 +197,7 @@ def _verdict(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> SystemVe
         fix=conclusion.fix,
         rows=tuple(conclusion.rows),
         cause=printable(conclusion.sentence, 3 * LINE_MAX),
-        time=time if conclusion.time is None else round(conclusion.time - facts.began, 1),
+        time=time if conclusion.time is None else round(conclusion.time - facts.start_time, 1),
         messages=exhibits,
         lines=tuple(printable(line, LINE_MAX) for line in conclusion.lines[:LINES_MAX]),
         needs=tuple(conclusion.needs),
@@ -208,15 +210,15 @@ def _findings(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> tuple[s
     return tuple(printable(text, 2 * LINE_MAX) for text in texts)[:FINDINGS_SHOWN]
 
 
-def _exhibit(message: Message, facts: Facts) -> Exhibit:
+def _evidence_message(message: Message, facts: Facts) -> EvidenceMessage:
     wire = message.wire
     try:
         content = "" if wire.format == "bytes" else json.dumps(wire.shown, ensure_ascii=False, default=_as_text)
     except (TypeError, ValueError, RecursionError):
         content = repr(wire.value)
     octets = message.body[:BYTES_SHOWN].hex(" ") + (" …" if len(message.body) > BYTES_SHOWN else "")
-    time = round(message.time - facts.began, 1)
-    return Exhibit(
+    time = round(message.time - facts.start_time, 1)
+    return EvidenceMessage(
         time, message.sender, message.receiver, printable(wire.topic), printable(content, CONTENT_MAX), octets, wire.id
     )
 
@@ -226,13 +228,13 @@ def _as_text(value: object) -> str:
 
 
 def _events(facts: Facts) -> Iterator[tuple[float, str]]:
-    for act in facts.record.acts:
-        if act.what in _ACTS:
-            kind = "kill" if act.what == "stop" and act.name else act.what
-            yield round(act.time - facts.began, 1), _(_ACTS[kind], name=act.name)
+    for action in facts.record.actions:
+        if action.kind in _ACTION_TEXTS:
+            kind = "kill" if action.kind == "stop" and action.name else action.kind
+            yield round(action.time - facts.start_time, 1), _(_ACTION_TEXTS[kind], name=action.name)
     for entry in facts.exits:
         yield (
-            round(entry.time - facts.began, 1),
+            round(entry.time - facts.start_time, 1),
             _("{name} exits with status {status}", name=entry.name, status=entry.number),
         )
 
@@ -247,7 +249,7 @@ def _remarks(facts: Facts) -> Iterator[str]:
         yield _(
             "The requests have the names of the 2025 assignment. If the project is from that year, add --edition 2025."
         )
-    if len(facts.kills) > 1:
+    if len(facts.kill_outages) > 1:
         yield _("No coordinator was at work after the start. The check restarted servers to bring about an election.")
     if facts.record.is_cut_short:
         yield _("The system sent so much that the recording was ended early.")

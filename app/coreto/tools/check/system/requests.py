@@ -16,8 +16,8 @@ from coreto.tools.capture.corrections import Outcome
 from coreto.tools.capture.delivery import matches
 from coreto.tools.capture.meaning.content import Message
 from coreto.tools.capture.meaning.words import says
-from coreto.tools.check.system.outcomes import NO_STATUS, Reply, ReplyRow, read_reply, reply_rows
-from coreto.tools.check.system.record import held
+from coreto.tools.check.system.outcomes import NO_STATUS, ReplyRow, ReplyStatus, read_reply, reply_rows
+from coreto.tools.check.system.record import texts_found_in
 from coreto.tools.check.system.timeline import NEVER, Outage, Timeline
 from coreto.tools.check.system.traffic import MARK
 from coreto.tools.compose.plan import VISITOR
@@ -27,7 +27,7 @@ PUBLISHED_SECONDS = 2.0
 
 
 @dataclass(eq=False, slots=True)
-class Call:
+class ClientCall:
     """A request of a client, or of the check itself."""
 
     request: Message
@@ -38,7 +38,7 @@ class Call:
     user: str
     mark: str
     """For the check's own requests: the mark in its text, or in the name that it brings."""
-    status: Reply | None
+    status: ReplyStatus | None
     outcome: Outcome | None = None
     """None without a reply, or if it is not known what the reply means."""
 
@@ -61,51 +61,53 @@ class Call:
 
 
 @dataclass(eq=False, slots=True)
-class Served:
+class ServedCall:
     """A client's request as a server received it."""
 
-    call: Call
+    call: ClientCall
     request: Message
     reply: Message | None = None
 
 
-class Creation(NamedTuple):
+class ChannelCreation(NamedTuple):
     """A channel that a server has accepted, and the last list that this server then sent."""
 
     server: str
-    call: Call
+    call: ClientCall
     later_list: Message
     is_listed: bool
 
 
-class Requests(Timeline):
+class ClientFacts(Timeline):
     """The facts about clients."""
 
     # Requests of clients.
 
     @cached_property
-    def calls(self) -> list[Call]:
-        outcomes = {name: row.outcome for name, row in self.reply_rows.items() if f"replies/{name}" not in self.ignored}
+    def calls(self) -> list[ClientCall]:
+        outcomes = {
+            name: row.outcome for name, row in self.reply_rows.items() if f"replies/{name}" not in self.ignored_rows
+        }
         for call in self._calls:
             call.outcome = outcomes.get(call.status.name) if call.status else None
         return self._calls
 
     @cached_property
-    def _calls(self) -> list[Call]:
+    def _calls(self) -> list[ClientCall]:
         """The calls, as yet without their outcomes."""
-        cached_calls = {} if self.ignored else self._recording.calls(self.meaning.inferences)
+        cached_calls = {} if self.ignored_rows else self._recording.call_cache(self.meaning.inferences)
         senders = {*self.clients, VISITOR}
-        non_servers = {*self.having("reference"), *senders}
+        non_servers = {*self.hosts_with_role("reference"), *senders}
         calls = []
-        for message in self.direct:
+        for message in self.direct_messages:
             if message.sender in senders and message.receiver not in non_servers and message.pattern == "request":
                 call = cached_calls.get(message.number)
-                if not isinstance(call, Call) or call.reply is None:
+                if not isinstance(call, ClientCall) or call.reply is None:
                     call = cached_calls[message.number] = self._read_call(message)
                 calls.append(call)
         return calls
 
-    def _read_call(self, request: Message) -> Call:
+    def _read_call(self, request: Message) -> ClientCall:
         wire = request.wire
         reply = self.replies.get(request.number)
         purpose = self.purpose(request)
@@ -116,90 +118,90 @@ class Requests(Timeline):
             user = self.meaning.user(wire)
         mark = MARK.search(text or user or channel) if request.sender == VISITOR else None
         status = read_reply(request, reply, self.meaning) if reply else None
-        return Call(request, reply, purpose, channel, text, user, mark[0] if mark else "", status)
+        return ClientCall(request, reply, purpose, channel, text, user, mark[0] if mark else "", status)
 
     @cached_property
     def reply_rows(self) -> dict[str, ReplyRow]:
         """What each kind of reply to a client means."""
         list_calls = [call for call in self._calls if call.purpose == "list"][-4 * len(self.servers) :]
-        listed_names = " ".join(name for call in list_calls for name in self.listed(call))
-        stored_texts = held(self.record.looks[: len(self.servers)])
+        listed_names = " ".join(name for call in list_calls for name in self.listed_names(call))
+        stored_texts = texts_found_in(self.record.disk_scans[: len(self.servers)])
 
-        def took_effect(call: Call) -> bool:
+        def took_effect(call: ClientCall) -> bool:
             """Only a mark shows this: two bots may send the same text, or ask for the same channel."""
             if call.purpose == "list":
-                return call in list_calls and bool(self.listed(call))
+                return call in list_calls and bool(self.listed_names(call))
             if call.purpose == "login":  # a server may also keep a log of what it refuses
                 return call.mark in stored_texts and call.status is not None and call.status.says_success is None
             if call.purpose == "create":
                 return bool(call.mark) and call.mark in listed_names
-            return call.purpose in ("publish", "direct") and call.mark in self._traffic.carriers
+            return call.purpose in ("publish", "direct") and call.mark in self._traffic.publications_by_mark
 
         cases = [(call.purpose, call.status, took_effect(call)) for call in self._calls if call.status]
         return reply_rows(cases, self.corrections.replies)
 
     @cached_property
-    def bots(self) -> dict[str, list[Call]]:
+    def bots(self) -> dict[str, list[ClientCall]]:
         """The requests of each client that needs no person. Nobody types in a check, so a client with a terminal is a
         bot if it goes on by itself."""
-        calls_by_sender: dict[str, list[Call]] = defaultdict(list)
+        calls_by_sender: dict[str, list[ClientCall]] = defaultdict(list)
         for call in self.calls:
             calls_by_sender[call.request.sender].append(call)
         needs_no_person = "envelope" not in self.edition.demands
         bots = {}
         for name, calls in sorted(calls_by_sender.items()):
             goes_on_by_itself = any(call.purpose == "publish" for call in calls) or (needs_no_person and len(calls) > 1)
-            if name != VISITOR and (name not in self.persons or goes_on_by_itself):
+            if name != VISITOR and (name not in self.interactive_containers or goes_on_by_itself):
                 bots[name] = calls
         return bots
 
-    def calls_for(self, purpose: Purpose, until: float = NEVER) -> list[Call]:
+    def calls_for(self, purpose: Purpose, until: float = NEVER) -> list[ClientCall]:
         return [call for call in self.calls if call.purpose == purpose and call.time < until]
 
-    def marks(self, since: float = 0.0, until: float = NEVER) -> list[Call]:
+    def marked_posts(self, since: float = 0.0, until: float = NEVER) -> list[ClientCall]:
         """Return the check's own messages to channels that a server has taken."""
         return [
             call for call in self.calls_for("publish", until) if call.mark and call.time >= since and call.is_accepted
         ]
 
     @cached_property
-    def served(self) -> dict[str, list[Served]]:
+    def served_calls(self) -> dict[str, list[ServedCall]]:
         """The clients' requests that each server received, in order."""
-        served_by_server: dict[str, list[Served]] = {server: [] for server in self.servers}
+        served_by_server: dict[str, list[ServedCall]] = {server: [] for server in self.servers}
         calls_by_body = {call.request.body: call for call in self.calls}
         pairs = [(call, hop) for call in self.calls for hop in self.hops(call.request)]
         # A broker that sends a request again, or puts frames of its own around it, passes on no message that is known.
-        brokers = self.having("broker")
+        brokers = self.hosts_with_role("broker")
         pairs += [
             (calls_by_body[message.body], message)
-            for message in self.direct
+            for message in self.direct_messages
             if message.sender in brokers and message.body in calls_by_body
         ]
         for call, hop in pairs:
             if hop.receiver in served_by_server:
                 reply = self.replies.get(hop.number)
                 if reply is None and hop.wire.receiver_socket != "REP":
-                    reply = self._traffic.following.get(hop.number)
-                served_by_server[hop.receiver].append(Served(call, hop, reply))
+                    reply = self._traffic.next_on_connection.get(hop.number)
+                served_by_server[hop.receiver].append(ServedCall(call, hop, reply))
         return {
             server: sorted(served_calls, key=lambda served_call: served_call.request.number)
             for server, served_calls in served_by_server.items()
         }
 
-    def answered(self, server: str, since: float = 0.0, until: float = NEVER) -> list[Served]:
+    def answered_calls(self, server: str, since: float = 0.0, until: float = NEVER) -> list[ServedCall]:
         return [
             served_call
-            for served_call in self.served.get(server, ())
+            for served_call in self.served_calls.get(server, ())
             if served_call.reply and since <= served_call.request.time < until
         ]
 
-    def gaps(
+    def request_counts_between(
         self, server: str, moments: Iterable[Message], span: tuple[float, float], *, only_publications: bool = False
     ) -> list[int]:
         """Return how many clients' requests a server received between each two of these messages in a span."""
         served_calls = [
             served_call
-            for served_call in self.answered(server)
+            for served_call in self.answered_calls(server)
             if not only_publications or served_call.call.purpose == "publish"
         ]
         numbers = [served_call.request.number for served_call in served_calls]
@@ -209,35 +211,35 @@ class Requests(Timeline):
 
     # What a request has brought about.
 
-    def post_of(self, call: Call) -> Message | None:
+    def post_of(self, call: ClientCall) -> Message | None:
         """Return the publication of a client's message on the topic of its channel."""
         topic = call.channel.encode("utf-8", "replace")
-        return next((message for message in self.carriers(call) if matches(topic, message.wire.frames[0])), None)
+        return next((message for message in self.publications_of(call) if matches(topic, message.wire.frames[0])), None)
 
-    def carriers(self, call: Call) -> list[Message]:
+    def publications_of(self, call: ClientCall) -> list[Message]:
         """Return the publications that have the text of a request, on any topic."""
         if call.mark:
-            return self._traffic.carriers.get(call.mark, [])[:]
+            return self._traffic.publications_by_mark.get(call.mark, [])[:]
         first = bisect(self.publications, call.request.number, key=lambda message: message.number)
         deadline = (call.reply or call.request).time + PUBLISHED_SECONDS
         last = bisect(self.publications, deadline, key=lambda message: message.time)
         return [message for message in self.publications[first:last] if call.text and message.contains(call.text)]
 
-    def listed(self, call: Call) -> set[str]:
+    def listed_names(self, call: ClientCall) -> set[str]:
         return self.meaning.listed(call.reply.wire) if call.reply else set()
 
     @cached_property
     def listed_channels(self) -> set[str]:
-        return set().union(*map(self.listed, self.calls_for("list")))
+        return set().union(*map(self.listed_names, self.calls_for("list")))
 
     @cached_property
-    def creations(self) -> list[Creation]:
+    def creations(self) -> list[ChannelCreation]:
         """The channels created before the first fault. A server may change the case of a name, or its signs."""
         creations = []
         for server in self.servers:
             calls = [
                 served_call.call
-                for served_call in self.answered(server, until=self.first_fault_time)
+                for served_call in self.answered_calls(server, until=self.first_fault_time)
                 if served_call.call.is_accepted
             ]
             for index, call in enumerate(calls):
@@ -247,10 +249,10 @@ class Requests(Timeline):
                         for later_call in calls[index:]
                         if later_call.purpose == "list" and later_call.reply
                     ][-3:]
-                    name = _letters(call.channel.encode("utf-8", "replace"))
-                    is_listed = any(name in _letters(b"".join(reply.wire.frames)) for reply in list_replies)
+                    name = _letters_and_digits(call.channel.encode("utf-8", "replace"))
+                    is_listed = any(name in _letters_and_digits(b"".join(reply.wire.frames)) for reply in list_replies)
                     if is_listed or (list_replies and list_replies[-1].is_transparent and not call.may_be_refused):
-                        creations.append(Creation(server, call, list_replies[-1], is_listed))
+                        creations.append(ChannelCreation(server, call, list_replies[-1], is_listed))
         return creations
 
     @cached_property
@@ -262,7 +264,7 @@ class Requests(Timeline):
                 replies_by_server[message.sender].append(message)
         return replies_by_server
 
-    def standstill(self, outage: Outage) -> tuple[float, Call | None]:
+    def longest_standstill(self, outage: Outage) -> tuple[float, ClientCall | None]:
         """Return the longest time of an outage in which no request succeeded, and the request with which it began.
         A system that publishes is in service only while it accepts publications."""
         outage_calls = [call for call in self.calls if outage.since < call.time < outage.until]
@@ -296,7 +298,7 @@ class Requests(Timeline):
     def user_of(self, bot: str) -> str:
         return next((call.user for call in reversed(self.bots[bot]) if call.user), "")
 
-    def sent_by(self, bot: str, *purposes: Purpose, until: float = NEVER) -> list[Call]:
+    def calls_of_bot(self, bot: str, *purposes: Purpose, until: float = NEVER) -> list[ClientCall]:
         return [call for call in self.bots[bot] if call.purpose in purposes and call.time < until]
 
     # Publications.
@@ -310,7 +312,7 @@ class Requests(Timeline):
     @cached_property
     def channels(self) -> set[str]:
         used_channels = {call.channel for call in self.calls if call.purpose in ("publish", "create")}
-        return used_channels.union(*map(self.listed, self.calls_for("list")[-10:])) - {""}
+        return used_channels.union(*map(self.listed_names, self.calls_for("list")[-10:])) - {""}
 
     @cached_property
     def posts(self) -> list[Message]:
@@ -318,7 +320,7 @@ class Requests(Timeline):
         channels = {call.channel for call in self.calls_for("publish")} - {""}
         return [message for message in self.publications if message.wire.topic in channels]
 
-    def heard_since(self, server: str, topic: str = "") -> float:
+    def subscribed_since(self, server: str, topic: str = "") -> float:
         """Return since when a server's publications on a topic are on the wire. That takes a subscriber."""
         subscriptions = (
             subscription
@@ -330,7 +332,7 @@ class Requests(Timeline):
     # Logical clocks.
 
     def clock_of(self, message: Message | None) -> int | None:
-        if message is None or "lamport/" in self.ignored:
+        if message is None or "lamport/" in self.ignored_rows:
             return None
         if message.number not in self._clocks:
             leaf = self.meaning.clock(message.wire)
@@ -342,5 +344,5 @@ class Requests(Timeline):
         return {}
 
 
-def _letters(raw: bytes) -> bytes:
+def _letters_and_digits(raw: bytes) -> bytes:
     return re.sub(rb"[^a-z0-9]", b"", raw.lower())

@@ -18,8 +18,8 @@ from coreto.tools.capture.meaning.content import Message, Path
 from coreto.tools.capture.meaning.words import LIST_REQUESTS, says
 from coreto.tools.check.system import file_search, marked_requests
 from coreto.tools.check.system.facts import Facts
-from coreto.tools.check.system.record import Act, Deed, Recording
-from coreto.tools.check.system.requests import Call
+from coreto.tools.check.system.record import ActionKind, Recording, SystemAction
+from coreto.tools.check.system.requests import ClientCall
 from coreto.tools.check.system.traffic import MARK
 from coreto.tools.compose.link_faults import Overwrite
 from coreto.tools.compose.plan import VISITOR
@@ -36,20 +36,20 @@ QUIET_SECONDS = 15.0
 REPLY_SECONDS = 4.0
 PAUSE_SECONDS = 0.08
 POLL_SECONDS = 1.0
-BATCH = 12
+BATCH_SIZE = 12
 """Requests between two readings of the recording."""
 CLOCK_LEAD = 30
 """The check's logical clock runs this far ahead, so that a program that ignores it falls behind."""
 REFERENCE_LEAD = 100_000
 """The clock in its first request to the reference is further ahead, so that only the reference can pass it on."""
-STAMP_AGE = 5.0
+TIMESTAMP_AGE_SECONDS = 5.0
 """The timestamps of the check's copies are this many seconds old, so that a reply that repeats one can be told."""
 TEXTS_MAX = 60
 MODELS_MAX = 8
 BROKER_PORT = 5555
 
 
-class Target(NamedTuple):
+class RequestTarget(NamedTuple):
     """Where a request goes, and from which type of socket."""
 
     host: str
@@ -57,7 +57,7 @@ class Target(NamedTuple):
     socket: str = "REQ"
 
 
-class Stage(Protocol):
+class RunningSystem(Protocol):
     """A running system."""
 
     def now(self) -> float:
@@ -65,15 +65,15 @@ class Stage(Protocol):
 
     def sleep(self, seconds: float) -> None: ...
 
-    def read(self) -> Facts: ...
+    def read_facts(self) -> Facts: ...
 
-    def ask(self, target: Target, frames: Sequence[bytes], seconds: float) -> bool:
+    def send_request(self, target: RequestTarget, frames: Sequence[bytes], seconds: float) -> bool:
         """Send a request from inside the system; return whether a reply came in time."""
 
-    def listen(self, host: str, port: int) -> None:
+    def subscribe_to_all(self, host: str, port: int) -> None:
         """Subscribe to every topic: a publisher sends nothing that nobody has subscribed to."""
 
-    def do(self, kind: Deed, name: str, others: Sequence[str] = ()) -> bool:
+    def perform(self, kind: ActionKind, name: str, others: Sequence[str] = ()) -> bool:
         """Kill, restart or stop a container, cut it from `others`, or heal. Return False if it had already exited.
         `others` may be stopped at the same time."""
 
@@ -84,86 +84,86 @@ class Stage(Protocol):
         """Return the files that a container could have written, and whether these are all."""
 
 
-class Visitor:
+class CheckClient:
     """The check as a client of a running system."""
 
-    def __init__(self, stage: Stage, recording: Recording, report_progress: Callable[[str], None]) -> None:
-        self._stage = stage
+    def __init__(self, system: RunningSystem, recording: Recording, report_progress: Callable[[str], None]) -> None:
+        self._system = system
         self._record = recording.record
         self._demands = self._record.edition.demands
         self._numbers = self._record.edition.numbers
-        self._tell = report_progress
-        self._sent = 0
+        self._report_progress = report_progress
+        self._sent_count = 0
         self._clock = 0
-        self._turn = 0
-        self._facts = stage.read()
-        self._began = stage.now()
-        self._limit = SECONDS_MAX
+        self._model_index = 0
+        self._facts = system.read_facts()
+        self._started_at = system.now()
+        self._limit_seconds = SECONDS_MAX
 
     # Waiting.
 
-    def _left(self) -> float:
-        return 0.0 if self._record.is_cut_short else self._began + self._limit - self._stage.now()
+    def _seconds_left(self) -> float:
+        return 0.0 if self._record.is_cut_short else self._started_at + self._limit_seconds - self._system.now()
 
     def _allow_for_engine(self, started_at: float) -> None:
-        excess = max(0.0, self._stage.now() - started_at - ENGINE_SECONDS)
-        self._limit = min(self._limit + BUSY_FACTOR * excess, BUSY_SECONDS_MAX)
+        excess = max(0.0, self._system.now() - started_at - ENGINE_SECONDS)
+        self._limit_seconds = min(self._limit_seconds + BUSY_FACTOR * excess, BUSY_SECONDS_MAX)
 
-    def _do(self, kind: Deed, name: str) -> bool:
-        started_at = self._stage.now()
-        is_done = self._stage.do(kind, name)
+    def _perform(self, kind: ActionKind, name: str) -> bool:
+        started_at = self._system.now()
+        is_done = self._system.perform(kind, name)
         self._allow_for_engine(started_at)
         return is_done
 
-    def _note(self, kind: Deed, name: str = "", time: float | None = None) -> None:
-        self._record.acts.append(Act(kind, self._stage.now() if time is None else time, name))
+    def _record_action(self, kind: ActionKind, name: str = "", time: float | None = None) -> None:
+        self._record.actions.append(SystemAction(kind, self._system.now() if time is None else time, name))
 
-    def _wait(self, seconds: float, is_done: Callable[[], bool], step: Callable[[], None] | None = None) -> None:
-        end = self._stage.now() + min(seconds, self._left())
-        self._facts = self._stage.read()
-        while not is_done() and self._stage.now() < end:
+    def _wait_until(self, seconds: float, is_done: Callable[[], bool], step: Callable[[], None] | None = None) -> None:
+        end = self._system.now() + min(seconds, self._seconds_left())
+        self._facts = self._system.read_facts()
+        while not is_done() and self._system.now() < end:
             if step is None:
-                self._stage.sleep(POLL_SECONDS)
+                self._system.sleep(POLL_SECONDS)
             else:
                 step()
-            self._facts = self._stage.read()
+            self._facts = self._system.read_facts()
 
-    def _catch_up(self) -> None:
+    def _wait_for_capture(self) -> None:
         """Wait until the recording has the check's requests; the capture is a moment behind."""
-        self._wait(2 * POLL_SECONDS, lambda: len(self._facts.visits()) >= self._sent)
+        self._wait_until(2 * POLL_SECONDS, lambda: len(self._facts.checker_requests()) >= self._sent_count)
 
     # Requests.
 
-    def _work(self, seconds: float, is_done: Callable[[], bool], *, asks_for_list: bool = False) -> None:
+    def _send_requests_until(self, seconds: float, is_done: Callable[[], bool], *, asks_for_list: bool = False) -> None:
         """Send requests until something has happened: quickly at first, then as slowly as a bot."""
-        sent_before = self._sent
+        sent_before = self._sent_count
         interval = max(self._numbers.sync_messages or 0, self._numbers.heartbeat_messages or 0, 4) + 1
         quick_request_count = 5 * interval * len(self._facts.servers)
 
         def step() -> None:
-            is_quick = self._sent - sent_before < quick_request_count
+            is_quick = self._sent_count - sent_before < quick_request_count
             models = self._models()
-            batch_size = BATCH if is_quick else 3
+            batch_size = BATCH_SIZE if is_quick else 3
             for _request in range(batch_size if models else 0):
                 # The servers take turns, so the same order of the models would give each server only some of them.
-                self._turn += 2 if self._sent % 7 == 0 else 1
-                if not self._repeat(*models[self._turn % len(models)]):
+                self._model_index += 2 if self._sent_count % 7 == 0 else 1
+                if not self._repeat(*models[self._model_index % len(models)]):
                     break
-                self._stage.sleep(PAUSE_SECONDS)
+                self._system.sleep(PAUSE_SECONDS)
             if asks_for_list:
-                self._ask_for_list()
-            self._stage.sleep(POLL_SECONDS / 4 if is_quick else POLL_SECONDS)
+                self._ask_for_server_list()
+            self._system.sleep(POLL_SECONDS / 4 if is_quick else POLL_SECONDS)
 
-        self._wait(seconds, is_done, step)
+        self._wait_until(seconds, is_done, step)
 
-    def _dead(self) -> str:
-        return next((action.name for action in self._record.acts[-1:] if action.what in ("kill", "stop")), "")
+    def _dead_server(self) -> str:
+        return next((action.name for action in self._record.actions[-1:] if action.kind in ("kill", "stop")), "")
 
-    def _models(self) -> list[tuple[Call, str]]:
+    def _models(self) -> list[tuple[ClientCall, str]]:
         """Return the requests to repeat, each with a channel: one for each client and channel, and one of another
         client for a channel to which a bot has subscribed."""
         facts = self._facts
-        calls = [call for call in facts.calls if call.is_accepted and call.request.receiver != self._dead()]
+        calls = [call for call in facts.calls if call.is_accepted and call.request.receiver != self._dead_server()]
         posts = [call for call in calls if call.purpose == "publish"]
         posts = [call for call in posts if not call.mark] or posts[:1]
         calls_by_client_and_channel = {
@@ -176,7 +176,7 @@ class Visitor:
             return models
         return [(call, call.channel) for call in posts or calls if call.purpose in ("publish", "list")][:1]
 
-    def _models_for_subscribers(self, posts: list[Call]) -> Iterator[tuple[Call, str]]:
+    def _models_for_subscribers(self, posts: list[ClientCall]) -> Iterator[tuple[ClientCall, str]]:
         for bot in self._facts.bots:
             topics = (
                 subscription.wire.topic for subscription in self._facts.subscriptions if subscription.sender == bot
@@ -184,19 +184,19 @@ class Visitor:
             if topic := next((topic for topic in topics if topic in self._facts.channels), ""):
                 yield next((call for call in posts if call.request.sender != bot), posts[0]), topic
 
-    def _repeat(self, call: Call, channel: str = "") -> bool:
+    def _repeat(self, call: ClientCall, channel: str = "") -> bool:
         form = self._facts.meaning.form(call.request.wire)
         changes = {}
         if call.purpose == "publish" and form.text is not None:
-            changes[form.text] = marked_requests.as_text(self._sent + 1, call.text)
+            changes[form.text] = marked_requests.marked_text(self._sent_count + 1, call.text)
         if channel != call.channel and form.channel is not None:
             changes[form.channel] = channel
         return self._send(call.request, changes)
 
-    def _repeat_with_name(self, call: Call) -> bool:
+    def _repeat_with_name(self, call: ClientCall) -> bool:
         """Repeat a login, or the creation of a channel, with a mark for the name."""
         old_name = call.user or call.channel
-        new_name = marked_requests.as_name(self._sent + 1, old_name)
+        new_name = marked_requests.marked_name(self._sent_count + 1, old_name)
         return self._send(
             call.request, {leaf.path: new_name for leaf in call.request.content.names if leaf.value == old_name}
         )
@@ -204,15 +204,19 @@ class Visitor:
     def _send(self, model: Message, changes: Mapping[Path, object]) -> bool:
         wire = model.wire
         changes = dict(changes)
-        self._sent += 1
+        self._sent_count += 1
         if (leaf := self._facts.meaning.clock(wire)) is not None:
             changes[leaf.path] = self._next_clock()
-        frames = marked_requests.repeated(model, self._sent, self._stage.now() - STAMP_AGE, changes)
+        frames = marked_requests.repeated_request(
+            model, self._sent_count, self._system.now() - TIMESTAMP_AGE_SECONDS, changes
+        )
         is_req = wire.sender_socket == "REQ"
-        target = Target(model.receiver, wire.port, "REQ" if is_req else "DEALER")
-        return self._stage.ask(target, frames[len(wire.envelope) :] if is_req else frames, self._patience())
+        target = RequestTarget(model.receiver, wire.port, "REQ" if is_req else "DEALER")
+        return self._system.send_request(
+            target, frames[len(wire.envelope) :] if is_req else frames, self._reply_timeout()
+        )
 
-    def _patience(self) -> float:
+    def _reply_timeout(self) -> float:
         """Return how long to wait for a reply. More requests to a slow system would only make the bots give up."""
         latencies = [call.reply.time - call.time for call in self._facts.calls[-30:] if call.reply]
         return min(max(REPLY_SECONDS, 3 * max(latencies, default=0.0)), QUIET_SECONDS)
@@ -226,25 +230,25 @@ class Visitor:
         self._clock = max([self._clock, *clock_values]) + CLOCK_LEAD
         return self._clock
 
-    def _front(self) -> Target | None:
+    def _frontend(self) -> RequestTarget | None:
         """Return where clients send their requests, if that is known."""
         if self._facts.calls:
             request = self._facts.calls[0].request
-            return Target(request.receiver, request.wire.port)
-        backend = self._facts.port_of("DEALER")
-        return Target(backend.host, BROKER_PORT) if backend and backend.port != BROKER_PORT else None
+            return RequestTarget(request.receiver, request.wire.port)
+        backend = self._facts.endpoint_of("DEALER")
+        return RequestTarget(backend.host, BROKER_PORT) if backend and backend.port != BROKER_PORT else None
 
-    def _ask_by_name(self, target: Target, service: str, fields: Mapping[str, str], lead: int = 0) -> bool:
+    def _ask_by_name(self, target: RequestTarget, service: str, fields: Mapping[str, str], lead: int = 0) -> bool:
         """Send a request with the names of the assignment. Format, timestamp and the key of the clock are those that
         the same program gets from the group's own. An empty field gets a mark."""
-        self._sent += 1
+        self._sent_count += 1
         facts = self._facts
         model = self._best_model(target.host)
         data: dict[str, object] = {
-            key: text or marked_requests.mark(self._sent).ljust(20, "x") for key, text in fields.items()
+            key: text or marked_requests.mark(self._sent_count).ljust(20, "x") for key, text in fields.items()
         }
         stamp = model.value_of("data", "timestamp") if model else None
-        data["timestamp"] = int(self._stage.now()) if stamp is None else stamp
+        data["timestamp"] = int(self._system.now()) if stamp is None else stamp
         data["clock"] = self._next_clock() + lead
         message: dict[str, object] = {"service": service, "data": data}
         if model and (leaf := facts.meaning.clock(model.wire)) and leaf.path[:-1] in ((), ("data",)):
@@ -252,7 +256,7 @@ class Visitor:
             container[leaf.key] = self._clock + lead
         is_json = model.wire.format == "json" if model else "format" not in self._demands
         body = json.dumps(message).encode() if is_json else msgpack.packb(message, datetime=True)
-        return self._stage.ask(target, [body], QUIET_SECONDS)
+        return self._system.send_request(target, [body], QUIET_SECONDS)
 
     def _best_model(self, host: str) -> Message | None:
         """Return one of the group's requests to imitate. A broken bot may have been the first to send one."""
@@ -260,7 +264,7 @@ class Visitor:
         refused_requests = {call.request for call in facts.calls if not call.is_accepted}
         group_requests = [
             request
-            for request in facts.direct[:200]
+            for request in facts.direct_messages[:200]
             if request.sender != VISITOR and request.value_of("data") is not None
         ]
         return min(
@@ -277,34 +281,40 @@ class Visitor:
             default=None,
         )
 
-    def _ask_for_list(self, lead: int = 0) -> None:
+    def _ask_for_server_list(self, lead: int = 0) -> None:
         """Repeat a survivor's request for the list: one in the name of a dead server could keep it listed."""
         facts = self._facts
         current_outage = facts.outages[-1] if facts.outages and facts.outages[-1].until == facts.now else None
-        if "list" not in self._demands or facts.reference in facts.gone or any(map(facts.removal, facts.outages)):
+        if (
+            "list" not in self._demands
+            or facts.reference in facts.exited_containers
+            or any(map(facts.first_list_without, facts.outages))
+        ):
             return
         dead_server = current_outage.name if current_outage else None
         requests = []
-        for server, server_requests in facts.to_reference.items():
+        for server, server_requests in facts.requests_to_reference.items():
             if server != dead_server:
                 requests += server_requests
         if requests and "envelope" in self._demands and requests[0].value_of("service"):
-            self._ask_by_name(Target(facts.reference, requests[0].wire.port), "list", {}, lead)
+            self._ask_by_name(RequestTarget(facts.reference, requests[0].wire.port), "list", {}, lead)
             return
         # A heartbeat that is answered with the list is left to the servers.
         list_requests = [
             request
-            for request, _reply in facts.listings
+            for request, _reply in facts.server_listings
             if facts.meaning.act(request.wire) == "servers"
             and dead_server not in facts.meaning.servers_in(request.wire)
         ]
         if list_requests:
             self._send(list_requests[-1], {})
 
-    def _guess_list(self, server: str) -> None:
+    def _guess_list_request(self, server: str) -> None:
         """Send a server's heartbeat with other kinds, until the reference answers with a list, or not at all."""
         facts = self._facts
-        answered_requests = [message for message in facts.to_reference[server] if message.number in facts.replies]
+        answered_requests = [
+            message for message in facts.requests_to_reference[server] if message.number in facts.replies
+        ]
         if not answered_requests:
             return
         model = answered_requests[-1]
@@ -318,28 +328,30 @@ class Visitor:
         for word in dict.fromkeys(guesses):
             if not self._send(model, {path: word.upper() if kind.isupper() else word}):
                 return
-        self._catch_up()
+        self._wait_for_capture()
 
     # Files.
 
-    def _look(self, servers: Iterable[str]) -> None:
+    def _scan_disks(self, servers: Iterable[str]) -> None:
         facts = self._facts
         bot_calls = [call for call in facts.calls if not call.mark]
         search_texts = set(islice(dict.fromkeys(call.user for call in bot_calls), TEXTS_MAX))
         search_texts |= set(islice(dict.fromkeys(call.channel for call in bot_calls), TEXTS_MAX))
         search_texts |= set(islice(dict.fromkeys(call.text for call in bot_calls), TEXTS_MAX))
         members = [member for member in self._record.members if member.name in servers]
-        time = self._stage.now()
+        time = self._system.now()
         with ThreadPoolExecutor(thread_name_prefix="coreto-files") as readers:
-            results = list(readers.map(self._stage.files, (member.name for member in members)))
+            results = list(readers.map(self._system.files, (member.name for member in members)))
         self._allow_for_engine(time)
         for member, (files, is_whole) in zip(members, results, strict=True):
-            self._record.looks.append(file_search.look(member, files, search_texts - {""}, time, is_whole=is_whole))
+            self._record.disk_scans.append(
+                file_search.scan_files(member, files, search_texts - {""}, time, is_whole=is_whole)
+            )
 
-    def _look_until(self, seconds: float, servers: Sequence[str], is_done: Callable[[], bool]) -> None:
+    def _scan_disks_until(self, seconds: float, servers: Sequence[str], is_done: Callable[[], bool]) -> None:
         def step() -> None:
-            self._stage.sleep(max(seconds / 4, POLL_SECONDS))
-            self._look(servers)
+            self._system.sleep(max(seconds / 4, POLL_SECONDS))
+            self._scan_disks(servers)
 
-        self._look(servers)
-        self._wait(seconds, is_done, step)
+        self._scan_disks(servers)
+        self._wait_until(seconds, is_done, step)

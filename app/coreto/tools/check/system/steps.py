@@ -14,9 +14,15 @@ from itertools import pairwise
 from coreto.texts import _
 from coreto.tools.capture.meaning.content import Message
 from coreto.tools.check.system import printed_messages, time_shift
-from coreto.tools.check.system.record import held
-from coreto.tools.check.system.step_actions import POLL_SECONDS, QUIET_SECONDS, REFERENCE_LEAD, REPLY_SECONDS, Visitor
-from coreto.tools.check.system.stored_data import lacks, looks, own, written
+from coreto.tools.check.system.record import texts_found_in
+from coreto.tools.check.system.step_actions import (
+    POLL_SECONDS,
+    QUIET_SECONDS,
+    REFERENCE_LEAD,
+    REPLY_SECONDS,
+    CheckClient,
+)
+from coreto.tools.check.system.stored_data import disk_scans, marked_writes, stored_by, unstored_calls
 from coreto.tools.check.system.timeline import Endpoint, Outage
 from coreto.tools.compose.plan import VISITOR
 
@@ -47,38 +53,38 @@ NOBODY = "ninguem"
 CHANNEL = "visitas"
 
 
-class SystemSteps(Visitor):
+class SystemSteps(CheckClient):
     """The steps of one check. They write what they do to the recording's record."""
 
     def run(self) -> None:
-        self._tell(_("waiting for the bots"))
+        self._report_progress(_("waiting for the bots"))
         # If the engine was slow to start the containers, so are the programs in them.
-        self._wait(START_SECONDS + 2 * (self._began - self._facts.began), self._is_up)
+        self._wait_until(START_SECONDS + 2 * (self._started_at - self._facts.start_time), self._is_up)
         if not self._facts.servers:
             return
-        self._listen()
+        self._subscribe_to_all_topics()
         if "envelope" in self._demands:
             self._act_as_a_person()
         if "publish" in self._demands:
-            self._wait(QUIET_SECONDS, lambda: bool(self._facts.calls_for("publish")))
-        self._listen()
-        self._tell(_("sending messages"))
+            self._wait_until(QUIET_SECONDS, lambda: bool(self._facts.calls_for("publish")))
+        self._subscribe_to_all_topics()
+        self._report_progress(_("sending messages"))
         self._work_without_faults()
-        if victim := self._victim():
+        if victim := self._server_to_kill():
             self._kill_and_restart(victim)
             self._ask_every_server("login")  # a server that starts empty now writes over its file
-            self._look_until(SETTLE_SECONDS, [victim], self._has_caught_up)
+            self._scan_disks_until(SETTLE_SECONDS, [victim], self._has_caught_up)
             self._try_the_election_again()
-        self._cut()
-        self._wait(printed_messages.PRINT_SECONDS, self._all_had_time_to_print)
-        self._wait(SILENT_SECONDS, lambda: not self._falling_silent())
-        self._wait(HEARTBEAT_SECONDS, lambda: self._sent_heartbeats(2))
-        self._find_the_list()
-        if self._left() > 0:  # no later write takes these logins to the disk
+        self._isolate_a_server()
+        self._wait_until(printed_messages.PRINT_SECONDS, self._all_had_time_to_print)
+        self._wait_until(SILENT_SECONDS, lambda: not self._is_bot_falling_silent())
+        self._wait_until(HEARTBEAT_SECONDS, lambda: self._have_sent_heartbeats(2))
+        self._test_the_server_list()
+        if self._seconds_left() > 0:  # no later write takes these logins to the disk
             self._ask_every_server("create", "login", rounds=1)
-        limit = self._limit
+        limit = self._limit_seconds
         self._stop_and_rerun()
-        self._limit = limit + RERUN_SECONDS
+        self._limit_seconds = limit + RERUN_SECONDS
         self._shift_the_time()
 
     # Steps.
@@ -87,32 +93,36 @@ class SystemSteps(Visitor):
         """Whether every container has a role, or those without one have had their time."""
         facts = self._facts
         active_bots = [calls for calls in facts.bots.values() if len(calls) > 2]
-        all_bots_are_active = bool(active_bots) and len(active_bots) >= len(set(facts.clients) - facts.persons)
-        if facts.servers and all_bots_are_active and not facts.unexplained:
+        all_bots_are_active = bool(active_bots) and len(active_bots) >= len(
+            set(facts.clients) - facts.interactive_containers
+        )
+        if facts.servers and all_bots_are_active and not facts.containers_without_role:
             return True
         first_message_times = {message.sender: message.time for message in reversed(facts.messages)}
         # No program has sent its first message for a while.
-        is_quiet = self._stage.now() - max(first_message_times.values(), default=facts.began) > QUIET_SECONDS
-        have_all_exited = {member.name for member in self._record.members} <= facts.gone
+        is_quiet = self._system.now() - max(first_message_times.values(), default=facts.start_time) > QUIET_SECONDS
+        have_all_exited = {member.name for member in self._record.members} <= facts.exited_containers
         # Without any request so far, a silent container that still runs may be a bot that waits before it begins.
-        awaits_no_bot = bool(facts.calls) or set(facts.unexplained) <= facts.gone
+        awaits_no_bot = bool(facts.calls) or set(facts.containers_without_role) <= facts.exited_containers
         return is_quiet and (have_all_exited or (bool(facts.servers) and awaits_no_bot))
 
-    def _listen(self) -> None:
+    def _subscribe_to_all_topics(self) -> None:
         """Subscribe to all topics, once the port for subscribers is known."""
         facts = self._facts
-        endpoint = facts.port_of("XPUB") or facts.port_of("PUB")
-        publisher_side = facts.port_of("XSUB") or facts.port_of("SUB")
+        endpoint = facts.endpoint_of("XPUB") or facts.endpoint_of("PUB")
+        publisher_side = facts.endpoint_of("XSUB") or facts.endpoint_of("SUB")
         if endpoint is None and publisher_side:  # nobody has subscribed yet, so the other port has not been seen
             ports = [self._numbers.xpub_port, self._numbers.xsub_port]
             other_port = next((port for port in ports if port and port != publisher_side.port), None)
             if other_port:
                 endpoint = Endpoint(publisher_side.host, other_port)
-        if endpoint is not None and facts.act("listen") is None:
-            self._stage.listen(endpoint.host, endpoint.port)
-            self._note("listen", endpoint.host)
-            self._wait(REPLY_SECONDS, lambda: any(message.sender == VISITOR for message in self._facts.subscriptions))
-            self._stage.sleep(POLL_SECONDS)
+        if endpoint is not None and facts.first_action("listen") is None:
+            self._system.subscribe_to_all(endpoint.host, endpoint.port)
+            self._record_action("listen", endpoint.host)
+            self._wait_until(
+                REPLY_SECONDS, lambda: any(message.sender == VISITOR for message in self._facts.subscriptions)
+            )
+            self._system.sleep(POLL_SECONDS)
 
     def _act_as_a_person(self) -> None:
         """Send what the interactive client of an edition with fixed names would send. Without it, bots may find no
@@ -128,30 +138,32 @@ class SystemSteps(Visitor):
         if "direct" in self._demands:
             requests += [("login", {"user": FRIEND}), ("message", {"src": FRIEND, "dst": PERSON, "message": ""})]
             requests.append(("message", {"src": FRIEND, "dst": NOBODY, "message": ""}))
-        if (frontend := self._front()) is not None:
+        if (frontend := self._frontend()) is not None:
             for service, data in requests:
                 if not all(self._ask_by_name(frontend, service, data) for _try in range(2 * len(self._facts.servers))):
                     break
-        self._catch_up()
+        self._wait_for_capture()
 
     def _work_without_faults(self) -> None:
-        since = self._stage.now()
+        since = self._system.now()
         if self._facts.has_fixed_names:
-            self._ask_for_list(REFERENCE_LEAD)
-        self._work(WORK_SECONDS, lambda: self._have_answered(self._facts.servers, self._three_intervals(), since))
+            self._ask_for_server_list(REFERENCE_LEAD)
+        self._send_requests_until(
+            WORK_SECONDS, lambda: self._have_answered(self._facts.servers, self._requests_for_three_intervals(), since)
+        )
         self._create_channels()
         self._ask_every_server("login", "list")
-        last_sent_at = self._stage.now()
-        self._ask_for_list()
-        self._look(self._facts.servers)
-        self._wait(BOTS_SECONDS, self._bots_have_cycled)
-        self._wait(SETTLE_SECONDS, lambda: self._showed_slow_pace(last_sent_at))
-        self._wait(HEARTBEAT_SECONDS, lambda: self._sent_heartbeats(1))
+        last_sent_at = self._system.now()
+        self._ask_for_server_list()
+        self._scan_disks(self._facts.servers)
+        self._wait_until(BOTS_SECONDS, self._bots_have_cycled)
+        self._wait_until(SETTLE_SECONDS, lambda: self._showed_slow_pace(last_sent_at))
+        self._wait_until(HEARTBEAT_SECONDS, lambda: self._have_sent_heartbeats(1))
         if not self._all_is_stored():
-            seconds_left = last_sent_at + SETTLE_SECONDS + POLL_SECONDS - self._stage.now()
-            self._look_until(max(seconds_left, 0.0), self._facts.servers, self._all_is_stored)
+            seconds_left = last_sent_at + SETTLE_SECONDS + POLL_SECONDS - self._system.now()
+            self._scan_disks_until(max(seconds_left, 0.0), self._facts.servers, self._all_is_stored)
 
-    def _three_intervals(self) -> int:
+    def _requests_for_three_intervals(self) -> int:
         """Return how many requests show a server's intervals, even if these are twice as long as they should be."""
         intervals = {"heartbeat": self._numbers.heartbeat_messages, "clock-sync": self._numbers.sync_messages}
         longest_interval = max([2, *(number or 0 for demand, number in intervals.items() if demand in self._demands)])
@@ -160,7 +172,7 @@ class SystemSteps(Visitor):
         heartbeats_by_server = {server: facts.heartbeats(server) for server in facts.servers if heartbeat_interval}
         gaps = []
         for server, heartbeats in heartbeats_by_server.items():
-            gaps += facts.gaps(server, heartbeats, facts.fault_free_spans[0])
+            gaps += facts.request_counts_between(server, heartbeats, facts.fault_free_spans[0])
         beats_rarely = (
             any(0 < len(heartbeats) < 3 for heartbeats in heartbeats_by_server.values())
             or max(gaps, default=0) > heartbeat_interval + 1
@@ -175,10 +187,10 @@ class SystemSteps(Visitor):
             self._ask_every_server("create", rounds=1)
             servers_with_channel = {
                 server
-                for server, served_calls in self._facts.served.items()
+                for server, served_calls in self._facts.served_calls.items()
                 if any(served.call.mark and served.call.purpose == "create" for served in served_calls)
             }
-            if servers_with_channel == self._facts.served.keys():
+            if servers_with_channel == self._facts.served_calls.keys():
                 return
 
     def _ask_every_server(self, *purposes: str, rounds: int = 2) -> None:
@@ -194,43 +206,45 @@ class SystemSteps(Visitor):
             for _turn in range(count):
                 if not repeat(model):
                     break
-                self._stage.sleep(POLL_SECONDS / 20)
-        self._catch_up()
+                self._system.sleep(POLL_SECONDS / 20)
+        self._wait_for_capture()
 
-    def _victim(self) -> str:
+    def _server_to_kill(self) -> str:
         """Return the coordinator; or else a server that has not been tried yet, the likeliest coordinator first."""
         facts = self._facts
-        live_servers = [server for server in facts.servers if server not in facts.gone]
-        if (coordinator := facts.coordinator()) in live_servers and (facts.is_coordinated() or not facts.kills):
+        live_servers = [server for server in facts.servers if server not in facts.exited_containers]
+        if (coordinator := facts.coordinator()) in live_servers and (facts.is_coordinated() or not facts.kill_outages):
             return coordinator
         live_servers.sort(key=lambda server: facts.ranks.get(server, 0))
-        killed_servers = {outage.name for outage in (facts.kills if facts.knows_a_coordinator else facts.kills[:1])}
+        killed_servers = {
+            outage.name for outage in (facts.kill_outages if facts.knows_a_coordinator else facts.kill_outages[:1])
+        }
         highest_then_lowest = (*live_servers[-1:], *live_servers[:-1])  # groups let one of these two ranks win
         return next((server for server in highest_then_lowest if server not in killed_servers), "")
 
     def _kill_and_restart(self, victim: str, *, at_once: bool = False) -> None:
-        self._tell(_("killing {name}", name=victim))
-        self._stage.sleep(POLL_SECONDS)  # the recording's clock is coarse, and the last look must come before the kill
-        killed_at = self._stage.now()
-        if not self._do("kill", victim):
+        self._report_progress(_("killing {name}", name=victim))
+        self._system.sleep(POLL_SECONDS)  # the recording's clock is coarse, and the last look must come before the kill
+        killed_at = self._system.now()
+        if not self._perform("kill", victim):
             return
-        self._note("kill", victim, killed_at)
-        self._wait(POLL_SECONDS, lambda: False)
-        survivors = self._facts.survivors_of(self._facts.kills[-1])
-        is_first = len(self._facts.kills) == 1
+        self._record_action("kill", victim, killed_at)
+        self._wait_until(POLL_SECONDS, lambda: False)
+        survivors = self._facts.survivors_of(self._facts.kill_outages[-1])
+        is_first = len(self._facts.kill_outages) == 1
         if survivors and not at_once:
             reserved_seconds = RETURN_SECONDS if is_first else 0.0
-            seconds = min(LISTED_SECONDS + 2 * POLL_SECONDS, self._left() - reserved_seconds)
-            self._work(seconds, self._outage_is_understood, asks_for_list=True)
+            seconds = min(LISTED_SECONDS + 2 * POLL_SECONDS, self._seconds_left() - reserved_seconds)
+            self._send_requests_until(seconds, self._outage_is_understood, asks_for_list=True)
         if is_first:
-            self._look([*survivors, victim])
-            self._stage.sleep(POLL_SECONDS)
-        self._tell(_("restarting {name}", name=victim))
-        self._note("restart", victim)
-        self._do("restart", victim)
-        since = self._record.acts[-1].time
+            self._scan_disks([*survivors, victim])
+            self._system.sleep(POLL_SECONDS)
+        self._report_progress(_("restarting {name}", name=victim))
+        self._record_action("restart", victim)
+        self._perform("restart", victim)
+        since = self._record.actions[-1].time
         request_count = 3 * (self._numbers.sync_messages or 0) + 2 if "election" in self._demands else 3
-        self._work(WORK_SECONDS, lambda: self._have_answered([victim], request_count, since))
+        self._send_requests_until(WORK_SECONDS, lambda: self._have_answered([victim], request_count, since))
 
     def _try_the_election_again(self) -> None:
         """Make sure that a coordinator has died. If none is known, any server may be it. And servers that start
@@ -241,85 +255,106 @@ class SystemSteps(Visitor):
         for _try in range(min(len(self._facts.servers), 3) + 1):
             facts = self._facts
             # A coordinator has died that the others obeyed, or that they replaced with one whom they now obey.
-            is_judged = facts.election and (
-                facts.is_coordinated(facts.election.since)
-                or (facts.successor(facts.election) and facts.is_coordinated())
+            is_judged = facts.election_outage and (
+                facts.is_coordinated(facts.election_outage.since)
+                or (facts.successor(facts.election_outage) and facts.is_coordinated())
             )
             # The highest and the lowest rank have died, and still nothing hints at a coordinator.
-            has_killed_both_ends = not facts.knows_a_coordinator and len(facts.kills) > 2
-            victim = self._victim()
-            can_try = victim and len(facts.servers) > 1 and self._left() >= SETTLE_SECONDS
+            has_killed_both_ends = not facts.knows_a_coordinator and len(facts.kill_outages) > 2
+            victim = self._server_to_kill()
+            can_try = victim and len(facts.servers) > 1 and self._seconds_left() >= SETTLE_SECONDS
             if is_judged or has_killed_both_ends or not can_try:
                 return
-            was_never_killed = all(outage.name != victim for outage in facts.kills)
+            was_never_killed = all(outage.name != victim for outage in facts.kill_outages)
             self._kill_and_restart(victim, at_once=was_never_killed and not facts.is_coordinated())
 
-    def _cut(self) -> None:
+    def _isolate_a_server(self) -> None:
         """Cut a server from all but the broker. No rule judges this; the report says what it cost."""
         facts = self._facts
-        survivors = facts.survivors_of(facts.kills[0]) if facts.kills else []
-        if not survivors or self._left() < 3 * SETTLE_SECONDS or not self._replicates():
+        survivors = facts.survivors_of(facts.kill_outages[0]) if facts.kill_outages else []
+        if not survivors or self._seconds_left() < 3 * SETTLE_SECONDS or not self._replicates():
             return
         isolated_server = survivors[0]
-        peers = [*(set(facts.servers) - {isolated_server}), *facts.having("proxy"), *facts.having("reference")]
-        self._tell(_("cutting {name} off", name=isolated_server))
-        cut_at = self._stage.now()
-        if self._stage.do("cut", isolated_server, sorted(peers)):
-            self._note("cut", isolated_server, cut_at)
-            self._stage.sleep(POLL_SECONDS)  # the report leaves out the first second, when the cut may not be complete
-            since = self._stage.now()
-            self._work(CUT_SECONDS, lambda: self._have_answered([isolated_server], 5, since))
-            self._stage.do("heal", isolated_server)
-            self._note("heal", isolated_server)
-            self._look_until(2 * CUT_SECONDS, facts.servers, lambda: self._hold(facts.servers, cut_at))
+        peers = [
+            *(set(facts.servers) - {isolated_server}),
+            *facts.hosts_with_role("proxy"),
+            *facts.hosts_with_role("reference"),
+        ]
+        self._report_progress(_("cutting {name} off", name=isolated_server))
+        cut_at = self._system.now()
+        if self._system.perform("cut", isolated_server, sorted(peers)):
+            self._record_action("cut", isolated_server, cut_at)
+            self._system.sleep(POLL_SECONDS)  # the report leaves out the first second, when the cut may not be complete
+            since = self._system.now()
+            self._send_requests_until(CUT_SECONDS, lambda: self._have_answered([isolated_server], 5, since))
+            self._system.perform("heal", isolated_server)
+            self._record_action("heal", isolated_server)
+            self._scan_disks_until(
+                2 * CUT_SECONDS, facts.servers, lambda: self._have_stored_posts_since(facts.servers, cut_at)
+            )
 
-    def _find_the_list(self) -> None:
+    def _test_the_server_list(self) -> None:
         """If no server asks for the reference's list, ask for it, and then take a server away. This comes last: a
         reference may not survive a request that it does not know."""
         facts = self._facts
-        live_servers = [server for server in facts.servers if server not in facts.gone and facts.to_reference[server]]
-        if "list" not in self._demands or "envelope" in self._demands or facts.listings or len(live_servers) < 2:
+        live_servers = [
+            server
+            for server in facts.servers
+            if server not in facts.exited_containers and facts.requests_to_reference[server]
+        ]
+        if "list" not in self._demands or "envelope" in self._demands or facts.server_listings or len(live_servers) < 2:
             return
-        self._guess_list(live_servers[0])
-        since = self._stage.now()
-        if self._facts.listings and self._left() > SETTLE_SECONDS and self._do("kill", live_servers[-1]):
-            self._note("stop", live_servers[-1], since)
-            self._work(OUTAGE_SECONDS, lambda: bool(self._facts.removal(self._facts.outages[-1])), asks_for_list=True)
+        self._guess_list_request(live_servers[0])
+        since = self._system.now()
+        if (
+            self._facts.server_listings
+            and self._seconds_left() > SETTLE_SECONDS
+            and self._perform("kill", live_servers[-1])
+        ):
+            self._record_action("stop", live_servers[-1], since)
+            self._send_requests_until(
+                OUTAGE_SECONDS,
+                lambda: bool(self._facts.first_list_without(self._facts.outages[-1])),
+                asks_for_list=True,
+            )
 
     def _stop_and_rerun(self) -> None:
         """A program may keep what it writes in a buffer until it is asked to stop. And only a start of all servers
         together shows that each has kept its data itself: they may be different programs, and one may copy another."""
-        self._note("stop")
+        self._record_action("stop")
         servers = self._facts.servers
-        exited = self._facts.gone
-        greeters = self._greeters(self._facts.messages)
+        exited = self._facts.exited_containers
+        greeters = self._programs_that_greet_broker(self._facts.messages)
         for index, server in enumerate(servers):
-            self._stage.do("stop", server, servers[index + 1 :])
-        self._look(servers)
+            self._system.perform("stop", server, servers[index + 1 :])
+        self._scan_disks(servers)
         if not (servers := [server for server in servers if server not in exited]):
             return
-        self._stage.sleep(POLL_SECONDS)  # the recording's clock is coarse, and that look must come before the restart
+        self._system.sleep(POLL_SECONDS)  # the recording's clock is coarse, and that look must come before the restart
         for server in servers:
-            self._tell(_("restarting {name}", name=server))
-            self._note("restart", server)
-            self._stage.do("restart", server)
-        self._limit = self._stage.now() - self._began + RERUN_SECONDS
+            self._report_progress(_("restarting {name}", name=server))
+            self._record_action("restart", server)
+            self._system.perform("restart", server)
+        self._limit_seconds = self._system.now() - self._started_at + RERUN_SECONDS
         # A broker may drop a server for good if a request comes before that server has reported to it.
-        self._wait(RERUN_SECONDS, lambda: self._greeters(self._facts.after_rerun) >= greeters.intersection(servers))
+        self._wait_until(
+            RERUN_SECONDS,
+            lambda: self._programs_that_greet_broker(self._facts.after_rerun) >= greeters.intersection(servers),
+        )
 
         def send_logins() -> None:
             self._ask_every_server("login")
-            self._stage.sleep(POLL_SECONDS / 4)
+            self._system.sleep(POLL_SECONDS / 4)
 
-        self._wait(RERUN_SECONDS, lambda: all(map(self._facts.is_back, servers)), send_logins)
+        self._wait_until(RERUN_SECONDS, lambda: all(map(self._facts.has_answered_after_rerun, servers)), send_logins)
         self._list_after_a_login()
-        self._look(servers)
+        self._scan_disks(servers)
         has_kept_everything = all(
-            own(self._facts, rerun.name, rerun.since) <= own(self._facts, rerun.name, rerun.until)
+            stored_by(self._facts, rerun.name, rerun.since) <= stored_by(self._facts, rerun.name, rerun.until)
             for rerun in self._facts.reruns
         )
         if not has_kept_everything:
-            self._look(servers)  # one look may catch a file half written
+            self._scan_disks(servers)  # one look may catch a file half written
 
     def _list_after_a_login(self) -> None:
         """A restart may end the session of the user in whose name the check asks."""
@@ -334,16 +369,18 @@ class SystemSteps(Visitor):
         time_sources = {request.receiver for request in self._facts.time_exchanges(since, until)}
         if "clock-sync" not in self._demands or self._facts.coordinator(until) not in time_sources:
             return
-        self._tell(_("shifting the coordinator's time"))
-        self._work(SETTLE_SECONDS, lambda: bool(time_shift.time_replies(self._facts)))
-        if not (replies := time_shift.time_replies(self._facts)) or self._left() <= 0:
+        self._report_progress(_("shifting the coordinator's time"))
+        self._send_requests_until(SETTLE_SECONDS, lambda: bool(time_shift.time_replies(self._facts)))
+        if not (replies := time_shift.time_replies(self._facts)) or self._seconds_left() <= 0:
             return
         coordinator = replies[-1].sender
-        now = self._stage.now()
+        now = self._system.now()
         changes = time_shift.overwrites(replies[-1], now)
-        if changes and self._stage.overwrite(coordinator, changes):
-            self._note("shift", coordinator, now)
-            self._work(SETTLE_SECONDS, lambda: len(time_shift.reactions(self._facts)) >= len(self._facts.reruns) - 1)
+        if changes and self._system.overwrite(coordinator, changes):
+            self._record_action("shift", coordinator, now)
+            self._send_requests_until(
+                SETTLE_SECONDS, lambda: len(time_shift.reactions(self._facts)) >= len(self._facts.reruns) - 1
+            )
 
     # What the steps wait for.
 
@@ -352,46 +389,50 @@ class SystemSteps(Visitor):
         facts = self._facts
         mute_servers = {
             name
-            for name, served_calls in facts.served.items()
+            for name, served_calls in facts.served_calls.items()
             if len(served_calls) > 2 and not any(served_call.reply for served_call in served_calls)
         }
         return all(
-            len(facts.answered(server, since)) >= count for server in servers if server not in facts.gone | mute_servers
+            len(facts.answered_calls(server, since)) >= count
+            for server in servers
+            if server not in facts.exited_containers | mute_servers
         )
 
-    def _greeters(self, messages: list[Message]) -> set[str]:
+    def _programs_that_greet_broker(self, messages: list[Message]) -> set[str]:
         """Return the programs that sent the broker a message before it sent them one."""
         first_messages = {frozenset((message.sender, message.receiver)): message for message in reversed(messages)}
         return {
-            message.sender for message in first_messages.values() if message.receiver in self._facts.having("broker")
+            message.sender
+            for message in first_messages.values()
+            if message.receiver in self._facts.hosts_with_role("broker")
         }
 
     def _bots_have_cycled(self) -> bool:
         if "bot-cycle" not in self._demands:
             return True
         facts = self._facts
-        now = self._stage.now()
+        now = self._system.now()
         posts_needed = 2 * (self._numbers.burst or 1) + 2
         calls_of_live_bots = [
             calls
             for name, calls in facts.bots.items()
-            if name not in facts.gone and now - calls[-1].time < SILENT_SECONDS
+            if name not in facts.exited_containers and now - calls[-1].time < SILENT_SECONDS
         ]
         return all(sum(call.purpose == "publish" for call in calls) >= posts_needed for calls in calls_of_live_bots)
 
-    def _sent_heartbeats(self, count: int) -> bool:
+    def _have_sent_heartbeats(self, count: int) -> bool:
         """Whether each server has sent heartbeats that go by the time, or has let the time for them pass."""
         facts = self._facts
         if "heartbeat" not in self._demands or self._numbers.heartbeat_messages or not facts.reference:
             return True
         first_request_times = [
-            served_calls[0].request.time for server in facts.servers if (served_calls := facts.answered(server))
+            served_calls[0].request.time for server in facts.servers if (served_calls := facts.answered_calls(server))
         ]
         is_late = (
             not first_request_times
-            or self._stage.now() - max(first_request_times) > HEARTBEAT_SECONDS * count + REPLY_SECONDS
+            or self._system.now() - max(first_request_times) > HEARTBEAT_SECONDS * count + REPLY_SECONDS
         )
-        counts = [len(facts.heartbeats(server)) for server in facts.servers if server not in facts.gone]
+        counts = [len(facts.heartbeats(server)) for server in facts.servers if server not in facts.exited_containers]
         # The first wait is for heartbeat 1, and the second for heartbeat 2. In the second, a server with 0 has already
         # missed its time in the first, so only a server that is exactly one short is worth waiting for.
         is_one_short = count - 1 in counts
@@ -405,7 +446,7 @@ class SystemSteps(Visitor):
         for server in self._facts.servers:
             times = [heartbeat.time for heartbeat in self._facts.heartbeats(server)]
             quick_times = [time for time in times if time < since]
-            pauses = [after - before for before, after in pairwise([*times, self._stage.now()])]
+            pauses = [after - before for before, after in pairwise([*times, self._system.now()])]
             # Heartbeats at 0, 1 and 2 s, `since` 2.5 s, now 7 s: the quick pauses are 1 and 1, and the slow one is 5.
             quick_pauses = pauses[: len(quick_times) - 1]
             slow_pauses = pauses[len(quick_times) - 1 :]
@@ -415,11 +456,13 @@ class SystemSteps(Visitor):
                 return False
         return True
 
-    def _falling_silent(self) -> bool:
+    def _is_bot_falling_silent(self) -> bool:
         """Whether a bot has paused for long, but not yet for long enough to have stopped."""
         facts = self._facts
-        now = self._stage.now()
-        last_calls = [calls[-1] for name, calls in facts.bots.items() if name not in facts.gone and calls[-1].reply]
+        now = self._system.now()
+        last_calls = [
+            calls[-1] for name, calls in facts.bots.items() if name not in facts.exited_containers and calls[-1].reply
+        ]
         return "bot-cycle" in self._demands and any(
             SILENT_SECONDS / 3 < now - call.time <= SILENT_SECONDS + 1 for call in last_calls
         )
@@ -428,62 +471,64 @@ class SystemSteps(Visitor):
         facts = self._facts
         printouts = []
         if "display" in self._demands and "envelope" not in self._demands:
-            printouts += [printed_messages.publications(facts, name) for name in facts.bots]
+            printouts += [printed_messages.printed_publications(facts, name) for name in facts.bots]
         if "printing" in self._demands:
-            printouts += printed_messages.exchanges(facts)
+            printouts += printed_messages.printed_exchanges(facts)
         # Three missing messages of one kind decide the rule, whatever becomes of those that still wait.
         is_undecided = any(printout.waiting and len(printout.missing) < 3 for printout in printouts)
         return not is_undecided
 
     def _all_is_stored(self) -> bool:
         facts = self._facts
-        written_calls = [call for call in written(facts) if call.time < facts.first_fault_time]
+        written_calls = [call for call in marked_writes(facts) if call.time < facts.first_fault_time]
         if "replication" in self._demands and written_calls:
             # A server may have joined the others only after the first messages.
             halfway_time = written_calls[len(written_calls) // 2].time
             later_calls = [call for call in written_calls if call.purpose != "publish" or call.time >= halfway_time]
-            return not any(lacks(facts, server, later_calls) for server in facts.servers)
+            return not any(unstored_calls(facts, server, later_calls) for server in facts.servers)
         if written_calls:
             expected_texts = {call.mark for call in written_calls}
         else:
             expected_texts = {call.user for call in facts.calls_for("login") if call.is_accepted and call.user}
-        return expected_texts <= held(self._record.looks)
+        return expected_texts <= texts_found_in(self._record.disk_scans)
 
     def _replicates(self) -> bool:
-        return "replication" in self._demands and bool(self._facts.marks()) and self._all_is_stored()
+        return "replication" in self._demands and bool(self._facts.marked_posts()) and self._all_is_stored()
 
-    def _hold(self, servers: Iterable[str], since: float) -> bool:
-        return not any(lacks(self._facts, server, self._facts.marks(since)) for server in servers)
+    def _have_stored_posts_since(self, servers: Iterable[str], since: float) -> bool:
+        return not any(unstored_calls(self._facts, server, self._facts.marked_posts(since)) for server in servers)
 
     def _outage_is_understood(self) -> bool:
         """Whether the dead server can be restarted: the survivors have worked, and the election, the reference's list
         and the bots have each shown their reaction."""
         facts = self._facts
-        outage = facts.kills[-1]
+        outage = facts.kill_outages[-1]
         if not self._have_answered(facts.survivors_of(outage), 3, outage.since):
             return outage.seconds > OUTAGE_SECONDS
         if "election" in self._demands and not self._election_is_understood(outage):
             return False
-        if len(facts.kills) > 1:
+        if len(facts.kill_outages) > 1:
             return True  # the first outage has shown the rest
-        is_known = any(outage.name in facts.meaning.servers_in(reply.wire) for _request, reply in facts.listings[-2:])
-        if "list" in self._demands and is_known and not facts.removal(outage):
+        is_known = any(
+            outage.name in facts.meaning.servers_in(reply.wire) for _request, reply in facts.server_listings[-2:]
+        )
+        if "list" in self._demands and is_known and not facts.first_list_without(outage):
             return False
         calls_of_active_bots = [
             calls for name, calls in facts.bots.items() if calls[-1].time > outage.since - QUIET_SECONDS
         ]
         bots_go_on = [
-            sum(call.time > outage.died and call.is_accepted for call in calls) > 2 for calls in calls_of_active_bots
+            sum(call.time > outage.died_at and call.is_accepted for call in calls) > 2 for calls in calls_of_active_bots
         ]
         if outage.seconds > SETTLE_SECONDS or "availability" not in self._demands:
             return True
-        standstill_seconds, _first_call = facts.standstill(outage)
+        standstill_seconds, _first_call = facts.longest_standstill(outage)
         has_mostly_served = standstill_seconds < outage.seconds / 2
         return all(bots_go_on) and has_mostly_served
 
     def _election_is_understood(self, outage: Outage) -> bool:
         facts = self._facts
-        if not facts.hit_coordinator(outage):
+        if not facts.killed_coordinator(outage):
             return facts.knows_a_coordinator or outage.seconds > SHORT_OUTAGE_SECONDS
         successor = facts.successor(outage)
         if outage.seconds > OUTAGE_SECONDS or successor is None:
@@ -492,16 +537,18 @@ class SystemSteps(Visitor):
             return outage.until - successor.message.time > QUIET_SECONDS
         survivors = facts.survivors_of(outage)
         # Each survivor must reach its next request for the time. Two that announced themselves get a second round.
-        rounds = 2 if len(facts.rivals(outage.until).keys() & survivors) > 1 else 1
+        rounds = 2 if len(facts.competing_claims(outage.until).keys() & survivors) > 1 else 1
         return self._have_answered(survivors, rounds * (self._numbers.sync_messages or 0) + 1, successor.message.time)
 
     def _has_caught_up(self) -> bool:
         """Whether the restarted server's files have what they had before, and what was sent while it was down."""
         facts = self._facts
-        if not facts.kills:
+        if not facts.kill_outages:
             return True
-        outage = facts.kills[0]
-        texts_before = own(facts, outage.name, until=outage.since)
-        scans_after = looks(facts, outage.name, outage.until)
-        missed_calls = facts.marks(outage.died, outage.until) if self._replicates() else []
-        return texts_before <= held(scans_after) and not lacks(facts, outage.name, missed_calls, outage.until)
+        outage = facts.kill_outages[0]
+        texts_before = stored_by(facts, outage.name, until=outage.since)
+        scans_after = disk_scans(facts, outage.name, outage.until)
+        missed_calls = facts.marked_posts(outage.died_at, outage.until) if self._replicates() else []
+        return texts_before <= texts_found_in(scans_after) and not unstored_calls(
+            facts, outage.name, missed_calls, outage.until
+        )

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import msgspec
 
 from coreto.texts import _
-from coreto.tools.check.system.requests import Requests
+from coreto.tools.check.system.requests import ClientFacts
 from coreto.wire.names import printable
 
 SILENT_SECONDS = 20.0
@@ -20,7 +20,7 @@ LINES_SHOWN = 4
 LINE_MAX = 300
 
 
-class Stop(msgspec.Struct, frozen=True):
+class UnplannedStop(msgspec.Struct, frozen=True):
     """A container that exited, or a bot that went silent."""
 
     time: float
@@ -31,22 +31,22 @@ class Stop(msgspec.Struct, frozen=True):
     """The last lines of its log, unless an earlier stop has the same."""
 
 
-def stops_in(facts: Requests) -> tuple[Stop, ...]:
+def stops_in(facts: ClientFacts) -> tuple[UnplannedStop, ...]:
     """Return the first stop of each container, the earliest first."""
-    stops_by_name: dict[str, Stop] = {}
-    for time, name, text in sorted(_stopped(facts)):
+    stops_by_name: dict[str, UnplannedStop] = {}
+    for time, name, text in sorted(_exits_and_silences(facts)):
         if name not in stops_by_name:
             lines = tuple(printable(line, LINE_MAX) for line in facts.last_output(name, time, LINES_SHOWN))
             if any(stop.lines == lines for stop in stops_by_name.values()):
                 lines = ()
-            description = f"{text} {_context(facts, time)}".strip()
-            stops_by_name[name] = Stop(round(time - facts.began, 1), name, description, lines)
+            description = f"{text} {_nearby_fault(facts, time)}".strip()
+            stops_by_name[name] = UnplannedStop(round(time - facts.start_time, 1), name, description, lines)
     return tuple(stops_by_name.values())[:STOPS_MAX]
 
 
-def _stopped(facts: Requests) -> Iterator[tuple[float, str, str]]:
+def _exits_and_silences(facts: ClientFacts) -> Iterator[tuple[float, str, str]]:
     """Yield the time, the container and a description of each exit, and of each bot that went silent."""
-    end = min((action.time for action in facts.record.acts if action.what == "stop"), default=facts.now)
+    end = min((action.time for action in facts.record.actions if action.kind == "stop"), default=facts.now)
     exits = [entry for entry in facts.exits if entry.time < end]
     for entry in exits:
         yield entry.time, entry.name, _("{name} exited with status {status}.", name=entry.name, status=entry.number)
@@ -62,12 +62,12 @@ def _stopped(facts: Requests) -> Iterator[tuple[float, str, str]]:
                 yield last_call.time, name, _("{name} sent its last request, and kept running.", name=name)
 
 
-def _context(facts: Requests, time: float) -> str:
+def _nearby_fault(facts: ClientFacts, time: float) -> str:
     """Return a sentence about the fault that the check injected near this time, if any. A request that was on its way
     at the kill is sent a moment before it."""
-    for action in reversed(facts.record.acts):
-        if action.what == "kill" and -BEFORE_KILL_SECONDS <= time - action.time <= AFTER_KILL_SECONDS:
+    for action in reversed(facts.record.actions):
+        if action.kind == "kill" and -BEFORE_KILL_SECONDS <= time - action.time <= AFTER_KILL_SECONDS:
             return _("The check had just killed {name}.", name=action.name)
-        if action.what == "cut" and -BEFORE_KILL_SECONDS <= time - action.time <= AFTER_KILL_SECONDS:
+        if action.kind == "cut" and -BEFORE_KILL_SECONDS <= time - action.time <= AFTER_KILL_SECONDS:
             return _("The check had just cut off {name}.", name=action.name)
     return ""

@@ -6,42 +6,44 @@ import re
 from collections.abc import Iterable, Sequence
 
 from coreto.tools.check.system.facts import Facts
-from coreto.tools.check.system.record import Look, Stored
-from coreto.tools.check.system.requests import Call
+from coreto.tools.check.system.record import DiskScan, StoredFile
+from coreto.tools.check.system.requests import ClientCall
 from coreto.tools.check.system.timeline import NEVER
 
 
-def looks(facts: Facts, server: str = "", since: float = 0.0, until: float = NEVER) -> list[Look]:
+def disk_scans(facts: Facts, server: str = "", since: float = 0.0, until: float = NEVER) -> list[DiskScan]:
     """Return the scans of one server, or of all. Those after the last restart count only if `since` is after it."""
     if since < facts.rerun_time:
         until = min(until, facts.rerun_time)
-    return [scan for scan in facts.record.looks if server in ("", scan.server) and since <= scan.time < until]
+    return [scan for scan in facts.record.disk_scans if server in ("", scan.server) and since <= scan.time < until]
 
 
-def holders(facts: Facts, texts: Iterable[str], server: str = "") -> list[Stored]:
+def files_containing(facts: Facts, texts: Iterable[str], server: str = "") -> list[StoredFile]:
     """Return the files in which any of these texts was found, each once."""
     search_texts = set(texts)
     files_by_location = {}
-    for scan in looks(facts, server):
+    for scan in disk_scans(facts, server):
         for file in scan.files:
-            if file.holds & search_texts:
-                files_by_location[file.place] = file
+            if file.found_texts & search_texts:
+                files_by_location[file.location] = file
     return list(files_by_location.values())
 
 
 def changed_files(facts: Facts, server: str = "") -> set[str]:
     digests: dict[tuple[str, str], set[int]] = {}
-    for scan in looks(facts, server):
+    for scan in disk_scans(facts, server):
         for file in scan.files:
             digests.setdefault((scan.server, file.path), set()).add(file.digest)
     return {path for (_server, path), file_digests in digests.items() if len(file_digests) > 1}
 
 
-def users_of(facts: Facts, file: Stored) -> set[str]:
+def servers_with_access(facts: Facts, file: StoredFile) -> set[str]:
     """Return the servers that can reach a file. In a shared folder, a file with one server's name is that server's."""
     mounts = {member.name: member.mounts.values() for member in facts.record.members if member.name in facts.servers}
     users = {
-        name for name, sources in mounts.items() if any(f"{file.place}/".startswith(f"{source}/") for source in sources)
+        name
+        for name, sources in mounts.items()
+        if any(f"{file.location}/".startswith(f"{source}/") for source in sources)
     }
     if len(users) < 2:
         return users
@@ -53,29 +55,29 @@ def users_of(facts: Facts, file: Stored) -> set[str]:
     return named_servers if len(named_servers) == 1 else users
 
 
-def own(facts: Facts, server: str, since: float = 0.0, until: float = NEVER) -> frozenset[str]:
+def stored_by(facts: Facts, server: str, since: float = 0.0, until: float = NEVER) -> frozenset[str]:
     """Return the texts that any scan found in the files of a server, without the files of other servers in a shared
     folder. One scan may catch a file half written."""
-    files_by_location: dict[str, Stored] = {}
+    files_by_location: dict[str, StoredFile] = {}
     texts_by_location: dict[str, set[str]] = {}
-    for scan in looks(facts, server, since, until):
+    for scan in disk_scans(facts, server, since, until):
         for file in scan.files:
-            if file.holds:
-                files_by_location[file.place] = file
-                texts_by_location.setdefault(file.place, set()).update(file.holds)
+            if file.found_texts:
+                files_by_location[file.location] = file
+                texts_by_location.setdefault(file.location, set()).update(file.found_texts)
     texts: set[str] = set()
     for location, file in files_by_location.items():
-        servers = users_of(facts, file)
+        servers = servers_with_access(facts, file)
         if not servers or server in servers:
             texts |= texts_by_location[location]
     return frozenset(texts)
 
 
-def held_by_others(facts: Facts, server: str) -> frozenset[str]:
-    return frozenset().union(*(own(facts, other) for other in facts.servers if other != server))
+def stored_by_others(facts: Facts, server: str) -> frozenset[str]:
+    return frozenset().union(*(stored_by(facts, other) for other in facts.servers if other != server))
 
 
-def probes(facts: Facts, purpose: str) -> list[Call]:
+def marked_name_calls(facts: Facts, purpose: str) -> list[ClientCall]:
     """Return the check's logins that were accepted, or its channels that were then listed."""
     calls = [call for call in facts.calls if call.purpose == purpose and call.is_accepted and call.mark]
     if purpose == "create":
@@ -83,73 +85,89 @@ def probes(facts: Facts, purpose: str) -> list[Call]:
     return calls
 
 
-def first_used(facts: Facts, call: Call) -> float:
+def first_use_time(facts: Facts, call: ClientCall) -> float:
     """Return when a message first named the check's channel. From then on, files have that name in any case."""
     return next((post.time for post in facts.calls_for("publish") if call.mark in post.channel), NEVER)
 
 
-def written(facts: Facts) -> list[Call]:
+def marked_writes(facts: Facts) -> list[ClientCall]:
     """Return all that the check gave the servers to store."""
-    return [*probes(facts, "login"), *probes(facts, "create"), *facts.marks()]
+    return [*marked_name_calls(facts, "login"), *marked_name_calls(facts, "create"), *facts.marked_posts()]
 
 
-def shared_files(facts: Facts) -> list[Stored]:
+def shared_files(facts: Facts) -> list[StoredFile]:
     """Return the data files that servers share. In a shared folder, each server may still have files of its own."""
-    calls = written(facts)
+    calls = marked_writes(facts)
     tokens = {call.mark for call in calls} or {call.user for call in facts.calls_for("login") if call.user}
     changed_paths = None if calls else changed_files(facts)
-    files = [file for file in holders(facts, tokens) if changed_paths is None or file.path in changed_paths]
-    working_servers = {server for server in facts.servers if facts.answered(server)}
-    common_files = [file for file in files if len(users_of(facts, file) & working_servers) > 1]
-    if len(common_files) < len({name for file in common_files for name in users_of(facts, file) & working_servers}):
+    files = [file for file in files_containing(facts, tokens) if changed_paths is None or file.path in changed_paths]
+    working_servers = {server for server in facts.servers if facts.answered_calls(server)}
+    common_files = [file for file in files if len(servers_with_access(facts, file) & working_servers) > 1]
+    if len(common_files) < len(
+        {name for file in common_files for name in servers_with_access(facts, file) & working_servers}
+    ):
         return common_files
     return _with_several_writers(facts, common_files)
 
 
-def _with_several_writers(facts: Facts, common_files: Sequence[Stored]) -> list[Stored]:
+def _with_several_writers(facts: Facts, common_files: Sequence[StoredFile]) -> list[StoredFile]:
     """Return the files that several servers write to. A mark that only one server got is in one file alone; if a file
     has such marks of two servers, both write to it."""
     server_by_mark: dict[str, str] = {}
-    for server, served_calls in facts.served.items():
+    for server, served_calls in facts.served_calls.items():
         server_by_mark |= {served.call.mark: server for served in served_calls if served.call.mark}
     locations_by_mark: dict[str, set[str]] = {}
-    for scan in looks(facts):
+    for scan in disk_scans(facts):
         for file in scan.files:
-            for mark in file.holds & server_by_mark.keys():
-                locations_by_mark.setdefault(mark, set()).add(file.place)
+            for mark in file.found_texts & server_by_mark.keys():
+                locations_by_mark.setdefault(mark, set()).add(file.location)
 
-    def writers_of(file: Stored) -> set[str]:
-        return {server_by_mark[mark] for mark, locations in locations_by_mark.items() if locations == {file.place}}
+    def writers_of(file: StoredFile) -> set[str]:
+        return {server_by_mark[mark] for mark, locations in locations_by_mark.items() if locations == {file.location}}
 
     return [file for file in common_files if len(writers_of(file)) > 1]
 
 
-def standby_files(facts: Facts) -> list[Stored]:
+def standby_files(facts: Facts) -> list[StoredFile]:
     """Return the data files that several servers can reach, if they are fewer than these servers."""
-    files = [file for file in holders(facts, (call.mark for call in facts.marks())) if len(users_of(facts, file)) > 1]
-    return files if len(files) < len({server for file in files for server in users_of(facts, file)}) else []
+    files = [
+        file
+        for file in files_containing(facts, (call.mark for call in facts.marked_posts()))
+        if len(servers_with_access(facts, file)) > 1
+    ]
+    return files if len(files) < len({server for file in files for server in servers_with_access(facts, file)}) else []
 
 
-def lacks(
-    facts: Facts, server: str, expected_calls: Sequence[Call], since: float = 0.0, until: float = NEVER
-) -> list[Call]:
+def unstored_calls(
+    facts: Facts, server: str, expected_calls: Sequence[ClientCall], since: float = 0.0, until: float = NEVER
+) -> list[ClientCall]:
     """Return the marked calls of which a server has no copy of its own."""
-    missing = absent(facts, server, {call.mark for call in expected_calls}, since, until)
+    missing = unstored_texts(facts, server, {call.mark for call in expected_calls}, since, until)
     return [call for call in expected_calls if call.mark in missing]
 
 
-def absent(facts: Facts, server: str, texts: set[str], since: float = 0.0, until: float = NEVER) -> set[str]:
+def unstored_texts(facts: Facts, server: str, texts: set[str], since: float = 0.0, until: float = NEVER) -> set[str]:
     """Return the texts of which a server has no copy of its own. Where files in a shared folder do not tell whose they
     are, a text must be in as many of them as there are servers."""
-    own_texts = own(facts, server, since, until)
-    files = {file.place: file for scan in looks(facts, server, since, until) for file in scan.files if file.holds}
-    users_by_location = {location: users for location, file in files.items() if len(users := users_of(facts, file)) > 1}
+    own_texts = stored_by(facts, server, since, until)
+    files = {
+        file.location: file
+        for scan in disk_scans(facts, server, since, until)
+        for file in scan.files
+        if file.found_texts
+    }
+    users_by_location = {
+        location: users for location, file in files.items() if len(users := servers_with_access(facts, file)) > 1
+    }
     if not users_by_location or shared_files(facts) or standby_files(facts):
         return texts - own_texts
 
     def is_kept(text: str) -> bool:
         locations = {
-            file.place for scan in looks(facts, server, since, until) for file in scan.files if text in file.holds
+            file.location
+            for scan in disk_scans(facts, server, since, until)
+            for file in scan.files
+            if text in file.found_texts
         }
         return bool(locations - users_by_location.keys()) or len(locations) >= max(map(len, users_by_location.values()))
 

@@ -30,11 +30,11 @@ CONTEXT_BYTES = 8
 ISO_LETTERS = len("2026-01-01T12:00:00")
 
 
-class Reaction(NamedTuple):
+class ShiftReaction(NamedTuple):
     """A reply with a shifted time, a later message of the follower, and how far the follower's timestamps moved."""
 
     reply: Message
-    later: Message
+    later_message: Message
     seconds: float
 
     @property
@@ -56,7 +56,9 @@ def overwrites(reply: Message, now: float) -> list[Overwrite]:
             stable_prefix = _common_prefix(present_bytes, shifted_bytes)
             if stable_prefix and stable_prefix != shifted_bytes:
                 changes.update(
-                    _at_each_place(reply, sent_bytes, stable_prefix, shifted_bytes.removeprefix(stable_prefix))
+                    _overwrites_at_each_offset(
+                        reply, sent_bytes, stable_prefix, shifted_bytes.removeprefix(stable_prefix)
+                    )
                 )
     return sorted(changes)
 
@@ -67,7 +69,9 @@ def _common_prefix(first: bytes, second: bytes) -> bytes:
     return first
 
 
-def _at_each_place(reply: Message, sent_bytes: bytes, stable_prefix: bytes, new_digits: bytes) -> Iterator[Overwrite]:
+def _overwrites_at_each_offset(
+    reply: Message, sent_bytes: bytes, stable_prefix: bytes, new_digits: bytes
+) -> Iterator[Overwrite]:
     """Look for a time in both byte orders. The byte before it has its type, length or field number."""
     raw = b"".join(reply.wire.frames)
     port = reply.wire.port
@@ -101,9 +105,9 @@ def time_replies(facts: Facts) -> list[Message]:
     return [reply for reply in replies if reply.sender in coordinators and reply.receiver in facts.servers]
 
 
-def reactions(facts: Facts) -> list[Reaction]:
+def reactions(facts: Facts) -> list[ShiftReaction]:
     """Return one for each follower that got a shifted time, and then answered a client with a readable timestamp."""
-    shift_times = {action.name: action.time for action in facts.record.acts if action.what == "shift"}
+    shift_times = {action.name: action.time for action in facts.record.actions if action.kind == "shift"}
     first_shifted_replies: dict[str, Message] = {}
     for reply in time_replies(facts):
         if reply.sender in shift_times and reply.time > shift_times[reply.sender] and _is_shifted(reply):
@@ -113,27 +117,27 @@ def reactions(facts: Facts) -> list[Reaction]:
 
 def _is_shifted(reply: Message) -> bool:
     """Whether every time in a reply is shifted: the follower may read any of them."""
-    leads = _leads(reply)
+    leads = _seconds_ahead(reply)
     return len(leads) == len(reply.content.times) and min(leads, default=0.0) > SHIFT_SECONDS_MIN
 
 
-def _reaction(facts: Facts, reply: Message) -> Reaction | None:
+def _reaction(facts: Facts, reply: Message) -> ShiftReaction | None:
     leads = {
         message: max(message_leads)
         for message in facts.after_rerun
-        if message.sender == reply.receiver and (message_leads := _leads(message))
+        if message.sender == reply.receiver and (message_leads := _seconds_ahead(message))
     }
     leads_before = [lead for message, lead in leads.items() if message.time < reply.time]
     messages_after = [message for message in leads if message.time > reply.time + READ_SECONDS]
     if not leads_before or not any(
-        message.pattern == "reply" or message.receiver in facts.having("broker") for message in messages_after
+        message.pattern == "reply" or message.receiver in facts.hosts_with_role("broker") for message in messages_after
     ):
         return None
     furthest = max(messages_after, key=leads.__getitem__)
-    return Reaction(reply, furthest, leads[furthest] - max(leads_before))
+    return ShiftReaction(reply, furthest, leads[furthest] - max(leads_before))
 
 
-def _leads(message: Message) -> list[float]:
+def _seconds_ahead(message: Message) -> list[float]:
     """Return the seconds by which each time in a message is ahead of the capture's clock, in any time zone."""
     times = (seconds_of(leaf.value, message.time) for leaf in message.content.times if not leaf.is_listed)
     return [math.remainder(time - message.time, ZONE_SECONDS) for time in times if time is not None]

@@ -13,16 +13,16 @@ from coreto.tools.capture.meaning.content import Message
 from coreto.tools.capture.meaning.words import says
 from coreto.tools.capture.summary import Summary
 from coreto.tools.check.editions import Edition
-from coreto.tools.check.system.record import Act, Entry, Recording
+from coreto.tools.check.system.record import Recording, SystemAction, TapInput
 from coreto.tools.compose.plan import VISITOR
 
 NEVER = float("inf")
 CAUSE_SECONDS = 5.0
 """A program that exits this soon after a request of the check, without answering it, has died of that request."""
 
-_NUMBER = re.compile(r"[-_]?\d+$")
+_REPLICA_NUMBER = re.compile(r"[-_]?\d+$")
 
-_Timed = TypeVar("_Timed", Message, Entry, Act)
+_Timed = TypeVar("_Timed", Message, TapInput, SystemAction)
 
 
 class Endpoint(NamedTuple):
@@ -37,7 +37,7 @@ class Outage(NamedTuple):
 
     name: str
     since: float
-    died: float
+    died_at: float
     """When it was dead for certain; on a busy computer, that is seconds after the command."""
     until: float
     """Its restart, or the end of the recording."""
@@ -52,51 +52,52 @@ class Outage(NamedTuple):
 class Timeline:
     """What a recording contains at the moment of this object's creation. The recording may go on meanwhile."""
 
-    def __init__(self, recording: Recording, edition: Edition, ignored: Collection[str] = ()) -> None:
-        """`ignored`: the keys of rows of the reading. No fact rests on them: their messages count as not understood."""
-        self.ignored = ignored
+    def __init__(self, recording: Recording, edition: Edition, ignored_rows: Collection[str] = ()) -> None:
+        """`ignored_rows`: the keys of rows of the reading. No fact rests on them: their messages count as not
+        understood."""
+        self.ignored_rows = ignored_rows
         self.record = recording.record
         self.corrections = recording.corrections
         self.edition = edition
-        actions = list(self.record.acts)
-        stop_time = next((action.time for action in actions if action.what == "stop" and not action.name), NEVER)
+        actions = list(self.record.actions)
+        stop_time = next((action.time for action in actions if action.kind == "stop" and not action.name), NEVER)
         self.reruns = [
             Outage(action.name, stop_time, stop_time, action.time, NEVER)
             for action in actions
-            if action.what == "restart" and action.time > stop_time
+            if action.kind == "restart" and action.time > stop_time
         ]
         """The last step stops all servers, and starts them again."""
         self.rerun_time = min((outage.until for outage in self.reruns), default=NEVER)
         self.end = stop_time
         """Later traffic is not judged: requests that queue while all servers are stopped are the check's doing."""
         self.now = min(recording.now, self.rerun_time)
-        self.lines = recording.lines
+        self.log_line_count = recording.log_line_count
         self.hosts = {host.name: host for host in recording.tap.hosts() if host.name != VISITOR}
         self.meaning = recording.tap.meaning.snapshot()
         self._recording = recording
         traffic = recording.traffic
-        self.messages = self._judged(traffic.messages)
-        self.subscriptions = self._judged(traffic.subscriptions)
-        self.publications = self._judged(traffic.publications)
-        self.deliveries = self._judged(traffic.deliveries)
-        self.direct = self._judged(traffic.direct)
+        self.messages = self._until_end(traffic.messages)
+        self.subscriptions = self._until_end(traffic.subscriptions)
+        self.publications = self._until_end(traffic.publications)
+        self.deliveries = self._until_end(traffic.deliveries)
+        self.direct_messages = self._until_end(traffic.direct_messages)
         self.replies = dict(traffic.replies)
-        self.recorded = list(traffic.messages)
+        self.all_messages = list(traffic.messages)
         """All messages, also those after `end`. Their form is the group's doing at any time."""
         self._traffic = traffic
-        self._events = self._judged(recording.events)
-        self._acts = self._judged(actions)
+        self._events = self._until_end(recording.events)
+        self._actions = self._until_end(actions)
 
     def without(self, rows: Collection[str]) -> Self:
         """Return the facts that do not rest on these rows of the reading."""
         return type(self)(self._recording, self.edition, rows)
 
-    def _judged(self, items: list[_Timed]) -> list[_Timed]:
+    def _until_end(self, items: list[_Timed]) -> list[_Timed]:
         return list(items) if self.end == NEVER else [item for item in items if item.time <= self.end]
 
     def purpose(self, message: Message) -> Purpose:
         """Return what a message, or the request that it answers, is for; an empty string if that is not known."""
-        if self.ignored and f"kinds/{self.meaning.shape(message.wire)[1]}" in self.ignored:
+        if self.ignored_rows and f"kinds/{self.meaning.shape(message.wire)[1]}" in self.ignored_rows:
             return ""
         return self.meaning.act(message.wire)
 
@@ -115,102 +116,112 @@ class Timeline:
 
     # Containers.
 
-    def having(self, role: str) -> list[str]:
+    def hosts_with_role(self, role: str) -> list[str]:
         return sorted(name for name, host in self.hosts.items() if host.role == role)
 
     @cached_property
     def servers(self) -> list[str]:
         """The servers. One that crashed before it answered anybody does not count, as long as another is left."""
-        all_servers = self.having("server")
-        if not self.crashed.intersection(all_servers):
+        all_servers = self.hosts_with_role("server")
+        if not self.crashed_containers.intersection(all_servers):
             return all_servers
         answering_servers = {
             message.sender
             for message in self.messages
             if message.pattern == "reply" and message.receiver not in all_servers
         }
-        return [name for name in all_servers if name in answering_servers or name not in self.crashed] or all_servers
+        return [
+            name for name in all_servers if name in answering_servers or name not in self.crashed_containers
+        ] or all_servers
 
     @cached_property
     def clients(self) -> list[str]:
-        return self.having("client")
+        return self.hosts_with_role("client")
 
     @cached_property
-    def persons(self) -> set[str]:
+    def interactive_containers(self) -> set[str]:
         """The containers that may wait for a person."""
         return {member.name for member in self.record.members if member.is_interactive}
 
     @cached_property
-    def unexplained(self) -> list[str]:
+    def containers_without_role(self) -> list[str]:
         """The containers whose role is unknown, except those that wait for a person."""
         hosts_with_role = {name for name, host in self.hosts.items() if host.role != "unknown"}
-        return [member.name for member in self.record.members if member.name not in hosts_with_role | self.persons]
+        return [
+            member.name
+            for member in self.record.members
+            if member.name not in hosts_with_role | self.interactive_containers
+        ]
 
     def presumed_role(self, name: str) -> str:
         """Return the role of a container; for a silent one, that of its replicas, or else what its name says."""
-        stems = {member.name: _NUMBER.sub("", member.service) for member in self.record.members}
+        stems = {member.name: _REPLICA_NUMBER.sub("", member.service) for member in self.record.members}
         replicas = [host for host in (name, *self.hosts) if host in self.hosts and stems.get(host) == stems.get(name)]
         known_roles = (self.hosts[host].role for host in replicas if self.hosts[host].role != "unknown")
         role_by_name = "client" if says("bot", name) and not says("server", name) else "unknown"
         return next(known_roles, role_by_name)
 
     @cached_property
-    def began(self) -> float:
-        return min((entry.time for entry in self._events if entry.what == "started"), default=self.now)
+    def start_time(self) -> float:
+        return min((entry.time for entry in self._events if entry.kind == "started"), default=self.now)
 
     @cached_property
-    def exits(self) -> list[Entry]:
+    def exits(self) -> list[TapInput]:
         """The containers that exited by themselves, except those that wait for a person."""
-        senders = {message.sender for message in self.direct}
-        return [entry for entry in self._events if entry.what == "exited" and entry.name not in self.persons - senders]
+        senders = {message.sender for message in self.direct_messages}
+        return [
+            entry
+            for entry in self._events
+            if entry.kind == "exited" and entry.name not in self.interactive_containers - senders
+        ]
 
     @cached_property
-    def gone(self) -> set[str]:
+    def exited_containers(self) -> set[str]:
         """The containers that have exited by themselves, and were not started again."""
         last_events = {entry.name: entry for entry in self._events}
         return {entry.name for entry in self.exits if last_events[entry.name] is entry}
 
     @cached_property
-    def crashes(self) -> list[Entry]:
+    def crashes(self) -> list[TapInput]:
         """The exits with an error that came before the check broke anything, and not from one of its requests."""
         return [
             entry
             for entry in self.exits
-            if entry.number and entry.time < self.first_fault_time and not self.died_of(entry)
+            if entry.number and entry.time < self.first_fault_time and not self.fatal_request(entry)
         ]
 
     @cached_property
-    def crashed(self) -> set[str]:
+    def crashed_containers(self) -> set[str]:
         """The containers that crashed, and were not started again."""
-        return {entry.name for entry in self.crashes} & self.gone
+        return {entry.name for entry in self.crashes} & self.exited_containers
 
     def starts_of(self, name: str) -> list[float]:
-        return [entry.time for entry in self._events if entry.what == "started" and entry.name == name]
+        return [entry.time for entry in self._events if entry.kind == "started" and entry.name == name]
 
-    def died_of(self, entry: Entry) -> Message | None:
+    def fatal_request(self, entry: TapInput) -> Message | None:
         """Return the request of the check that a program did not survive."""
         checker_requests = (
             message
-            for message in self.direct
+            for message in self.direct_messages
             if message.sender == VISITOR and 0 <= entry.time + 1 - message.time < CAUSE_SECONDS
         )
         hops = (hop for message in checker_requests for hop in self.hops(message) if hop.receiver == entry.name)
         return next((hop for hop in hops if hop.number not in self.replies), None)
 
-    def log(self, name: str, until: float = NEVER) -> list[Entry]:
+    def log(self, name: str, until: float = NEVER) -> list[TapInput]:
         return [entry for entry in self._recording.logs.get(name, ())[:] if entry.time <= until]
 
     def last_output(self, name: str, until: float, count: int) -> list[str]:
         """Return the last lines that a container printed by this time; with its error, if it crashed then."""
         lines = [entry.text for entry in self.log(name, until + 1)]
         has_crashed = any(
-            entry.time == until or (name in self.gone and entry.time <= until)
+            entry.time == until or (name in self.exited_containers and entry.time <= until)
             for entry in self.exits
             if entry.name == name and entry.number
         )
         return with_error(lines, count) if has_crashed else lines[-count:]
 
-    def port_of(self, socket: str) -> Endpoint | None:
+    def endpoint_of(self, socket: str) -> Endpoint | None:
         """Return the host and the port at which a socket of this type listens."""
         for name, host in self.hosts.items():
             for description in host.sockets:
@@ -220,48 +231,48 @@ class Timeline:
 
     # What the check did.
 
-    def act(self, kind: str) -> Act | None:
+    def first_action(self, kind: str) -> SystemAction | None:
         """Return the check's first action of a kind. The stop of a single server does not count: that is an outage."""
         return next(
-            (action for action in self._acts if action.what == kind and not (kind == "stop" and action.name)), None
+            (action for action in self._actions if action.kind == kind and not (kind == "stop" and action.name)), None
         )
 
-    def time_of(self, kind: str) -> float:
-        action = self.act(kind)
+    def time_of_first(self, kind: str) -> float:
+        action = self.first_action(kind)
         return action.time if action else NEVER
 
-    def next_fault(self, time: float) -> float:
+    def next_fault_after(self, time: float) -> float:
         return min(
-            (action.time for action in self._acts if action.time > time and action.what in ("kill", "cut", "stop")),
+            (action.time for action in self._actions if action.time > time and action.kind in ("kill", "cut", "stop")),
             default=NEVER,
         )
 
     @cached_property
     def first_fault_time(self) -> float:
-        return self.next_fault(0.0)
+        return self.next_fault_after(0.0)
 
     @cached_property
     def outages(self) -> list[Outage]:
         outages = []
-        for action in self._acts:
-            if action.what not in ("kill", "stop") or not action.name:
+        for action in self._actions:
+            if action.kind not in ("kill", "stop") or not action.name:
                 continue
             ends = (
                 later_action.time
-                for later_action in self._acts
-                if later_action.what in ("restart", "stop") and later_action.time > action.time
+                for later_action in self._actions
+                if later_action.kind in ("restart", "stop") and later_action.time > action.time
             )
             until = next(ends, self.now)
-            deaths = (entry.time for entry in self._events if entry.what == "killed" and entry.name == action.name)
+            deaths = (entry.time for entry in self._events if entry.kind == "killed" and entry.name == action.name)
             died = next((time for time in deaths if action.time - 1 <= time <= until), action.time)
-            outages.append(Outage(action.name, action.time, died, until, self.next_fault(until)))
+            outages.append(Outage(action.name, action.time, died, until, self.next_fault_after(until)))
         return outages
 
     @cached_property
     def fault_free_spans(self) -> list[tuple[float, float]]:
         """The times in which all servers ran, and nothing was broken."""
-        restart_times = [action.time for action in self._acts if action.what == "restart"]
-        return [(since, self.next_fault(since)) for since in (0.0, *restart_times)]
+        restart_times = [action.time for action in self._actions if action.kind == "restart"]
+        return [(since, self.next_fault_after(since)) for since in (0.0, *restart_times)]
 
     def is_fault_free(self, time: float, margin: float = 0.0) -> bool:
         return any(since + margin <= time < until - margin for since, until in self.fault_free_spans)
@@ -270,7 +281,7 @@ class Timeline:
     def after_rerun(self) -> list[Message]:
         return [message for message in self._traffic.messages[len(self.messages) :] if message.time > self.rerun_time]
 
-    def is_back(self, server: str) -> bool:
+    def has_answered_after_rerun(self, server: str) -> bool:
         """Whether a server has answered anybody but a server since the last step started it again."""
         replies = (message for message in self.after_rerun if message.pattern == "reply")
         return any(reply.sender == server and reply.receiver not in self.servers for reply in replies)
@@ -296,7 +307,9 @@ class Timeline:
         )
 
     def survivors_of(self, outage: Outage) -> list[str]:
-        exited = {entry.name for entry in self.exits if entry.time < outage.until and entry.name in self.gone}
+        exited = {
+            entry.name for entry in self.exits if entry.time < outage.until and entry.name in self.exited_containers
+        }
         return [server for server in self.servers if server != outage.name and server not in exited]
 
     def hops(self, message: Message) -> list[Message]:

@@ -20,21 +20,21 @@ class Traffic:
         self.messages: list[Message] = []
         """All but the subscriptions."""
         self.subscriptions: list[Message] = []
-        self.direct: list[Message] = []
+        self.direct_messages: list[Message] = []
         """What a program itself sent to one other, except replies."""
         self.passed_on: dict[int, list[Message]] = defaultdict(list)
         """The further hops of such a message, by its number."""
         self.replies: dict[int, Message] = {}
         """The reply to each hop of a request, by the number of that hop."""
-        self.following: dict[int, Message] = {}
+        self.next_on_connection: dict[int, Message] = {}
         """The next message on the same connection, if it goes back: on sockets that owe no reply, it may be one."""
         self.publications: list[Message] = []
         """Each publication as its author sent it."""
         self.deliveries: list[Message] = []
         """Each publication as a subscriber received it."""
-        self.carriers: dict[str, list[Message]] = defaultdict(list)
+        self.publications_by_mark: dict[str, list[Message]] = defaultdict(list)
         """The publications that have a mark, by that mark."""
-        self._last: dict[int, Message] = {}
+        self._last_on_connection: dict[int, Message] = {}
 
     def add(self, wire: WireMessage) -> None:
         message = Message(wire)
@@ -48,16 +48,16 @@ class Traffic:
             return
         if wire.dropped and wire.pattern == "reply":
             return
-        previous_message = self._last.get(wire.connection)
+        previous_message = self._last_on_connection.get(wire.connection)
         if previous_message is not None and previous_message.sender != message.sender:
-            self.following[previous_message.number] = message
-        self._last[wire.connection] = message
+            self.next_on_connection[previous_message.number] = message
+        self._last_on_connection[wire.connection] = message
         if wire.request is not None:
             self.replies.setdefault(wire.request.number, message)
         elif wire.origin is not None:
             self.passed_on[first_hop(wire).number].append(message)
         elif wire.pattern != "reply":
-            self.direct.append(message)
+            self.direct_messages.append(message)
 
     def _add_publication(self, message: Message) -> None:
         wire = message.wire
@@ -66,7 +66,7 @@ class Traffic:
         if wire.origin is None and wire.sender.role != "proxy":
             self.publications.append(message)
             for mark in marks_in(message)[:3]:
-                self.carriers[mark].append(message)
+                self.publications_by_mark[mark].append(message)
 
 
 def marks_in(message: Message) -> list[str]:

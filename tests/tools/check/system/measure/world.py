@@ -7,7 +7,7 @@ from collections import deque
 from itertools import count
 
 from coreto.tools.check.system.facts import Facts
-from coreto.tools.check.system.record import Member, Record, Recording
+from coreto.tools.check.system.record import ProjectContainer, Record, Recording
 from coreto.tools.check.system.time_shift import SHIFT_SECONDS
 from coreto.tools.compose.plan import VISITOR
 
@@ -168,7 +168,7 @@ class World:
         names = [name for name in (*middle, *self.servers, *self.bots, *self.interactive) if name not in self.absent]
         self.addresses = {name: bytes([10, 0, 0, place + 2]) for place, name in enumerate([*names, VISITOR])}
         mounts = {name: {"/data": f"volume:{self.volume(name)}"} for name in self.servers}
-        members = [Member(name, name, name in self.interactive, mounts.get(name, {})) for name in names]
+        members = [ProjectContainer(name, name, name in self.interactive, mounts.get(name, {})) for name in names]
         self.recording = Recording(Record(edition=edition, members=members, protos=codec.protos()))
         for name, address in self.addresses.items():
             self.recording.name(".".join(map(str, address)), name)
@@ -288,7 +288,7 @@ class World:
         self.packets.clear()
         self.recording.tick(self.time)
 
-    # The `Stage` of the check.
+    # The `RunningSystem` of the check.
 
     def sleep(self, seconds):
         end = self.time + (seconds if seconds < 0.2 else max(seconds, POLL_SECONDS))
@@ -301,11 +301,11 @@ class World:
                 self.deliver()
         self.time = max(self.time, end)
 
-    def read(self):
+    def read_facts(self):
         self.flush()
         return Facts(self.recording, self.recording.record.edition)
 
-    def ask(self, target, frames, seconds):
+    def send_request(self, target, frames, seconds):
         if target.host == "broker":
             envelope = [b""] * (target.socket == "REQ" or frames[0] == b"")
             reply = self.through_broker(VISITOR, target.socket, envelope, frames[frames[0] == b"" :], None)
@@ -314,10 +314,10 @@ class World:
         self.sleep(seconds if reply is None else 0)
         return reply is not None
 
-    def listen(self, host, port):
+    def subscribe_to_all(self, host, port):
         self.subscribe(VISITOR, "")
 
-    def do(self, what, name, others=()):
+    def perform(self, what, name, others=()):
         if what in ("kill", "stop", "cut") and name not in self.running:
             return False
         if what == "stop":

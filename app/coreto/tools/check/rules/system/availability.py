@@ -10,7 +10,7 @@ from coreto.tools.check.rules.system.rule import (
     Conclusion,
     fragile,
     last_lines,
-    names,
+    name_list,
     ok,
     question,
     too_few_servers,
@@ -20,25 +20,26 @@ from coreto.tools.check.rules.system.rule import (
 from coreto.tools.check.system.facts import Facts
 from coreto.tools.check.system.step_actions import QUIET_SECONDS, REPLY_SECONDS
 from coreto.tools.check.system.steps import SETTLE_SECONDS
-from coreto.tools.check.system.stored_data import looks, own, shared_files
+from coreto.tools.check.system.stored_data import disk_scans, shared_files, stored_by
 from coreto.tools.check.system.timeline import Outage
 
 
 def stays_available(facts: Facts) -> Conclusion:
-    if not facts.kills or not facts.survivors_of(outage := facts.kills[0]):
+    if not facts.kill_outages or not facts.survivors_of(outage := facts.kill_outages[0]):
         return too_few_servers()
     if all(_was_always_mute(facts, name, outage) for name in facts.survivors_of(outage)):
-        sentence = _("{name} received requests, and answered none.", name=names(facts.survivors_of(outage)))
+        sentence = _("{name} received requests, and answered none.", name=name_list(facts.survivors_of(outage)))
         return question(sentence, needs="P4")
     if failure := worst([_bots_stop(facts, outage), _stands_still(facts, outage)]):
         return failure
     accepted_calls = [call for call in facts.calls if outage.since < call.time < outage.until and call.is_accepted]
     if not accepted_calls or not any(
-        _goes_on(facts, bot, outage) or _is_unlucky(facts, bot, outage) for bot in _active_bots(facts, outage)
+        _keeps_getting_replies(facts, bot, outage) or _lost_request_with_server(facts, bot, outage)
+        for bot in _active_bots(facts, outage)
     ):
         return question(_("No bot was still sending when the check killed {name}.", name=outage.name), needs="P19")
-    if not facts.answered(outage.name, outage.until):
-        return _stays_away(facts, outage)
+    if not facts.answered_calls(outage.name, outage.until):
+        return _never_rejoins(facts, outage)
     sentence = _("Requests answered while {name} was down: {count}.", name=outage.name, count=len(accepted_calls))
     return ok(sentence, accepted_calls[0].reply, cases=len(accepted_calls))
 
@@ -47,13 +48,13 @@ def _was_always_mute(facts: Facts, server: str, outage: Outage) -> bool:
     """Whether a server got requests before the outage, and never answered any. Then it is not the outage that stops the
     service. A standby server gets no requests before it."""
     return any(
-        served_call.request.time < outage.since - 1 for served_call in facts.served[server]
-    ) and not facts.answered(server)
+        served_call.request.time < outage.since - 1 for served_call in facts.served_calls[server]
+    ) and not facts.answered_calls(server)
 
 
 def _stands_still(facts: Facts, outage: Outage) -> Conclusion | None:
     """The check goes on sending during an outage, and opens a new connection after each request without a reply."""
-    seconds, first_call = facts.standstill(outage)
+    seconds, first_call = facts.longest_standstill(outage)
     if first_call is None or seconds < SETTLE_SECONDS - REPLY_SECONDS:
         return None
     failed_calls = [
@@ -81,17 +82,19 @@ def _stands_still(facts: Facts, outage: Outage) -> Conclusion | None:
 
 
 def _bots_stop(facts: Facts, outage: Outage) -> Conclusion | None:
-    bots = {bot for bot in _active_bots(facts, outage) if not _is_unlucky(facts, bot, outage)}
+    bots = {bot for bot in _active_bots(facts, outage) if not _lost_request_with_server(facts, bot, outage)}
     exited = {entry.name for entry in facts.exits if outage.since < entry.time < outage.until}
     # A bot that got all its replies, and sends no more, has not stopped because of the fault.
     waiting_bots = {call.request.sender for call in facts.calls if not call.reply and call.time > outage.since - 1}
-    stopped_bots = {bot for bot in bots if bot in exited or (bot in waiting_bots and not _goes_on(facts, bot, outage))}
+    stopped_bots = {
+        bot for bot in bots if bot in exited or (bot in waiting_bots and not _keeps_getting_replies(facts, bot, outage))
+    }
     if not stopped_bots or outage.seconds < SETTLE_SECONDS:
         return None
     sentence = _(
         "After {name} died, these bots got no more replies, or exited: {names}.",
         name=outage.name,
-        names=names(stopped_bots),
+        names=name_list(stopped_bots),
     )
     conclude = wrong if stopped_bots == bots else fragile
     bot = min(stopped_bots)
@@ -111,30 +114,30 @@ def _active_bots(facts: Facts, outage: Outage) -> Iterator[str]:
             yield bot
 
 
-def _goes_on(facts: Facts, bot: str, outage: Outage) -> bool:
-    return sum(bool(call.reply) and outage.died < call.time < outage.until for call in facts.bots[bot]) > 1
+def _keeps_getting_replies(facts: Facts, bot: str, outage: Outage) -> bool:
+    return sum(bool(call.reply) and outage.died_at < call.time < outage.until for call in facts.bots[bot]) > 1
 
 
-def _is_unlucky(facts: Facts, bot: str, outage: Outage) -> bool:
+def _lost_request_with_server(facts: Facts, bot: str, outage: Outage) -> bool:
     """Whether a bot's request died with the server. The assignment asks no client to repeat it."""
-    served_calls = facts.served.get(outage.name, ())
+    served_calls = facts.served_calls.get(outage.name, ())
     calls_in_flight = {
         served_call.call
         for served_call in served_calls
-        if outage.since - QUIET_SECONDS < served_call.request.time < outage.died + 1
+        if outage.since - QUIET_SECONDS < served_call.request.time < outage.died_at + 1
     }
     return any(
         call in calls_in_flight
-        or (outage.since - 1 < call.time < outage.died + 0.1 and len(facts.hops(call.request)) == 1)
+        or (outage.since - 1 < call.time < outage.died_at + 0.1 and len(facts.hops(call.request)) == 1)
         for call in facts.bots[bot]
         if not call.reply
     )
 
 
-def _stays_away(facts: Facts, outage: Outage) -> Conclusion:
+def _never_rejoins(facts: Facts, outage: Outage) -> Conclusion:
     span = outage.until, outage.next_fault_time
     served_by_survivors = [
-        served_call for server in facts.survivors_of(outage) for served_call in facts.answered(server, *span)
+        served_call for server in facts.survivors_of(outage) for served_call in facts.answered_calls(server, *span)
     ]
     lines = last_lines(facts, outage.name, outage.next_fault_time)
     if (
@@ -143,19 +146,21 @@ def _stays_away(facts: Facts, outage: Outage) -> Conclusion:
     ):
         return question(_("Too few requests were answered after the kill, or after the restart."), lines=lines)
     sentence = _("{name} was restarted, and never answered a client again.", name=outage.name)
-    is_torn = any(file.is_torn for scan in looks(facts, outage.name, outage.since, outage.until) for file in scan.files)
-    conclude = fragile if is_torn or outage.name in facts.gone else wrong
+    is_torn = any(
+        file.is_torn for scan in disk_scans(facts, outage.name, outage.since, outage.until) for file in scan.files
+    )
+    conclude = fragile if is_torn or outage.name in facts.exited_containers else wrong
     conclusion = conclude(sentence, lines=lines, fix=_("let a server join a running system"))
     return conclusion._replace(time=outage.until)
 
 
-def costs(facts: Facts) -> Iterator[str]:
+def fault_costs(facts: Facts) -> Iterator[str]:
     """Describe what the faults cost the system. This is beyond the assignment."""
-    for outage in filter(facts.survivors_of, facts.kills[:1]):
+    for outage in filter(facts.survivors_of, facts.kill_outages[:1]):
         unanswered_calls = [
             call for call in facts.calls if outage.since - 1 < call.time < outage.until and not call.reply
         ]
-        standstill_seconds, _first_call = facts.standstill(outage)
+        standstill_seconds, _first_call = facts.longest_standstill(outage)
         yield _(
             "While {name} was down, the longest wait for a successful reply was {seconds} s. Requests without a "
             "reply: {count}.",
@@ -163,13 +168,13 @@ def costs(facts: Facts) -> Iterator[str]:
             seconds=round(standstill_seconds, 1),
             count=len(unanswered_calls),
         )
-    cut = facts.act("cut")
-    heal = facts.act("heal")
+    cut = facts.first_action("cut")
+    heal = facts.first_action("heal")
     if cut and heal and not shared_files(facts):
-        isolated_calls = {served_call.call for served_call in facts.served.get(cut.name, ())}
-        accepted_calls = [call for call in facts.marks(cut.time + 1, heal.time) if call in isolated_calls]
+        isolated_calls = {served_call.call for served_call in facts.served_calls.get(cut.name, ())}
+        accepted_calls = [call for call in facts.marked_posts(cut.time + 1, heal.time) if call in isolated_calls]
         texts_per_server = [
-            own(facts, server, heal.time) for server in facts.servers if looks(facts, server, heal.time)
+            stored_by(facts, server, heal.time) for server in facts.servers if disk_scans(facts, server, heal.time)
         ]
         unreplicated_count = sum(any(call.mark not in texts for texts in texts_per_server) for call in accepted_calls)
         if accepted_calls and all(texts_per_server):

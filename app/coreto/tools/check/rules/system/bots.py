@@ -13,17 +13,17 @@ from coreto.tools.capture.meaning.words import says
 from coreto.tools.check.rules.system.rule import (
     CASES_MIN,
     Conclusion,
-    checked,
     differs,
-    doubt,
     last_lines,
     ok,
+    ok_if_enough,
     question,
+    question_about_unknown_roles,
     worst,
     wrong,
 )
 from coreto.tools.check.system.facts import Facts
-from coreto.tools.check.system.requests import Call
+from coreto.tools.check.system.requests import ClientCall
 from coreto.tools.check.system.step_actions import POLL_SECONDS
 from coreto.tools.check.system.steps import FRIEND, NOBODY, PERSON, SILENT_SECONDS
 from coreto.tools.compose.plan import VISITOR
@@ -40,12 +40,12 @@ QUIET_SECONDS = 4.0
 
 def has_proxy(facts: Facts) -> Conclusion:
     numbers = facts.edition.numbers
-    proxies = facts.having("proxy")
-    is_plain = bool(proxies) and not (facts.port_of("XSUB") or facts.port_of("XPUB"))
+    proxies = facts.hosts_with_role("proxy")
+    is_plain = bool(proxies) and not (facts.endpoint_of("XSUB") or facts.endpoint_of("XPUB"))
     sockets = ("SUB", "PUB") if is_plain else ("XSUB", "XPUB")
     endpoints = {}
     for socket, demanded_port in zip(sockets, (numbers.xsub_port, numbers.xpub_port), strict=True):
-        if not (endpoint := facts.port_of(socket)):
+        if not (endpoint := facts.endpoint_of(socket)):
             continue
         endpoints[socket] = endpoint
         has_demanded_port = f"{socket} :{demanded_port}" in facts.hosts[endpoint.host].sockets
@@ -64,7 +64,7 @@ def has_proxy(facts: Facts) -> Conclusion:
 
 def _without_proxy(facts: Facts) -> Conclusion:
     has_sockets = any("PUB" in socket or "SUB" in socket for host in facts.hosts.values() for socket in host.sockets)
-    if (endpoint := facts.port_of("PUB")) and endpoint.host in facts.servers:
+    if (endpoint := facts.endpoint_of("PUB")) and endpoint.host in facts.servers:
         sentence = _("{name} publishes to the subscribers itself, without a proxy.", name=endpoint.host)
         return wrong(sentence, *facts.deliveries[:1])
     if has_sockets:
@@ -74,7 +74,7 @@ def _without_proxy(facts: Facts) -> Conclusion:
     if not facts.servers:
         return question(_("No server was recognised."))
     sentence = _("No container is a proxy, and no program publishes or subscribes.")
-    return doubt(facts) or wrong(sentence, time=facts.began)
+    return question_about_unknown_roles(facts) or wrong(sentence, time=facts.start_time)
 
 
 def publishes(facts: Facts) -> Conclusion:
@@ -87,14 +87,14 @@ def publishes(facts: Facts) -> Conclusion:
             "The servers accepted {count} messages, but no publishing socket ever connected.", count=len(accepted)
         )
         fix = _("connect the server's PUB socket to the proxy's host name and XSUB port")
-        if facts.crashes and (uncertainty := doubt(facts)):
+        if facts.crashes and (uncertainty := question_about_unknown_roles(facts)):
             return uncertainty
         return wrong(sentence, accepted[0].request, accepted[0].reply, fix=fix)
-    failure = worst(_unpublished(facts, server, "publish") for server in facts.servers)
-    return failure or checked([post for call in accepted if (post := facts.post_of(call))], needs="P13")
+    failure = worst(_fails_to_publish(facts, server, "publish") for server in facts.servers)
+    return failure or ok_if_enough([post for call in accepted if (post := facts.post_of(call))], needs="P13")
 
 
-def _accepts_nothing(facts: Facts, calls: list[Call]) -> Conclusion:
+def _accepts_nothing(facts: Facts, calls: list[ClientCall]) -> Conclusion:
     refused = [call for call in calls if call.is_refused and not call.mark and call.channel in facts.listed_channels]
     if facts.posts or len(refused) < 2 * CASES_MIN:
         return question(_("No accepted request to publish was recognised."), needs="P4 P8 P19")
@@ -102,11 +102,11 @@ def _accepts_nothing(facts: Facts, calls: list[Call]) -> Conclusion:
     return wrong(sentence, refused[-1].request, refused[-1].reply, fix=_("read in the reply why the server refused"))
 
 
-def _owed_publications(facts: Facts, server: str, purpose: str) -> list[Call]:
+def _calls_to_publish(facts: Facts, server: str, purpose: str) -> list[ClientCall]:
     """Return what a server accepted while the check's subscription had reached it, and nothing was broken."""
     publishers = [server] if "PUB" in facts.hosts[server].sockets else facts.servers
-    since = min(map(facts.heard_since, publishers)) + POLL_SECONDS / 2
-    served_calls = facts.answered(server, since, facts.now - 2 * POLL_SECONDS)
+    since = min(map(facts.subscribed_since, publishers)) + POLL_SECONDS / 2
+    served_calls = facts.answered_calls(server, since, facts.now - 2 * POLL_SECONDS)
     calls = [
         served_call.call
         for served_call in served_calls
@@ -115,10 +115,10 @@ def _owed_publications(facts: Facts, server: str, purpose: str) -> list[Call]:
     return [call for call in calls if call.purpose == purpose and call.is_accepted and call.channel != NOBODY]
 
 
-def _unpublished(facts: Facts, server: str, purpose: str) -> Conclusion | None:
+def _fails_to_publish(facts: Facts, server: str, purpose: str) -> Conclusion | None:
     """Conclude if a server accepts messages and does not publish them. If the bots' messages are published and only the
     check's are not, the server took those for repetitions."""
-    calls = _owed_publications(facts, server, purpose)
+    calls = _calls_to_publish(facts, server, purpose)
     lost_calls = [call for call in calls if facts.post_of(call) is None]
     bot_calls = [call for call in calls if not call.mark and lost_calls and call.time > lost_calls[0].time]
     cases_min = 2 if purpose == "direct" else CASES_MIN
@@ -128,7 +128,9 @@ def _unpublished(facts: Facts, server: str, purpose: str) -> Conclusion | None:
     if not is_systematic and not any(_is_in_another_channel(facts, call) for call in lost_calls):
         return None
     if misrouted := [
-        message for message in facts.carriers(lost_calls[0]) if lost_calls[0].channel.encode() in message.wire.frames[0]
+        message
+        for message in facts.publications_of(lost_calls[0])
+        if lost_calls[0].channel.encode() in message.wire.frames[0]
     ]:
         return wrong(
             _("The topic is {topic}, not the plain name.", topic=misrouted[0].wire.topic),
@@ -143,24 +145,24 @@ def _unpublished(facts: Facts, server: str, purpose: str) -> Conclusion | None:
     return wrong(sentence, lost_calls[0].request, lost_calls[0].reply)
 
 
-def _is_in_another_channel(facts: Facts, call: Call) -> bool:
-    return bool(call.mark) and any(post.wire.topic in facts.channels for post in facts.carriers(call))
+def _is_in_another_channel(facts: Facts, call: ClientCall) -> bool:
+    return bool(call.mark) and any(post.wire.topic in facts.channels for post in facts.publications_of(call))
 
 
 def delivers_directly(facts: Facts) -> Conclusion:
     to_known_user = _direct_messages(facts, PERSON)
     to_unknown_user = _direct_messages(facts, NOBODY)
     failure = _refuses_direct(facts, to_known_user) or worst(
-        _unpublished(facts, server, "direct") for server in facts.servers
+        _fails_to_publish(facts, server, "direct") for server in facts.servers
     )
     if failure:
         return failure
-    carriers = [post for call in to_known_user for post in facts.carriers(call)]
+    carriers = [post for call in to_known_user for post in facts.publications_of(call)]
     posts = [post for post in carriers if matches(PERSON, post.wire.topic)]
     if not posts and (misrouted := [post for post in carriers if post.wire.topic == FRIEND]):
         return wrong(_("A direct message is published on its sender's topic."), to_known_user[0].request, misrouted[0])
     if not posts:
-        return checked(posts, needs="P8 P13 P14")
+        return ok_if_enough(posts, needs="P8 P13 P14")
     if accepted := [call for call in to_unknown_user if call.is_accepted]:
         sentence = _("A direct message to {name}, who never logged in, was accepted.", name=NOBODY)
         return wrong(sentence, accepted[0].request, accepted[0].reply, fix=_("refuse a message to an unknown user"))
@@ -174,16 +176,16 @@ def delivers_directly(facts: Facts) -> Conclusion:
     )
 
 
-def _direct_messages(facts: Facts, recipient: str) -> list[Call]:
+def _direct_messages(facts: Facts, recipient: str) -> list[ClientCall]:
     checker_calls = [call for call in facts.calls if call.request.sender == VISITOR and call.reply]
     return [call for call in checker_calls if call.request.value_of("data", "dst") == recipient]
 
 
-def _refuses_direct(facts: Facts, messages: list[Call]) -> Conclusion | None:
+def _refuses_direct(facts: Facts, messages: list[ClientCall]) -> Conclusion | None:
     if not all(call.is_refused for call in messages):
         return None
     for server in facts.servers:
-        calls = [served.call for served in facts.answered(server)]
+        calls = [served.call for served in facts.answered_calls(server)]
         refused = [call for call in calls if call in messages]
         if refused and {PERSON, FRIEND} <= {call.user for call in calls if call.is_accepted}:
             sentence = _("{name} refused a direct message between two users who had logged in there.", name=server)
@@ -193,13 +195,13 @@ def _refuses_direct(facts: Facts, messages: list[Call]) -> Conclusion | None:
     return None
 
 
-def _publishing(facts: Facts, name: str) -> list[Call]:
-    return facts.sent_by(name, "publish", until=facts.first_fault_time)
+def _posts_before_first_fault(facts: Facts, name: str) -> list[ClientCall]:
+    return facts.calls_of_bot(name, "publish", until=facts.first_fault_time)
 
 
 def subscribes(facts: Facts) -> Conclusion:
     judge = _subscribes_to_itself if "direct" in facts.edition.demands else _subscribes_to_a_channel
-    return worst(judge(facts, name) for name in facts.bots) or checked([], needs="P3")
+    return worst(judge(facts, name) for name in facts.bots) or ok_if_enough([], needs="P3")
 
 
 def _subscribes_to_itself(facts: Facts, name: str) -> Conclusion:
@@ -219,8 +221,8 @@ def _subscribes_to_itself(facts: Facts, name: str) -> Conclusion:
 def _subscribes_to_a_channel(facts: Facts, name: str) -> Conclusion:
     subscriptions = [message for message in facts.subscriptions if message.sender == name]
     topics = set(facts.channels)
-    for call in facts.marks()[:20]:
-        topics.update(publication.wire.topic for publication in facts.carriers(call))
+    for call in facts.marked_posts()[:20]:
+        topics.update(publication.wire.topic for publication in facts.publications_of(call))
     matching_subscriptions = [
         message
         for message in subscriptions
@@ -232,8 +234,12 @@ def _subscribes_to_a_channel(facts: Facts, name: str) -> Conclusion:
             _("{name} subscribed to {topic}.", name=name, topic=repr(matching_subscriptions[0].wire.topic)),
             matching_subscriptions[0],
         )
-    posts = _publishing(facts, name)
-    if len(posts) > (facts.edition.numbers.burst or 1) and facts.subscriptions and not doubt(facts):
+    posts = _posts_before_first_fault(facts, name)
+    if (
+        len(posts) > (facts.edition.numbers.burst or 1)
+        and facts.subscriptions
+        and not question_about_unknown_roles(facts)
+    ):
         sentence = _("{name} sent {count} messages, and never subscribed to a channel.", name=name, count=len(posts))
         return wrong(sentence, *subscriptions[:1], posts[-1].request)
     return question(_("No subscription of {name} was seen.", name=name), needs="P13 P19")
@@ -247,52 +253,58 @@ def creates_channels(facts: Facts) -> Conclusion:
         name.lower().lstrip("#") for name in (*facts.listed_channels, *(post.wire.topic for post in facts.posts))
     }
     for name in facts.bots:
-        for call in facts.sent_by(name, "create"):
-            if call.is_accepted and call.channel.lower().lstrip("#") in known_channels and not _existed(facts, call):
+        for call in facts.calls_of_bot(name, "create"):
+            if (
+                call.is_accepted
+                and call.channel.lower().lstrip("#") in known_channels
+                and not _was_already_listed(facts, call)
+            ):
                 return ok(_("{name} created the channel {channel}.", name=name, channel=call.channel), call.request)
-    list_calls_per_bot = [[call for call in facts.sent_by(name, "list") if call.reply] for name in facts.bots]
+    list_calls_per_bot = [[call for call in facts.calls_of_bot(name, "list") if call.reply] for name in facts.bots]
     if list_calls_per_bot and all(
-        list_calls and len(facts.listed(list_calls[0])) >= channels_min for list_calls in list_calls_per_bot
+        list_calls and len(facts.listed_names(list_calls[0])) >= channels_min for list_calls in list_calls_per_bot
     ):
         return ok(
-            _("Channels listed: {count}.", count=len(facts.listed(list_calls_per_bot[0][0]))),
+            _("Channels listed: {count}.", count=len(facts.listed_names(list_calls_per_bot[0][0]))),
             list_calls_per_bot[0][0].reply,
         )
     return question(_("No creation of a channel, followed by a list, was recognised."), needs="P4 P6")
 
 
-def _existed(facts: Facts, create: Call) -> bool:
+def _was_already_listed(facts: Facts, create: ClientCall) -> bool:
     """Whether a bot asked for a channel that its own last list had."""
     earlier_lists = [
         call for call in facts.bots[create.request.sender] if call.purpose == "list" and call.time < create.time
     ]
-    return bool(earlier_lists) and create.channel in facts.listed(earlier_lists[-1])
+    return bool(earlier_lists) and create.channel in facts.listed_names(earlier_lists[-1])
 
 
 def _creates_nothing(facts: Facts, name: str, channels_min: int) -> Conclusion | None:
     """Conclude if a bot began to publish with too few channels in its list, and never asked for a new one."""
-    create_calls = facts.sent_by(name, "create")
-    if not all(_existed(facts, call) for call in create_calls):
+    create_calls = facts.calls_of_bot(name, "create")
+    if not all(_was_already_listed(facts, call) for call in create_calls):
         return None
-    for call, next_call in pairwise(facts.sent_by(name, "list", "publish")):
+    for call, next_call in pairwise(facts.calls_of_bot(name, "list", "publish")):
         if call.purpose != "list" or next_call.purpose != "publish":
             continue
-        count = len(facts.listed(call))
+        count = len(facts.listed_names(call))
         if 0 < count < channels_min:
             sentence = _("{name} got a list of {count} channels, and created no new one.", name=name, count=count)
             return wrong(
                 sentence,
                 call.reply,
                 *(create_call.request for create_call in create_calls[:1]),
-                unless=_may_create(facts, name),
+                unless=_possible_creations(facts, name),
             )
     return None
 
 
-def _may_create(facts: Facts, name: str) -> list[Message]:
+def _possible_creations(facts: Facts, name: str) -> list[Message]:
     """Return the requests of a bot that were not understood, and that may bring a new name."""
     known_texts = {
-        text for call in facts.sent_by(name, "login", "list") for text in (*call.request.texts, *facts.listed(call))
+        text
+        for call in facts.calls_of_bot(name, "login", "list")
+        for text in (*call.request.texts, *facts.listed_names(call))
     }
     unrecognised_requests = [call.request for call in facts.bots[name] if not call.purpose]
     known_texts |= {facts.meaning.kind(request.wire) for request in unrecognised_requests}
@@ -303,39 +315,41 @@ def _may_create(facts: Facts, name: str) -> list[Message]:
     ]
 
 
-def cycles(facts: Facts) -> Conclusion:
-    return worst(_cycle(facts, name) for name in facts.bots) or checked([], needs="P3")
+def sends_in_cycles(facts: Facts) -> Conclusion:
+    return worst(_judge_cycles(facts, name) for name in facts.bots) or ok_if_enough([], needs="P3")
 
 
-def _cycle(facts: Facts, name: str) -> Conclusion:
+def _judge_cycles(facts: Facts, name: str) -> Conclusion:
     burst = facts.edition.numbers.burst or 1
-    calls = _publishing(facts, name)
+    calls = _posts_before_first_fault(facts, name)
     return (
-        _bursts(name, calls, burst)
-        or _pauses(name, calls, facts.edition.numbers.pause_seconds)
+        _has_wrong_bursts(name, calls, burst)
+        or _has_wrong_pauses(name, calls, facts.edition.numbers.pause_seconds)
         or _has_stopped(facts, name)
         or _sends_too_few(facts, name, burst)
         or _is_always_refused(facts, name, calls)
         or _has_unclear_cycles(facts, name, burst)
         or _keeps_its_channel(facts, name, burst)
-        or checked([call.request for call in calls])
+        or ok_if_enough([call.request for call in calls])
     )
 
 
 def _keeps_its_channel(facts: Facts, name: str, burst: int) -> Conclusion | None:
     """Conclude if a bot sent all its cycles to one channel. One that draws among 5 channels does so in 4 cycles with a
     chance of (1/5)³. If that chance is not small, the run was too short to tell."""
-    calls = facts.sent_by(name, "publish")
+    calls = facts.calls_of_bot(name, "publish")
     if len({call.channel for call in calls}) > 1:
         return None
-    lists = facts.sent_by(name, "list")
+    lists = facts.calls_of_bot(name, "list")
     choices = [
-        max((len(facts.listed(list_call)) for list_call in lists if list_call.time < first_post.time), default=1)
+        max((len(facts.listed_names(list_call)) for list_call in lists if list_call.time < first_post.time), default=1)
         for first_post in calls[burst::burst]
     ]
     if prod(1 / max(count, 1) for count in choices) > CHANCE_MAX:
         left_out = [_("whether a bot ever picks another channel")]
-        return checked([call.request for call in _publishing(facts, name)])._replace(left_out=left_out)
+        return ok_if_enough([call.request for call in _posts_before_first_fault(facts, name)])._replace(
+            unexamined_parts=left_out
+        )
     sentence = _(
         "{name} sent all its {count} messages to {channel}, although its list had {listed} channels.",
         name=name,
@@ -347,12 +361,12 @@ def _keeps_its_channel(facts: Facts, name: str, burst: int) -> Conclusion | None
 
 
 def _sends_too_few(facts: Facts, name: str, burst: int) -> Conclusion | None:
-    count = len(_publishing(facts, name))
+    count = len(_posts_before_first_fault(facts, name))
     if count > burst:
         return None
     calls = [call for call in facts.bots[name] if call.time < facts.first_fault_time]
-    lists = facts.sent_by(name, "list", until=calls[-1].time - SILENT_SECONDS) if calls else []
-    if not count and any(map(facts.listed, lists)) and all(call.reply for call in calls):
+    lists = facts.calls_of_bot(name, "list", until=calls[-1].time - SILENT_SECONDS) if calls else []
+    if not count and any(map(facts.listed_names, lists)) and all(call.reply for call in calls):
         sentence = _("{name} had channels to choose from, and never sent a message.", name=name)
         return wrong(sentence, calls[-1].request, unless=[call.request for call in calls if not call.purpose])
     return question(
@@ -360,8 +374,8 @@ def _sends_too_few(facts: Facts, name: str, burst: int) -> Conclusion | None:
     )
 
 
-def _is_always_refused(facts: Facts, name: str, calls: list[Call]) -> Conclusion | None:
-    if any(call.is_accepted for call in facts.sent_by(name, "publish")):
+def _is_always_refused(facts: Facts, name: str, calls: list[ClientCall]) -> Conclusion | None:
+    if any(call.is_accepted for call in facts.calls_of_bot(name, "publish")):
         return None
     sentence = _("None of the {count} messages of {name} was accepted.", name=name, count=len(calls))
     first = calls[0]
@@ -374,8 +388,8 @@ def _is_always_refused(facts: Facts, name: str, calls: list[Call]) -> Conclusion
 
 def _has_unclear_cycles(facts: Facts, name: str, burst: int) -> Conclusion | None:
     """A bot may ask for the list before every message. Then only a change of the channel shows where a cycle ends."""
-    calls = _publishing(facts, name)
-    turns = facts.sent_by(name, "list", "publish", until=facts.first_fault_time)
+    calls = _posts_before_first_fault(facts, name)
+    turns = facts.calls_of_bot(name, "list", "publish", until=facts.first_fault_time)
     series = [len(list(run)) for purpose, run in groupby(turns, lambda call: call.purpose) if purpose == "publish"][:-1]
     runs = [len(list(run)) for _channel, run in groupby(calls, lambda call: call.channel)]
     if len(series) >= CASES_MIN and max(series) < burst and len(runs) < CASES_MIN:
@@ -392,7 +406,7 @@ def _has_stopped(facts: Facts, name: str) -> Conclusion | None:
     """A bot is to blame only if it had got its replies."""
     calls = facts.bots[name]
     if all(call.reply for call in calls[-CASES_MIN:]):
-        return _has_exited(facts, name) if name in facts.gone else _fell_silent(facts, name)
+        return _has_exited(facts, name) if name in facts.exited_containers else _fell_silent(facts, name)
     if not calls[-1].reply and calls[-1].time < min(facts.first_fault_time, facts.now) - SILENT_SECONDS / 2:
         sentence = _("{name} got no reply to a request, and never sent another.", name=name)
         return question(sentence, calls[-1].request, needs="P4")
@@ -401,7 +415,7 @@ def _has_stopped(facts: Facts, name: str) -> Conclusion | None:
 
 def _has_exited(facts: Facts, name: str) -> Conclusion | None:
     last_call = facts.bots[name][-1]
-    count = len(facts.sent_by(name, "publish"))
+    count = len(facts.calls_of_bot(name, "publish"))
     entry = next(entry for entry in reversed(facts.exits) if entry.name == name)
     if entry.time > facts.first_fault_time and (entry.number or not last_call.is_accepted):
         return None
@@ -435,14 +449,14 @@ def _fell_silent(facts: Facts, name: str) -> Conclusion | None:
         sentence = _(
             "{name} got its last reply after {count} messages, and then sent nothing for {seconds} s.",
             name=name,
-            count=len(facts.sent_by(name, "publish")),
+            count=len(facts.calls_of_bot(name, "publish")),
             seconds=round(end - last_call.time),
         )
         return wrong(sentence, last_call.request, last_call.reply, lines=last_lines(facts, name, last_call.time, 3))
     return None
 
 
-def _bursts(name: str, calls: list[Call], burst: int) -> Conclusion | None:
+def _has_wrong_bursts(name: str, calls: list[ClientCall], burst: int) -> Conclusion | None:
     """A bot may pick the same channel again, and may give up a channel after a refusal."""
     runs = [list(run) for _channel, run in groupby(calls, lambda call: call.channel)][:-1]
     accepted_runs = [run for run in runs if all(call.is_accepted and call.channel for call in run)]
@@ -454,7 +468,7 @@ def _bursts(name: str, calls: list[Call], burst: int) -> Conclusion | None:
     return wrong(sentence, odd_runs[0][-1].request, calls[calls.index(odd_runs[0][-1]) + 1].request)
 
 
-def _pauses(name: str, calls: list[Call], pause: float | None) -> Conclusion | None:
+def _has_wrong_pauses(name: str, calls: list[ClientCall], pause: float | None) -> Conclusion | None:
     """A busy computer lengthens some pauses, but not the shortest, and it shortens none."""
     pairs = [
         (call, next_call) for call, next_call in pairwise(calls) if call.reply and call.channel == next_call.channel

@@ -5,7 +5,7 @@ from __future__ import annotations
 from coreto.texts import N_
 from coreto.tools.capture.findings.listing import LOST_PUBLICATIONS, LOST_REQUESTS
 from coreto.tools.check.editions import Edition
-from coreto.tools.check.rules.rule import Rule, due_rules
+from coreto.tools.check.rules.rule import Rule, applicable_rules
 from coreto.tools.check.rules.system import (
     availability,
     bots,
@@ -242,7 +242,7 @@ RULES: tuple[SystemRule, ...] = (
         number="P19",
         demands=("bot-cycle",),
         title=N_("Bots send their messages in cycles"),
-        judge=bots.cycles,
+        judge=bots.sends_in_cycles,
         unexamined=N_("the length of the cycles and the pauses after the first fault"),
         reads=("publish",),
         why=N_("The bots' messages drive the heartbeats, the requests for the time and the replication."),
@@ -276,7 +276,7 @@ RULES: tuple[SystemRule, ...] = (
         number="P22",
         demands=("clock-send",),
         title=N_("The logical clock increases with every message"),
-        judge=clocks.ticks,
+        judge=clocks.increments_clock,
         unexamined=N_("whether the step is exactly 1"),
         contradicted_by=("clock_fell",),
         why=N_("Two events of one program with the same clock value cannot be ordered."),
@@ -331,7 +331,7 @@ RULES: tuple[SystemRule, ...] = (
         number="P26",
         demands=("heartbeat",),
         title=N_("Servers send heartbeats"),
-        judge=reference.beats,
+        judge=reference.sends_heartbeats,
         unexamined=N_("heartbeats that come more often than demanded"),
         reads=("heartbeat",),
         contradicted_by=("no_heartbeat",),
@@ -472,4 +472,6 @@ SYSTEM_RULES = {rule.number: rule for rule in RULES}
 
 def rules_of(edition: Edition) -> list[SystemRule]:
     """The rule about the size of the group applies only if the teacher has given that size."""
-    return [rule for rule in due_rules(RULES, edition) if rule.demands != ("members",) or edition.numbers.members]
+    return [
+        rule for rule in applicable_rules(RULES, edition) if rule.demands != ("members",) or edition.numbers.members
+    ]

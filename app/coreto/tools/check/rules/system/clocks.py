@@ -9,29 +9,37 @@ from collections.abc import Iterable
 from coreto.texts import N_, _
 from coreto.tools.capture.meaning.content import Message
 from coreto.tools.capture.meaning.lamport import OVERTAKEN_MAX
-from coreto.tools.check.rules.system.every_message import decoded, examples, has_field
-from coreto.tools.check.rules.system.rule import CASES_MIN, Conclusion, checked, differs, names, question, wrong
+from coreto.tools.check.rules.system.every_message import examples, fully_decoded, has_field
+from coreto.tools.check.rules.system.rule import (
+    CASES_MIN,
+    Conclusion,
+    differs,
+    name_list,
+    ok_if_enough,
+    question,
+    wrong,
+)
 from coreto.tools.check.system.causality import (
-    Pair,
-    after_publications,
-    against_highest,
-    asked_and_published,
+    MessagePair,
+    clock_jumps,
+    clock_rises,
+    clock_setbacks,
+    consecutive_on_connection,
+    consecutive_posts,
+    consecutive_replies,
     echoed_clock,
     have_clocks,
-    in_sequence,
-    in_turn,
-    jumps,
     may_have_clock,
-    posts_in_turn,
-    published_and_answered,
-    rises,
-    setbacks,
-    with_unclear_clock,
+    messages_with_unclear_clock,
+    paired_with_highest,
+    posts_with_replies,
+    requests_after_publications,
+    requests_with_posts,
 )
 from coreto.tools.check.system.facts import Facts
 from coreto.tools.check.system.message_scope import relays_of, scope_of
 
-HABIT_SHARE = 0.25
+SYSTEMATIC_SHARE = 0.25
 """Share of a program's messages of one kind that must break a rule."""
 ORDER_SHARE = 0.75
 """Threads swap two messages now and then. Above this share, the code itself sends them in that order."""
@@ -41,18 +49,18 @@ def has_clock(facts: Facts) -> Conclusion:
     def lacks_clock(message: Message) -> bool:
         return facts.clock_of(message) is None and not may_have_clock(facts, message)
 
-    scope = scope_of(facts, facts.clocked)
+    scope = scope_of(facts, facts.clocked_messages)
     conclusion = has_field(
         facts, scope, lacks_clock, N_("Messages without a logical clock: {count} of {total}, from {names}.")
     )
-    if conclusion.result != "wrong" and (unclear := with_unclear_clock(facts)):
+    if conclusion.result != "wrong" and (unclear := messages_with_unclear_clock(facts)):
         conclusion = question(_("It is not certain which field is the logical clock."), *examples(facts, unclear))
         return conclusion._replace(rows=["lamport/"])
     if conclusion.result != "ok":
         return conclusion
     certain_messages = [
         clocked_message
-        for clocked_message in decoded([*scope.demanded, *scope.further])
+        for clocked_message in fully_decoded([*scope.demanded, *scope.ambiguous])
         if facts.clock_of(clocked_message) is not None
     ]
     uncertain_count = conclusion.cases - len(certain_messages)
@@ -61,36 +69,46 @@ def has_clock(facts: Facts) -> Conclusion:
         if uncertain_count
         else []
     )
-    return checked(certain_messages, needs="P9")._replace(left_out=[*left_out, *conclusion.left_out])
+    return ok_if_enough(certain_messages, needs="P9")._replace(
+        unexamined_parts=[*left_out, *conclusion.unexamined_parts]
+    )
 
 
-def ticks(facts: Facts) -> Conclusion:
+def increments_clock(facts: Facts) -> Conclusion:
     if echo := echoed_clock(facts):
         sentence = _("{name} sends back the clock value of each request, and never adds 1.", name=echo.later.sender)
         return wrong(sentence, *echo)
-    posts = [pair for pair in asked_and_published(facts) if have_clocks(facts, pair)]
-    if violations := _habit(facts, posts, [pair for pair in posts if _has_only_theirs(facts, pair)]):
+    posts = [pair for pair in requests_with_posts(facts) if have_clocks(facts, pair)]
+    if violations := _systematic_violations(
+        facts, posts, [pair for pair in posts if _repeats_request_clock(facts, pair)]
+    ):
         sentence = _(
             "{name} publishes the clock value of the client's request, and not its own. Such cases: {count}.",
             name=violations[0].later.sender,
-            count=_count(violations),
+            count=_count_of_first_sender(violations),
         )
-        return _accusation(sentence, violations)
-    pairs = [pair for pair in (*in_sequence(facts), *in_turn(facts), *posts_in_turn(facts)) if have_clocks(facts, pair)]
-    if violations := _habit(facts, pairs, [pair for pair in pairs if not rises(facts, pair)]) or _falls(facts):
-        return _accusation(_fell(facts, violations), violations)
-    post_reply_pairs = [pair for pair in published_and_answered(facts) if have_clocks(facts, pair)]
+        return _wrong_with_examples(sentence, violations)
+    pairs = [
+        pair
+        for pair in (*consecutive_on_connection(facts), *consecutive_replies(facts), *consecutive_posts(facts))
+        if have_clocks(facts, pair)
+    ]
+    if violations := _systematic_violations(
+        facts, pairs, [pair for pair in pairs if not clock_rises(facts, pair)]
+    ) or _repeated_setbacks(facts):
+        return _wrong_with_examples(_fall_sentence(facts, violations), violations)
+    post_reply_pairs = [pair for pair in posts_with_replies(facts) if have_clocks(facts, pair)]
     with_same_clock = [pair for pair in post_reply_pairs if facts.clock_of(pair.earlier) == facts.clock_of(pair.later)]
-    if violations := _habit(facts, post_reply_pairs, with_same_clock):
+    if violations := _systematic_violations(facts, post_reply_pairs, with_same_clock):
         sentence = _(
             "{name} sent two messages with the clock value {value}. Such cases: {count}.",
             name=violations[0].later.sender,
             value=facts.clock_of(violations[0].earlier),
-            count=_count(violations),
+            count=_count_of_first_sender(violations),
         )
-        return _accusation(sentence, violations)
+        return _wrong_with_examples(sentence, violations)
     if len(pairs) < CASES_MIN:
-        return checked([second for _first, second in pairs], CASES_MIN, needs="P21")
+        return ok_if_enough([second for _first, second in pairs], CASES_MIN, needs="P21")
     return _rises_on_all_sockets(facts)
 
 
@@ -101,53 +119,59 @@ def _rises_on_all_sockets(facts: Facts) -> Conclusion:
     post 8, reply 7; post 11, reply 10       each message got its own value, but they left in another order: differs
     reply 7, heartbeat 7; reply 9, heartbeat 9    a value is used again, or lags far behind: a question
     """
-    scope = scope_of(facts, facts.clocked)
-    messages = [message for message in (*scope.demanded, *scope.further) if message.time <= facts.end]
+    scope = scope_of(facts, facts.clocked_messages)
+    messages = [message for message in (*scope.demanded, *scope.ambiguous) if message.time <= facts.end]
     relays = relays_of(facts)
     passed_on = (message for message in messages if facts.purpose(message) == "copy" or message.sender in relays)
     copies = {message for message in passed_on if facts.clock_of(message) is not None}
-    cases = against_highest(facts, [message for message in messages if message not in copies])
-    falls = [pair for pair in cases if not rises(facts, pair)]
+    cases = paired_with_highest(facts, [message for message in messages if message not in copies])
+    falls = [pair for pair in cases if not clock_rises(facts, pair)]
     stale = [pair for pair in falls if not _may_be_overtaken(facts, pair) and facts.is_fault_free(pair.later.time)]
-    if violations := _habit(facts, cases, stale):
+    if violations := _systematic_violations(facts, cases, stale):
         sentence = (
-            _fell(facts, violations) + " " + _("Does it add 1 to the same counter before each of these messages?")
+            _fall_sentence(facts, violations)
+            + " "
+            + _("Does it add 1 to the same counter before each of these messages?")
         )
         conclude = question if violations[0].later in scope.demanded else differs
         return conclude(sentence, *violations[0])
-    if violations := _habit(facts, cases, falls, ORDER_SHARE):
-        sentence = _fell(facts, violations) + " " + _("Its messages leave in another order than they get their values.")
+    if violations := _systematic_violations(facts, cases, falls, ORDER_SHARE):
+        sentence = (
+            _fall_sentence(facts, violations)
+            + " "
+            + _("Its messages leave in another order than they get their values.")
+        )
         return differs(sentence, *violations[0], fix=_("add 1 just before each message is sent"))
     left_out = [_("copies, which may carry the value of the original ({count})", count=len(copies))] if copies else []
     if falls:
         left_out.append(_("single values that did not rise, as when threads race ({count})", count=len(falls)))
-    return checked([second for _first, second in cases], needs="P21")._replace(left_out=left_out)
+    return ok_if_enough([second for _first, second in cases], needs="P21")._replace(unexamined_parts=left_out)
 
 
-def _may_be_overtaken(facts: Facts, pair: Pair) -> bool:
+def _may_be_overtaken(facts: Facts, pair: MessagePair) -> bool:
     """Whether the second message has a value of its own, a little below that of the first."""
     return 0 < (facts.clock_of(pair.earlier) or 0) - (facts.clock_of(pair.later) or 0) < OVERTAKEN_MAX
 
 
-def _fell(facts: Facts, violations: list[Pair]) -> str:
+def _fall_sentence(facts: Facts, violations: list[MessagePair]) -> str:
     first, second = violations[0]
     return _(
         "{name} sent the clock value {second} after {first}. Such cases: {count}.",
         name=second.sender,
         first=facts.clock_of(first),
         second=facts.clock_of(second),
-        count=_count(violations),
+        count=_count_of_first_sender(violations),
     )
 
 
-def _falls(facts: Facts) -> list[Pair]:
+def _repeated_setbacks(facts: Facts) -> list[MessagePair]:
     """A race between threads repeats a value. It does not keep setting a clock back, so any share counts."""
-    falls = setbacks(facts)
+    falls = clock_setbacks(facts)
     counts = Counter(later.sender for _earlier, later in falls)
     return [pair for pair in falls if counts[pair.later.sender] >= CASES_MIN]
 
 
-def _has_only_theirs(facts: Facts, pair: Pair) -> bool:
+def _repeats_request_clock(facts: Facts, pair: MessagePair) -> bool:
     """Whether a publication has the clock value of the client's request, and no higher number that may be its own."""
     request, post = pair
     request_clock = facts.clock_of(request) or 0
@@ -156,8 +180,8 @@ def _has_only_theirs(facts: Facts, pair: Pair) -> bool:
 
 
 def takes_maximum(facts: Facts) -> Conclusion:
-    cases = jumps(facts)
-    violations = _habit(facts, cases, [pair for pair in cases if not rises(facts, pair)])
+    cases = clock_jumps(facts)
+    violations = _systematic_violations(facts, cases, [pair for pair in cases if not clock_rises(facts, pair)])
     # Only the edition with fixed names demands a logical clock of the reference.
     demanded = [pair for pair in violations if facts.has_fixed_names or pair.later.sender != facts.reference]
     if violations := demanded or violations:
@@ -167,23 +191,23 @@ def takes_maximum(facts: Facts) -> Conclusion:
             name=sent.sender,
             first=facts.clock_of(received),
             second=facts.clock_of(sent),
-            count=_count(violations),
+            count=_count_of_first_sender(violations),
         )
-        return _accusation(sentence, violations)._replace(result="wrong" if demanded else "differs")
+        return _wrong_with_examples(sentence, violations)._replace(result="wrong" if demanded else "differs")
     if untested := _busy_programs(facts) - {sent.sender for _received, sent in cases}:
         return question(
-            _("No message showed that the maximum is taken by {names}.", names=names(untested)), needs="P21"
+            _("No message showed that the maximum is taken by {names}.", names=name_list(untested)), needs="P21"
         )
     if untested := _untested_subscribers(facts):
         return question(
-            _("No message showed that the clock of a publication is taken by {names}.", names=names(untested))
+            _("No message showed that the clock of a publication is taken by {names}.", names=name_list(untested))
         )
-    return checked([sent for _received, sent in cases], CASES_MIN, needs="P21")
+    return ok_if_enough([sent for _received, sent in cases], CASES_MIN, needs="P21")
 
 
 def _busy_programs(facts: Facts) -> set[str]:
     """A bot that only the broker answers receives no clock."""
-    servers = {name for name, served in facts.served.items() if len(served) > CASES_MIN}
+    servers = {name for name, served in facts.served_calls.items() if len(served) > CASES_MIN}
     answered = {call.request.sender for call in facts.calls if call.reply and call.reply.author in facts.servers}
     return servers | {name for name, calls in facts.bots.items() if len(calls) > CASES_MIN and name in answered}
 
@@ -197,28 +221,30 @@ def _untested_subscribers(facts: Facts) -> set[str]:
     return {
         bot
         for bot in reached_bots & facts.bots.keys()
-        if not any(rises(facts, pair) for pair in after_publications(facts, bot))
+        if not any(clock_rises(facts, pair) for pair in requests_after_publications(facts, bot))
     }
 
 
-def _count(violations: list[Pair]) -> int:
+def _count_of_first_sender(violations: list[MessagePair]) -> int:
     return sum(pair.later.sender == violations[0].later.sender for pair in violations)
 
 
-def _accusation(sentence: str, violations: list[Pair]) -> Conclusion:
+def _wrong_with_examples(sentence: str, violations: list[MessagePair]) -> Conclusion:
     """Show the first case, and one of another program."""
     pairs_of_others = [pair for pair in violations if pair.later.sender != violations[0].later.sender]
     if not pairs_of_others:
         return wrong(sentence, *violations[0])
-    sentence += " " + _("So did {names}.", names=names(pair.later.sender for pair in pairs_of_others))
+    sentence += " " + _("So did {names}.", names=name_list(pair.later.sender for pair in pairs_of_others))
     return wrong(sentence, *violations[0], *pairs_of_others[0])
 
 
-def _habit(facts: Facts, cases: list[Pair], broken_cases: list[Pair], share: float = HABIT_SHARE) -> list[Pair]:
+def _systematic_violations(
+    facts: Facts, cases: list[MessagePair], broken_cases: list[MessagePair], share: float = SYSTEMATIC_SHARE
+) -> list[MessagePair]:
     """Return the broken cases of each program and kind of message for which they are too frequent to be races."""
 
-    def grouped(pairs: Iterable[Pair]) -> dict[object, list[Pair]]:
-        pairs_by_kind: dict[object, list[Pair]] = defaultdict(list)
+    def grouped(pairs: Iterable[MessagePair]) -> dict[object, list[MessagePair]]:
+        pairs_by_kind: dict[object, list[MessagePair]] = defaultdict(list)
         for pair in pairs:
             earlier, later = pair
             follows_reference = earlier.author == facts.reference and later.author != facts.reference

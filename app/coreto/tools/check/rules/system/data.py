@@ -12,7 +12,7 @@ from coreto.tools.check.rules.system.rule import (
     Conclusion,
     fragile,
     last_lines,
-    names,
+    name_list,
     ok,
     question,
     too_few_servers,
@@ -20,23 +20,23 @@ from coreto.tools.check.rules.system.rule import (
     wrong,
 )
 from coreto.tools.check.system.facts import Facts
-from coreto.tools.check.system.record import Stored, held
-from coreto.tools.check.system.requests import Call
+from coreto.tools.check.system.record import StoredFile, texts_found_in
+from coreto.tools.check.system.requests import ClientCall
 from coreto.tools.check.system.steps import SETTLE_SECONDS
 from coreto.tools.check.system.stored_data import (
-    absent,
     changed_files,
-    first_used,
-    held_by_others,
-    holders,
-    lacks,
-    looks,
-    own,
-    probes,
+    disk_scans,
+    files_containing,
+    first_use_time,
+    marked_name_calls,
+    marked_writes,
+    servers_with_access,
     shared_files,
     standby_files,
-    users_of,
-    written,
+    stored_by,
+    stored_by_others,
+    unstored_calls,
+    unstored_texts,
 )
 from coreto.tools.check.system.timeline import NEVER, Outage
 from coreto.tools.check.system.traffic import MARK
@@ -50,33 +50,38 @@ def _file_lines(facts: Facts) -> list[str]:
     """Describe the files that hold marks, or that changed."""
     lines = []
     for server in facts.servers:
-        latest_files = {file.path: file for scan in looks(facts, server) for file in scan.files}
+        latest_files = {file.path: file for scan in disk_scans(facts, server) for file in scan.files}
         changed_paths = changed_files(facts, server)
-        relevant_files = [file for file in latest_files.values() if file.holds or file.path in changed_paths][
+        relevant_files = [file for file in latest_files.values() if file.found_texts or file.path in changed_paths][
             :FILES_SHOWN
         ]
-        lines += [f"{server}:{file.path}  " + _("marks: {count}", count=_count(file.holds)) for file in relevant_files]
+        lines += [
+            f"{server}:{file.path}  " + _("marks: {count}", count=_mark_count(file.found_texts))
+            for file in relevant_files
+        ]
     return lines
 
 
-def _count(texts: Iterable[str]) -> int:
+def _mark_count(texts: Iterable[str]) -> int:
     return sum(bool(MARK.fullmatch(text)) for text in texts)
 
 
-def _nowhere(facts: Facts, sentence: str, call: Call, *, is_overtaken: bool = False) -> Conclusion:
+def _found_in_no_file(facts: Facts, sentence: str, call: ClientCall, *, is_overtaken: bool = False) -> Conclusion:
     """Conclude from something that is in no file, unless it could be somewhere that the check cannot read.
     `is_overtaken`: what the server got later is in its files, so this is in no buffer."""
     for entry in facts.exits:
-        if entry.name in facts.servers and entry.time < call.time + SETTLE_SECONDS and facts.died_of(entry):
+        if entry.name in facts.servers and entry.time < call.time + SETTLE_SECONDS and facts.fatal_request(entry):
             sentence += " " + _(
                 "But {name} died of a request of the check, perhaps before it could write.", name=entry.name
             )
             return question(sentence, call.request, lines=last_lines(facts, entry.name, entry.time))
-    all_scans = looks(facts)
+    all_scans = disk_scans(facts)
     changed_paths = changed_files(facts)
     is_hidden = any(_may_hide_data(file, changed_paths) for scan in all_scans for file in scan.files)
-    has_database = any(facts.presumed_role(name) == "unknown" for name in facts.unexplained)
-    has_waited = facts.act("stop") is not None and all_scans and all_scans[-1].time - call.time > SETTLE_SECONDS / 2
+    has_database = any(facts.presumed_role(name) == "unknown" for name in facts.containers_without_role)
+    has_waited = (
+        facts.first_action("stop") is not None and all_scans and all_scans[-1].time - call.time > SETTLE_SECONDS / 2
+    )
     may_be_buffered = not has_waited and not is_overtaken
     has_read_all = all(scan.is_complete for scan in all_scans)
     if is_hidden or has_database or may_be_buffered or not has_read_all:
@@ -85,33 +90,33 @@ def _nowhere(facts: Facts, sentence: str, call: Call, *, is_overtaken: bool = Fa
     return wrong(sentence, call.request, call.reply, lines=_file_lines(facts))
 
 
-def _may_hide_data(file: Stored, changed_paths: Collection[str]) -> bool:
+def _may_hide_data(file: StoredFile, changed_paths: Collection[str]) -> bool:
     """Whether a file is unreadable, and may have been written in this run. One that lay unchanged in a volume while
     others changed, such as a picture, hides nothing."""
     may_be_written = file.path in changed_paths or not file.is_mounted or not changed_paths
-    return file.is_opaque and not file.holds and may_be_written
+    return file.is_opaque and not file.found_texts and may_be_written
 
 
-def _by_server(facts: Facts, calls: Iterable[Call]) -> dict[str, list[Call]]:
+def _calls_by_server(facts: Facts, calls: Iterable[ClientCall]) -> dict[str, list[ClientCall]]:
     """Return the calls that each server took. If servers write only when they are asked to stop, the one that the check
     killed had no chance."""
     call_set = set(calls)
     early_marks = {call.mark for call in call_set if call.time < facts.first_fault_time}
-    stop = facts.time_of("stop")
-    written_at_stop = held(looks(facts, since=stop)) - held(looks(facts, until=stop))
-    is_buffered = facts.kills and early_marks & written_at_stop
+    stop = facts.time_of_first("stop")
+    written_at_stop = texts_found_in(disk_scans(facts, since=stop)) - texts_found_in(disk_scans(facts, until=stop))
+    is_buffered = facts.kill_outages and early_marks & written_at_stop
     killed = {outage.name for outage in facts.outages} if is_buffered else set()
     calls_by_server = {
-        server: [served_call.call for served_call in facts.answered(server) if served_call.call in call_set]
+        server: [served_call.call for served_call in facts.answered_calls(server) if served_call.call in call_set]
         for server in facts.servers
     }
     return {server: calls for server, calls in calls_by_server.items() if calls and server not in killed}
 
 
 def stores_names(facts: Facts) -> Conclusion:
-    forgotten = worst([_forgets(facts, "login"), _forgets(facts, "create")])
-    reloads = [conclusion for rerun in facts.reruns if (conclusion := _reloads(facts, rerun))]
-    results = [_stores(facts, "login"), _stores_channels(facts, reloads)]
+    forgotten = worst([_forgets_on_restart(facts, "login"), _forgets_on_restart(facts, "create")])
+    reloads = [conclusion for rerun in facts.reruns if (conclusion := _reloads_channels(facts, rerun))]
+    results = [_files_with_names(facts, "login"), _files_with_channels(facts, reloads)]
     failures = [result for result in results if isinstance(result, Conclusion)]
     restart_failure = forgotten or worst(reload for reload in reloads if reload.result != "ok")
     if failure := worst([*failures, restart_failure]):
@@ -119,24 +124,24 @@ def stores_names(facts: Facts) -> Conclusion:
     files = [file for result in results if not isinstance(result, Conclusion) for file in result]
     if not files:
         return question(_("No accepted login was recognised."), needs="P4 P5")
-    conclusion = worst(_loses_its_last_login(facts, rerun) for rerun in facts.reruns) or _is_kept(files)
+    conclusion = worst(_loses_its_last_login(facts, rerun) for rerun in facts.reruns) or _judge_volume(files)
     coverage = " ".join(reload.sentence for reload in reloads) or _("Whether a server reads its files was not tested.")
-    cases = len(probes(facts, "login")) + len(probes(facts, "create")) or len(facts.bots)
+    cases = len(marked_name_calls(facts, "login")) + len(marked_name_calls(facts, "create")) or len(facts.bots)
     return conclusion._replace(sentence=f"{conclusion.sentence} {coverage}", cases=cases)
 
 
-def _stores_channels(facts: Facts, reloads: list[Conclusion]) -> Conclusion | list[Stored]:
+def _files_with_channels(facts: Facts, reloads: list[Conclusion]) -> Conclusion | list[StoredFile]:
     """If every server lists its channels after the restart of all, what the files leave open is no question."""
-    result = _stores(facts, "create")
+    result = _files_with_names(facts, "create")
     is_open = isinstance(result, Conclusion) and result.result == "no verdict"
     return [] if is_open and sum(reload.result == "ok" for reload in reloads) == len(facts.servers) else result
 
 
-def _reloads(facts: Facts, rerun: Outage) -> Conclusion | None:
+def _reloads_channels(facts: Facts, rerun: Outage) -> Conclusion | None:
     """After a restart of all servers, each must list the check's channels that it had listed and stored."""
     server = rerun.name
     replies = facts.lists_after_rerun[server]
-    stored_texts = own(facts, server, rerun.since)
+    stored_texts = stored_by(facts, server, rerun.since)
     expected = [
         creation
         for creation in facts.creations
@@ -156,7 +161,7 @@ def _reloads(facts: Facts, rerun: Outage) -> Conclusion | None:
     return wrong(sentence, expected[0].later_list, replies[-1], fix=_("read the file when the server starts"))
 
 
-def _stores(facts: Facts, purpose: Purpose) -> Conclusion | list[Stored]:
+def _files_with_names(facts: Facts, purpose: Purpose) -> Conclusion | list[StoredFile]:
     """Return the files that have the logins, or the channels; or why there are none. A name in a stored message does
     not count, so only the scans before a name's first use in a message do.
 
@@ -164,25 +169,27 @@ def _stores(facts: Facts, purpose: Purpose) -> Conclusion | list[Stored]:
 
     The later login has overtaken the channel. So the channel waited in no buffer, and only the message stored it.
     """
-    calls = probes(facts, purpose)
+    calls = marked_name_calls(facts, purpose)
     if not calls:
-        return _stores_the_bots(facts, purpose)
-    stored_anywhere = held(looks(facts))
+        return _files_with_bot_names(facts, purpose)
+    stored_anywhere = texts_found_in(disk_scans(facts))
     files = []
-    for server, server_calls in _by_server(facts, calls).items():
-        stored_before_use = {call: held(looks(facts, until=first_used(facts, call))) for call in server_calls}
+    for server, server_calls in _calls_by_server(facts, calls).items():
+        stored_before_use = {
+            call: texts_found_in(disk_scans(facts, until=first_use_time(facts, call))) for call in server_calls
+        }
         stored_marks = [call.mark for call in server_calls if call.mark in stored_before_use[call]]
-        files += holders(facts, stored_marks)
-        logins = _by_server(facts, probes(facts, "login")).get(server, ())
+        files += files_containing(facts, stored_marks)
+        logins = _calls_by_server(facts, marked_name_calls(facts, "login")).get(server, ())
         later_login_marks = {login.mark for login in logins if login.time > server_calls[-1].time}
         overtaken = [call for call in server_calls if later_login_marks & stored_before_use[call]]
         missing = [call for call in server_calls if call.mark not in stored_anywhere or call in overtaken]
         if not stored_marks and missing:
-            return _unstored(facts, server, missing[0], is_overtaken=missing[0] in overtaken)
+            return _name_not_stored(facts, server, missing[0], is_overtaken=missing[0] in overtaken)
     return files or _only_in_messages(facts, calls[0])
 
 
-def _unstored(facts: Facts, server: str, call: Call, *, is_overtaken: bool) -> Conclusion:
+def _name_not_stored(facts: Facts, server: str, call: ClientCall, *, is_overtaken: bool) -> Conclusion:
     if call.purpose == "login":
         sentence = _(
             "{server} accepted the login of {name}, which is in no file of any server.", server=server, name=call.user
@@ -191,17 +198,17 @@ def _unstored(facts: Facts, server: str, call: Call, *, is_overtaken: bool) -> C
         sentence = _(
             "{server} created the channel {name}, which is in no file of any server.", server=server, name=call.channel
         )
-    return _nowhere(facts, sentence, call, is_overtaken=is_overtaken)
+    return _found_in_no_file(facts, sentence, call, is_overtaken=is_overtaken)
 
 
 def _loses_its_last_login(facts: Facts, rerun: Outage) -> Conclusion | None:
     """Conclude if the check's last channel was saved, but not the login just after it. Then earlier logins reached the
     file only along with something else. A server that saves by a timer has neither."""
     server = rerun.name
-    stored_texts = held(looks(facts))
+    stored_texts = texts_found_in(disk_scans(facts))
     calls = [
         served_call.call
-        for served_call in facts.answered(server)
+        for served_call in facts.answered_calls(server)
         if served_call.call.mark and served_call.call.is_accepted
     ][-2:]
     saved = [(call.purpose, call.mark in stored_texts) for call in calls]
@@ -218,23 +225,25 @@ def _loses_its_last_login(facts: Facts, rerun: Outage) -> Conclusion | None:
     )
 
 
-def _stores_the_bots(facts: Facts, purpose: Purpose) -> Conclusion | list[Stored]:
+def _files_with_bot_names(facts: Facts, purpose: Purpose) -> Conclusion | list[StoredFile]:
     """Without names of the check's own, a file must have a bot's name, and no message."""
-    first_scan_time = min((scan.time for scan in facts.record.looks), default=0.0)
+    first_scan_time = min((scan.time for scan in facts.record.disk_scans), default=0.0)
     calls = [call for call in facts.calls_for(purpose, first_scan_time) if call.is_accepted and not call.mark]
     bot_names = {call.user or call.channel for call in calls} - {""}
     if not bot_names:
         return question(_("No accepted login was recognised."), needs="P4 P5") if purpose == "login" else []
-    if not (files := holders(facts, bot_names)):
-        return _nowhere(facts, _("The name {name} is in no file of any server.", name=min(bot_names)), calls[0])
+    if not (files := files_containing(facts, bot_names)):
+        return _found_in_no_file(
+            facts, _("The name {name} is in no file of any server.", name=min(bot_names)), calls[0]
+        )
     posts = facts.calls_for("publish")
-    with_messages = {file.place for file in holders(facts, {call.mark or call.text for call in posts})}
+    with_messages = {file.location for file in files_containing(facts, {call.mark or call.text for call in posts})}
     in_no_message = bot_names - {text for call in posts for text in call.request.texts}
-    files_without_messages = [file for file in files if file.place not in with_messages]
-    return holders(facts, in_no_message) or files_without_messages or _only_in_messages(facts, calls[0])
+    files_without_messages = [file for file in files if file.location not in with_messages]
+    return files_containing(facts, in_no_message) or files_without_messages or _only_in_messages(facts, calls[0])
 
 
-def _only_in_messages(facts: Facts, call: Call) -> Conclusion:
+def _only_in_messages(facts: Facts, call: ClientCall) -> Conclusion:
     sentence = _(
         "The name {name} is in a file, but that may be only because stored messages have it.",
         name=call.user or call.channel,
@@ -243,37 +252,39 @@ def _only_in_messages(facts: Facts, call: Call) -> Conclusion:
 
 
 def stores_messages(facts: Facts) -> Conclusion:
-    first_scan_time = min((scan.time for scan in facts.record.looks), default=0.0)
-    sent_calls = facts.marks(until=first_scan_time)
+    first_scan_time = min((scan.time for scan in facts.record.disk_scans), default=0.0)
+    sent_calls = facts.marked_posts(until=first_scan_time)
     bot_texts = [
         call.text
         for call in facts.calls_for("publish", first_scan_time)
         if call.is_accepted and not call.mark and len(call.text) > 5
     ]
     changed_paths = changed_files(facts)
-    files = holders(facts, (call.mark for call in facts.marks()))
+    files = files_containing(facts, (call.mark for call in facts.marked_posts()))
     if files:
-        losses = [_loses(facts, server, calls) for server, calls in _by_server(facts, sent_calls).items()]
-        return worst([*losses, _overwrites(facts, sent_calls), _forgets(facts, "publish")]) or _is_kept(
-            files, len(sent_calls)
-        )
+        losses = [
+            _loses_messages(facts, server, calls) for server, calls in _calls_by_server(facts, sent_calls).items()
+        ]
+        return worst(
+            [*losses, _overwrite_each_other(facts, sent_calls), _forgets_on_restart(facts, "publish")]
+        ) or _judge_volume(files, len(sent_calls))
     # If the check's copies were neither published nor stored, the servers took them for repetitions.
-    files = [file for file in holders(facts, bot_texts) if file.path in changed_paths]
-    were_ignored = not any(map(facts.carriers, sent_calls))
+    files = [file for file in files_containing(facts, bot_texts) if file.path in changed_paths]
+    were_ignored = not any(map(facts.publications_of, sent_calls))
     if files and were_ignored:
-        return _is_kept(files, len(bot_texts))
+        return _judge_volume(files, len(bot_texts))
     if len(sent_calls) < CASES_MIN or (were_ignored and len(bot_texts) < CASES_MIN):
         return question(_("No accepted request to publish was recognised."), needs="P4 P14 P19")
-    return _nowhere(
+    return _found_in_no_file(
         facts, _("None of {count} published messages is in a file of any server.", count=len(sent_calls)), sent_calls[0]
     )
 
 
-def _loses(facts: Facts, server: str, sent_calls: Sequence[Call]) -> Conclusion | None:
+def _loses_messages(facts: Facts, server: str, sent_calls: Sequence[ClientCall]) -> Conclusion | None:
     """A server that lacks only its oldest messages may keep a fixed number of them."""
-    stored_texts = held(looks(facts))
+    stored_texts = texts_found_in(disk_scans(facts))
     lost = [call for call in sent_calls if call.mark not in stored_texts]
-    if len(lost) < max(CASES_MIN, LOST_SHARE * len(sent_calls)) or facts.act("stop") is None:
+    if len(lost) < max(CASES_MIN, LOST_SHARE * len(sent_calls)) or facts.first_action("stop") is None:
         return None
     sentence = _(
         "{count} of the {total} messages that {name} took are in no file of any server.",
@@ -284,14 +295,16 @@ def _loses(facts: Facts, server: str, sent_calls: Sequence[Call]) -> Conclusion 
     lacks_only_the_oldest = len(lost) < len(sent_calls) and lost == list(sent_calls[: len(lost)])
     if lacks_only_the_oldest:
         return Conclusion("fragile", sentence, (lost[0].request,), _file_lines(facts))
-    return _nowhere(facts, sentence, lost[0])
+    return _found_in_no_file(facts, sentence, lost[0])
 
 
-def _overwrites(facts: Facts, sent_calls: Sequence[Call]) -> Conclusion | None:
+def _overwrite_each_other(facts: Facts, sent_calls: Sequence[ClientCall]) -> Conclusion | None:
     """Conclude if a shared file never has the messages of all its writers at once."""
-    shared = {file.place for file in shared_files(facts)}
-    all_scans = [scan for scan in looks(facts) if shared & {file.place for file in scan.files if not file.is_torn}]
-    contents = (held(looks(facts, since=scan.time, until=scan.time + 1e-6)) for scan in all_scans)
+    shared = {file.location for file in shared_files(facts)}
+    all_scans = [
+        scan for scan in disk_scans(facts) if shared & {file.location for file in scan.files if not file.is_torn}
+    ]
+    contents = (texts_found_in(disk_scans(facts, since=scan.time, until=scan.time + 1e-6)) for scan in all_scans)
     lacking_at_each_look = ([call for call in sent_calls if call.mark not in content] for content in contents)
     lost = min(lacking_at_each_look, key=len, default=[])
     if len(lost) < max(CASES_MIN, LOST_SHARE * len(sent_calls)) or len({scan.time for scan in all_scans}) < 2:
@@ -304,8 +317,8 @@ def _overwrites(facts: Facts, sent_calls: Sequence[Call]) -> Conclusion | None:
     return wrong(sentence, lost[0].request, lines=_file_lines(facts), fix=_("give each server a file of its own"))
 
 
-def _is_kept(files: Sequence[Stored], cases: int = 0) -> Conclusion:
-    paths = names(file.path for file in files)
+def _judge_volume(files: Sequence[StoredFile], cases: int = 0) -> Conclusion:
+    paths = name_list(file.path for file in files)
     if not any(file.is_mounted for file in files):
         return fragile(
             _("{files} is in no volume: `docker compose down` deletes it.", files=paths),
@@ -314,36 +327,41 @@ def _is_kept(files: Sequence[Stored], cases: int = 0) -> Conclusion:
     return ok(_("Found in {files}.", files=paths), cases=cases)
 
 
-def _forgets(facts: Facts, purpose: Purpose) -> Conclusion | None:
+def _forgets_on_restart(facts: Facts, purpose: Purpose) -> Conclusion | None:
     """Conclude if a restarted server has lost all that it had written."""
-    calls = [call for call in written(facts) if call.purpose == purpose]
+    calls = [call for call in marked_writes(facts) if call.purpose == purpose]
     # A channel that a message names returns to the file with the next such message, so it shows nothing.
-    marks = {call.mark for call in calls if call.purpose != "create" or first_used(facts, call) == NEVER}
+    marks = {call.mark for call in calls if call.purpose != "create" or first_use_time(facts, call) == NEVER}
     marks = marks or {call.user for call in facts.calls if call.purpose == purpose}
     failures = [
-        _forgot(facts, outage, own(facts, outage.name, until=outage.since) & marks, purpose)
-        for outage in facts.kills[:1]
+        _forgot_after_outage(facts, outage, stored_by(facts, outage.name, until=outage.since) & marks, purpose)
+        for outage in facts.kill_outages[:1]
     ]
     return worst(failures) or worst(
-        _forgot(facts, outage, own(facts, outage.name, outage.since) & marks, purpose) for outage in facts.reruns
+        _forgot_after_outage(facts, outage, stored_by(facts, outage.name, outage.since) & marks, purpose)
+        for outage in facts.reruns
     )
 
 
-def _forgot(facts: Facts, outage: Outage, texts_before: frozenset[str], purpose: Purpose) -> Conclusion | None:
-    scans_after = looks(facts, outage.name, outage.until)
+def _forgot_after_outage(
+    facts: Facts, outage: Outage, texts_before: frozenset[str], purpose: Purpose
+) -> Conclusion | None:
+    scans_after = disk_scans(facts, outage.name, outage.until)
     was_read_twice = len(scans_after) >= 2 and all(scan.is_complete for scan in scans_after)
-    has_kept_some = texts_before & own(facts, outage.name, outage.until)
+    has_kept_some = texts_before & stored_by(facts, outage.name, outage.until)
     if not texts_before or not was_read_twice or has_kept_some:
         return None
     sentence = _("After its restart, the files of {name} have nothing of what they had before.", name=outage.name)
-    paths = {file.path for file in holders(facts, texts_before, outage.name)}
-    scans_while_dead = looks(facts, outage.name, outage.since, outage.until)
+    paths = {file.path for file in files_containing(facts, texts_before, outage.name)}
+    scans_while_dead = disk_scans(facts, outage.name, outage.since, outage.until)
     if any(file.is_torn and file.path in paths for scan in scans_while_dead for file in scan.files):
         sentence += " " + _("The check had killed it while it was writing its file.")
         conclusion = fragile(sentence, lines=_file_lines(facts), fix=_("write to a second file, and then rename it"))
         return conclusion._replace(time=outage.since)
     # A server that keeps only its latest messages has lost the first ones on every server.
-    texts_on_other_servers = held(scan for scan in looks(facts, since=outage.since) if scan.server != outage.name)
+    texts_on_other_servers = texts_found_in(
+        scan for scan in disk_scans(facts, since=outage.since) if scan.server != outage.name
+    )
     can_compare = purpose == "publish" and "replication" in facts.edition.demands and facts.survivors_of(outage)
     may_keep_only_the_latest = can_compare and not texts_before & texts_on_other_servers
     conclusion = wrong(
@@ -356,10 +374,12 @@ def has_own_files(facts: Facts) -> Conclusion:
     if len(facts.servers) < 2:
         return too_few_servers()
     if shared := shared_files(facts):
-        sentence = _("The servers write to the same file: {files}.", files=names(file.path for file in shared))
-        return wrong(sentence, lines=_file_lines(facts), time=facts.record.looks[0].time)
-    files = holders(facts, {*(call.mark for call in written(facts)), *(call.user for call in facts.calls_for("login"))})
-    are_private = all(len(users_of(facts, file)) < 2 for file in files)
+        sentence = _("The servers write to the same file: {files}.", files=name_list(file.path for file in shared))
+        return wrong(sentence, lines=_file_lines(facts), time=facts.record.disk_scans[0].time)
+    files = files_containing(
+        facts, {*(call.mark for call in marked_writes(facts)), *(call.user for call in facts.calls_for("login"))}
+    )
+    are_private = all(len(servers_with_access(facts, file)) < 2 for file in files)
     has_one_for_each = len(files) >= len(facts.servers)  # as in a shared folder with s1.json, s2.json and s3.json
     if files and (are_private or has_one_for_each):
         return ok(_("Files with data: {count}.", count=len(files)), cases=len(files))
@@ -367,14 +387,16 @@ def has_own_files(facts: Facts) -> Conclusion:
     return question(sentence, lines=_file_lines(facts), needs="P11")
 
 
-def _owed(facts: Facts, server: str) -> list[Call]:
+def _calls_to_replicate(facts: Facts, server: str) -> list[ClientCall]:
     """Return the marks that another server stored while this one was at work and nothing was broken."""
-    served_calls = facts.answered(server)
+    served_calls = facts.answered_calls(server)
     # A server that has answered a few requests has had the time to connect to the others.
     since = served_calls[min(CASES_MIN, len(served_calls) - 1)].request.time if served_calls else NEVER
-    stored_elsewhere = held_by_others(facts, server)
-    last_scan_time = max((scan.time for scan in looks(facts, server, until=facts.first_fault_time)), default=0.0)
-    return [call for call in written(facts) if since <= call.time < last_scan_time and call.mark in stored_elsewhere]
+    stored_elsewhere = stored_by_others(facts, server)
+    last_scan_time = max((scan.time for scan in disk_scans(facts, server, until=facts.first_fault_time)), default=0.0)
+    return [
+        call for call in marked_writes(facts) if since <= call.time < last_scan_time and call.mark in stored_elsewhere
+    ]
 
 
 def _needs_of_marks(facts: Facts) -> str:
@@ -382,12 +404,12 @@ def _needs_of_marks(facts: Facts) -> str:
     return "" if any(call.is_accepted for call in facts.calls_for("publish")) else "P14 P19"
 
 
-def _share(facts: Facts) -> Conclusion | None:
+def _judge_shared_files(facts: Facts) -> Conclusion | None:
     """Servers that lose each other's messages in a shared file do not all have all data."""
     if not (shared := shared_files(facts) or standby_files(facts)):
         return None
     sentence = _(
-        "The servers have no copies of their own: they share {files}.", files=names(file.path for file in shared)
+        "The servers have no copies of their own: they share {files}.", files=name_list(file.path for file in shared)
     )
     storage_conclusion = stores_messages(facts)
     if storage_conclusion.result == "wrong":
@@ -398,35 +420,41 @@ def _share(facts: Facts) -> Conclusion | None:
 def replicates(facts: Facts) -> Conclusion:
     if len(facts.servers) < 2:
         return too_few_servers()
-    return _share(facts) or worst(_has_copies(facts, server) for server in facts.servers) or question("")
+    return _judge_shared_files(facts) or worst(_has_copies(facts, server) for server in facts.servers) or question("")
 
 
 def _has_copies(facts: Facts, server: str) -> Conclusion:
     """What a server fetches only after its restart was not replicated."""
-    expected = _owed(facts, server)
+    expected = _calls_to_replicate(facts, server)
     messages = [call for call in expected if call.purpose == "publish"]
-    if len(messages) < CASES_MIN or not _count(own(facts, server)):
+    if len(messages) < CASES_MIN or not _mark_count(stored_by(facts, server)):
         sentence = _("Too few of the check's messages were found in the files of {name}.", name=server)
         return question(sentence, lines=_file_lines(facts), needs=f"P11 P20 {_needs_of_marks(facts)}")
     restart = next((outage.until for outage in facts.outages if outage.name == server), NEVER)
-    has_waited = any(scan.time - expected[-1].time > SETTLE_SECONDS for scan in looks(facts, server, until=restart))
-    is_buffered = not _count(own(facts, server, until=facts.first_fault_time))  # its files had no mark while it ran
-    missing = lacks(facts, server, expected, until=restart if has_waited and not is_buffered else NEVER)
+    has_waited = any(
+        scan.time - expected[-1].time > SETTLE_SECONDS for scan in disk_scans(facts, server, until=restart)
+    )
+    is_buffered = not _mark_count(
+        stored_by(facts, server, until=facts.first_fault_time)
+    )  # its files had no mark while it ran
+    missing = unstored_calls(facts, server, expected, until=restart if has_waited and not is_buffered else NEVER)
     if lost := [call for call in missing if call.purpose == "publish"]:
-        return _lacks(facts, server, lost, messages)
+        return _lacks_messages(facts, server, lost, messages)
     if has_waited and (failure := _lacks_names(facts, server, missing, expected)):
         return failure
     sentence = _("Each server has all {count} messages that were looked for.", count=len(messages))
     return Conclusion("ok", sentence, lines=_file_lines(facts), cases=len(messages))
 
 
-def _lacks_names(facts: Facts, server: str, missing: list[Call], expected: list[Call]) -> Conclusion | None:
-    own_calls = {served_call.call for served_call in facts.served[server]}
+def _lacks_names(facts: Facts, server: str, missing: list[ClientCall], expected: list[ClientCall]) -> Conclusion | None:
+    own_calls = {served_call.call for served_call in facts.served_calls[server]}
     for purpose, label in (("create", _("channels")), ("login", _("logins"))):
         calls_to_others = [call for call in expected if call.purpose == purpose and call not in own_calls]
         # A channel that a message names may be in the file only for that reason.
         unused = [
-            call for call in calls_to_others if purpose == "login" or first_used(facts, call) > facts.first_fault_time
+            call
+            for call in calls_to_others
+            if purpose == "login" or first_use_time(facts, call) > facts.first_fault_time
         ]
         if unused and set(unused) <= set(missing):
             sentence = _("{name} has the other servers' messages, but none of their {what}.", name=server, what=label)
@@ -434,16 +462,16 @@ def _lacks_names(facts: Facts, server: str, missing: list[Call], expected: list[
     return None
 
 
-def _lacks(facts: Facts, server: str, missing: list[Call], expected: list[Call]) -> Conclusion:
+def _lacks_messages(facts: Facts, server: str, missing: list[ClientCall], expected: list[ClientCall]) -> Conclusion:
     sentence = _(
         "{name} lacks {count} of {total} messages that other servers stored.",
         name=server,
         count=len(missing),
         total=len(expected),
     )
-    all_scans = looks(facts, server)
+    all_scans = disk_scans(facts, server)
     # If the bots' messages did arrive, the servers took the check's copies for repetitions.
-    own_texts = {served_call.call.text for served_call in facts.served[server]}
+    own_texts = {served_call.call.text for served_call in facts.served_calls[server]}
     texts = {
         call.text
         for call in facts.calls_for("publish", all_scans[0].time)
@@ -453,7 +481,7 @@ def _lacks(facts: Facts, server: str, missing: list[Call], expected: list[Call])
     has_stopped_copying = missing[-CASES_MIN:] == calls_to_others[-CASES_MIN:]
     is_many = len(missing) > LOST_SHARE * len(expected) or has_stopped_copying
     is_certain = all(scan.is_complete for scan in all_scans) and all_scans[-1].time - missing[-1].time > SETTLE_SECONDS
-    have_arrived = len(texts) >= CASES_MIN and not absent(facts, server, texts, until=facts.first_fault_time)
+    have_arrived = len(texts) >= CASES_MIN and not unstored_texts(facts, server, texts, until=facts.first_fault_time)
     if not is_certain or (have_arrived and is_many):
         return question(sentence, missing[0].request, lines=_file_lines(facts))
     return Conclusion(
@@ -462,21 +490,21 @@ def _lacks(facts: Facts, server: str, missing: list[Call], expected: list[Call])
 
 
 def catches_up(facts: Facts) -> Conclusion:
-    if not facts.kills or not facts.survivors_of(facts.kills[0]):
+    if not facts.kill_outages or not facts.survivors_of(facts.kill_outages[0]):
         return too_few_servers()
-    if sharing := _share(facts):
+    if sharing := _judge_shared_files(facts):
         return question(sharing.sentence, lines=sharing.lines, needs="P31") if sharing.result == "wrong" else sharing
-    outage = facts.kills[0]
+    outage = facts.kill_outages[0]
     victim = outage.name
     restart = outage.until
-    stored_elsewhere = held_by_others(facts, victim)
-    expected = [call for call in facts.marks(outage.died, restart) if call.mark in stored_elsewhere]
-    scans_after = looks(facts, victim, restart)
-    is_back = scans_after and facts.answered(victim, restart)
+    stored_elsewhere = stored_by_others(facts, victim)
+    expected = [call for call in facts.marked_posts(outage.died_at, restart) if call.mark in stored_elsewhere]
+    scans_after = disk_scans(facts, victim, restart)
+    is_back = scans_after and facts.answered_calls(victim, restart)
     if len(expected) < CASES_MIN or not is_back:
         sentence = _("Too few of the check's messages were found in the files of {name}.", name=victim)
         return question(sentence, lines=_file_lines(facts), needs=f"P31 P20 {_needs_of_marks(facts)}")
-    if missing := lacks(facts, victim, expected, restart):
+    if missing := unstored_calls(facts, victim, expected, restart):
         sentence = _(
             "{seconds} s after its restart, {name} lacks {count} of the {total} messages that were sent while "
             "it was down.",

@@ -8,9 +8,9 @@ from collections.abc import Callable
 from coreto.texts import _
 from coreto.tools.capture.formats.payloads import FORMATS
 from coreto.tools.capture.meaning.content import Message
-from coreto.tools.check.rules.system.rule import Conclusion, checked, differs, names, wrong
+from coreto.tools.check.rules.system.rule import Conclusion, differs, name_list, ok_if_enough, wrong
 from coreto.tools.check.system.facts import Facts
-from coreto.tools.check.system.message_scope import Scope
+from coreto.tools.check.system.message_scope import MessageScope
 from coreto.wire.codec import UndecodableError
 
 
@@ -20,7 +20,7 @@ def examples(facts: Facts, messages: list[Message]) -> list[Message]:
     return sorted(first_by_kind.values(), key=lambda message: message.number)[:3]
 
 
-def decoded(messages: list[Message]) -> list[Message]:
+def fully_decoded(messages: list[Message]) -> list[Message]:
     """Return the messages of which every field is known. Now and then, the bytes of one binary format happen to be a
     value of another. So a rare format proves nothing, and neither does a body that the usual format reads too."""
     formats = Counter(message.wire.format for message in messages)
@@ -50,21 +50,24 @@ def not_clearly_demanded(sentence: str, *messages: Message) -> Conclusion:
     return differs(sentence + " " + _("The assignment does not clearly demand it of such messages."), *messages)
 
 
-def signals_left_out(scope: Scope) -> list[str]:
+def signals_left_out(scope: MessageScope) -> list[str]:
     count = len(scope.signals)
     return [_("the broker's signals, such as READY ({count})", count=count)] if count else []
 
 
-def has_field(facts: Facts, scope: Scope, lacks_field: Callable[[Message], bool], template: str) -> Conclusion:
-    """`template` is the sentence about the messages without the field; it has `count`, `total` and `names`."""
-    messages = [*scope.demanded, *scope.further]
-    examined = decoded(messages)
+def has_field(facts: Facts, scope: MessageScope, lacks_field: Callable[[Message], bool], template: str) -> Conclusion:
+    """`template` is the sentence about the messages without the field; it has `count`, `total` and `name_list`."""
+    messages = [*scope.demanded, *scope.ambiguous]
+    examined = fully_decoded(messages)
     without_field = [message for message in examined if lacks_field(message)]
     demanded = set(scope.demanded)
     broken = [message for message in without_field if message in demanded]
     if offending := broken or without_field:
         sentence = _(
-            template, count=len(offending), total=len(examined), names=names(offender.author for offender in offending)
+            template,
+            count=len(offending),
+            total=len(examined),
+            names=name_list(offender.author for offender in offending),
         )
         conclude = wrong if broken else not_clearly_demanded
         return conclude(sentence, *examples(facts, offending))
@@ -72,4 +75,4 @@ def has_field(facts: Facts, scope: Scope, lacks_field: Callable[[Message], bool]
     left_out = (
         [_("messages that Coreto cannot decode in full ({count})", count=undecoded_count)] if undecoded_count else []
     )
-    return checked(examined, needs="P9")._replace(left_out=[*left_out, *signals_left_out(scope)])
+    return ok_if_enough(examined, needs="P9")._replace(unexamined_parts=[*left_out, *signals_left_out(scope)])

@@ -20,20 +20,22 @@ from coreto.tools.check.rules.rule import PASSED, RESULTS
 from coreto.tools.check.rules.system.catalogue import rules_of
 from coreto.tools.check.rules.system.rule import CASES_MIN, Conclusion, SystemRule, last_lines, lines_around, question
 from coreto.tools.check.system.facts import Facts
-from coreto.tools.check.system.reading import Row, reading_of
+from coreto.tools.check.system.reading import MeaningRow, reading_of
 from coreto.tools.check.system.timeline import CAUSE_SECONDS, Outage
 from coreto.tools.compose.plan import VISITOR
 
-GAPS = ("gap", "crowded", "shortened", "malformed", "oversized", "midstream", "encrypted", "old")
+CAPTURE_GAPS = ("gap", "crowded", "shortened", "malformed", "oversized", "midstream", "encrypted", "old")
 """The tap's reasons for unread connections that may have carried ZeroMQ messages."""
 GUESSES_TRIED = 8
 """To find the guess on which a verdict rests, so many are left out one at a time."""
 EXAMPLES_MAX = 3
-WITHOUT_STEPS = ("members", "printing")
+DEMANDS_WITHOUT_STEPS = ("members", "printing")
 """Demands that any record shows, also one that was made without them."""
 
 
-def conclusions(facts: Facts, reading: Sequence[Row], uncorrected: Facts | None = None) -> dict[SystemRule, Conclusion]:
+def conclusions(
+    facts: Facts, reading: Sequence[MeaningRow], uncorrected: Facts | None = None
+) -> dict[SystemRule, Conclusion]:
     """Apply every rule of the edition. `uncorrected` are the facts without the group's own corrections, if any."""
     uncorrected_conclusions = conclusions(uncorrected, reading_of(uncorrected)) if uncorrected else {}
     guessed_rows = [row for row in reading if row.basis == "guessed"]
@@ -48,9 +50,9 @@ def conclusions(facts: Facts, reading: Sequence[Row], uncorrected: Facts | None 
                 for row, facts_without_row in facts_without_each_row
                 if _conclusion(rule, facts_without_row).result != conclusion.result
             ]
-            conclusion = _resting_on(rows or guessed_rows, conclusion)
+            conclusion = _resting_on_guess(rows or guessed_rows, conclusion)
         elif conclusion.result in ("ok", "wrong") and (rows := _may_be_what_is_missing(rule, reading)):
-            conclusion = _resting_on(rows, conclusion)
+            conclusion = _resting_on_guess(rows, conclusion)
         if (
             PASSED.get(conclusion.result)
             and rule in uncorrected_conclusions
@@ -68,20 +70,20 @@ def _overturned_by_the_group(uncorrected: Conclusion, corrected: Conclusion) -> 
         "The group has corrected the reading. If that correction is right, the result is: {result}.",
         result=_(RESULTS[corrected.result]),
     )
-    return _asked(uncorrected, reason)._replace(fix="", needs=())
+    return _as_question(uncorrected, reason)._replace(fix="", needs=())
 
 
 def _after_crash(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> Conclusion:
     """Let a question depend on P1 if a crash explains it: it names the dead program, or it lacks something that this
     program should have sent. A dead bot explains nothing of that kind while other bots work."""
-    if conclusion.result != "no verdict" or not facts.crashed or conclusion.rows or rule.number == "P1":
+    if conclusion.result != "no verdict" or not facts.crashed_containers or conclusion.rows or rule.number == "P1":
         return conclusion
-    is_named = not facts.crashed.isdisjoint(
+    is_named = not facts.crashed_containers.isdisjoint(
         re.findall(r"[\w.-]*\w", " ".join([conclusion.sentence, *conclusion.lines[:1]]))
     )
     lacks_something = bool(conclusion.needs) or not any(conclusion.messages)
-    are_spare_bots = bool(facts.bots.keys() - facts.crashed) and all(
-        facts.presumed_role(name) == "client" for name in facts.crashed
+    are_spare_bots = bool(facts.bots.keys() - facts.crashed_containers) and all(
+        facts.presumed_role(name) == "client" for name in facts.crashed_containers
     )
     if is_named or (lacks_something and not are_spare_bots):
         return conclusion._replace(needs=[*dict.fromkeys(["P1", *conclusion.needs])])
@@ -92,7 +94,7 @@ def _with_coverage(rule: SystemRule, conclusion: Conclusion) -> Conclusion:
     if conclusion.result != "ok":
         return conclusion
     sentences = [conclusion.sentence, _("Cases examined: {count}.", count=conclusion.cases)]
-    left_out = list(conclusion.left_out)
+    left_out = list(conclusion.unexamined_parts)
     if rule.unexamined:
         left_out.append(_(rule.unexamined))
     if left_out:
@@ -100,14 +102,14 @@ def _with_coverage(rule: SystemRule, conclusion: Conclusion) -> Conclusion:
     return conclusion._replace(sentence=" ".join(sentences).strip())
 
 
-def _may_be_what_is_missing(rule: SystemRule, reading: Sequence[Row]) -> list[Row]:
+def _may_be_what_is_missing(rule: SystemRule, reading: Sequence[MeaningRow]) -> list[MeaningRow]:
     """Return the guessed rows that could instead have a meaning which the rule looks for, and which no row has."""
     missing = set(rule.reads) - {row.meaning for row in reading}
     return [row for row in reading if row.basis == "guessed" and missing.intersection(row.choices)]
 
 
 def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
-    if rule.demands and rule.demands[0] not in (*facts.record.edition.demands, *WITHOUT_STEPS):
+    if rule.demands and rule.demands[0] not in (*facts.record.edition.demands, *DEMANDS_WITHOUT_STEPS):
         return question(_("The record was made without this demand. Run the check again."))
     conclusion = rule.judge(facts)
     if conclusion.result == "ok":
@@ -117,36 +119,36 @@ def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
     if not rule.demands:  # only the assignment makes something wrong
         return conclusion._replace(result="fragile")
     if conclusion.unless:
-        return _asked(
+        return _as_question(
             conclusion, _("But some messages were not understood, and may be what is missing."), *conclusion.unless[:2]
         )
     return _unless_excused(conclusion, facts) if rule.counts else conclusion
 
 
-def _asked(conclusion: Conclusion, reason: str, *messages: Message) -> Conclusion:
+def _as_question(conclusion: Conclusion, reason: str, *messages: Message) -> Conclusion:
     """Turn a conclusion into a question, for this reason."""
     evidence = list(dict.fromkeys((*conclusion.messages, *messages)))
     sentence = conclusion.sentence or _("Cases examined: {count}.", count=conclusion.cases)
     return conclusion._replace(result="no verdict", sentence=f"{sentence} {reason}", messages=evidence)
 
 
-def _resting_on(rows: Sequence[Row], conclusion: Conclusion) -> Conclusion:
+def _resting_on_guess(rows: Sequence[MeaningRow], conclusion: Conclusion) -> Conclusion:
     if conclusion.result != "no verdict":
         reason = _(
             "This rests on a guess about what a message means. If the guess is right, the result is: {result}.",
             result=_(RESULTS[conclusion.result]),
         )
-        conclusion = _asked(conclusion, reason)
+        conclusion = _as_question(conclusion, reason)
     return conclusion._replace(rows=[row.key for row in rows])
 
 
 def _unless_excused(conclusion: Conclusion, facts: Facts) -> Conclusion:
     """Missing messages prove nothing if the capture has gaps, or after the check's request has stopped a program."""
-    if facts.record.is_cut_short or any(facts.summary.unread.get(code) for code in GAPS):
-        return _asked(conclusion, _("But a part of the traffic could not be read."))
+    if facts.record.is_cut_short or any(facts.summary.unread.get(code) for code in CAPTURE_GAPS):
+        return _as_question(conclusion, _("But a part of the traffic could not be read."))
     moment = max([conclusion.time or 0.0, *(message.time for message in conclusion.messages if message)])
     if (request := facts.harmful_request) and request.time < moment:
-        return _asked(
+        return _as_question(
             conclusion, _("But {name} stopped answering at a request of the check.", name=request.receiver), request
         )
     return conclusion
@@ -154,18 +156,18 @@ def _unless_excused(conclusion: Conclusion, facts: Facts) -> Conclusion:
 
 def _unless_contradicted(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> Conclusion:
     """A finding that the tap has only inferred may be a race, unless it is frequent."""
-    for finding in own_findings(facts):
+    for finding in findings_about_group(facts):
         if (
             finding.code in rule.contradicted_by
             and _is_about(rule, finding, facts)
             and (not finding.inferred or finding.count >= CASES_MIN)
         ):
             cited = [message for message in facts.messages if message.wire.id == finding.message]
-            return _asked(conclusion, _("But the tap found: {finding}", finding=finding.text), *cited)
+            return _as_question(conclusion, _("But the tap found: {finding}", finding=finding.text), *cited)
     return conclusion
 
 
-def _with_evidence(rule: SystemRule, conclusion: Conclusion, facts: Facts, reading: Sequence[Row]) -> Conclusion:
+def _with_evidence(rule: SystemRule, conclusion: Conclusion, facts: Facts, reading: Sequence[MeaningRow]) -> Conclusion:
     """Give a question the rows that could answer it, and something to look at if its rule has cited nothing."""
     if conclusion.result != "no verdict":
         return conclusion
@@ -179,11 +181,13 @@ def _with_evidence(rule: SystemRule, conclusion: Conclusion, facts: Facts, readi
     if outage := next((candidate for candidate in facts.outages if candidate.since == conclusion.time), None):
         return _with_work_of_survivors(conclusion, facts, rows, outage)
     return conclusion._replace(
-        messages=[row.messages[-1] for row in rows[:EXAMPLES_MAX]], lines=_logs(rule, conclusion, facts)
+        messages=[row.messages[-1] for row in rows[:EXAMPLES_MAX]], lines=_relevant_log_lines(rule, conclusion, facts)
     )
 
 
-def _with_work_of_survivors(conclusion: Conclusion, facts: Facts, rows: Sequence[Row], outage: Outage) -> Conclusion:
+def _with_work_of_survivors(
+    conclusion: Conclusion, facts: Facts, rows: Sequence[MeaningRow], outage: Outage
+) -> Conclusion:
     """A question about an outage is answered by what the other servers sent and printed after the death."""
     first_messages = (
         next((message for message in row.messages if outage.since < message.time < outage.until), None) for row in rows
@@ -196,11 +200,11 @@ def _with_work_of_survivors(conclusion: Conclusion, facts: Facts, rows: Sequence
     return conclusion._replace(messages=evidence, lines=lines)
 
 
-def _logs(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> list[str]:
+def _relevant_log_lines(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> list[str]:
     """Return lines from the logs of the containers that the question names, or else of those that its rule is about."""
     containers = [member.name for member in facts.record.members]
     named_containers = [name for name in containers if name in conclusion.sentence]
-    containers_with_role = [name for role in rule.about or ["server"] for name in facts.having(role)]
+    containers_with_role = [name for role in rule.about or ["server"] for name in facts.hosts_with_role(role)]
     concerned = named_containers or containers_with_role or containers
     until = min(facts.now, facts.end)
     lines = []
@@ -240,7 +244,7 @@ def _with_first_causes(conclusion_by_rule: dict[SystemRule, Conclusion]) -> dict
     return conclusion_by_rule
 
 
-def own_findings(facts: Facts) -> list[FindingSummary]:
+def findings_about_group(facts: Facts) -> list[FindingSummary]:
     """Return the tap's findings that neither the check's requests nor its faults have caused."""
     return [
         finding
@@ -256,7 +260,7 @@ def explanations(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> list
     """Return the tap's findings that explain a verdict. The rule about an outage may cite those from the outage."""
     if conclusion.result in ("ok", "not reached"):
         return []
-    findings = own_findings(facts)
+    findings = findings_about_group(facts)
     if "availability" in rule.demands:
         findings = [
             finding for finding in facts.summary.findings if VISITOR not in finding.names and finding.time < facts.end

@@ -11,7 +11,16 @@ from coreto.tools.capture.formats.payloads import FORMATS
 from coreto.tools.capture.meaning.content import Message
 from coreto.tools.capture.meaning.words import says
 from coreto.tools.check.rules.system.every_message import examples, has_field, not_clearly_demanded, signals_left_out
-from coreto.tools.check.rules.system.rule import CASES_MIN, Conclusion, checked, last_lines, names, ok, question, wrong
+from coreto.tools.check.rules.system.rule import (
+    CASES_MIN,
+    Conclusion,
+    last_lines,
+    name_list,
+    ok,
+    ok_if_enough,
+    question,
+    wrong,
+)
 from coreto.tools.check.system.facts import Facts
 from coreto.tools.check.system.message_scope import scope_of
 from coreto.tools.check.system.reading import SERVICES
@@ -40,7 +49,7 @@ FROZEN_SECONDS = 10.0
 
 def starts(facts: Facts) -> Conclusion:
     if facts.crashes:
-        return _crash(facts)
+        return _describe_crashes(facts)
     if not any(call.reply for call in facts.calls):
         lines = [line for member in facts.record.members for line in last_lines(facts, member.name, facts.now, 2)]
         return question(_("The containers started, but no request of a client was answered."), lines=lines)
@@ -49,7 +58,7 @@ def starts(facts: Facts) -> Conclusion:
     return ok(_("All containers started."), cases=len(facts.record.members))
 
 
-def _crash(facts: Facts) -> Conclusion:
+def _describe_crashes(facts: Facts) -> Conclusion:
     """Show the error of each container that crashed. Replicas that printed the same share their lines."""
     first = facts.crashes[0]
     sentence = _(
@@ -59,7 +68,7 @@ def _crash(facts: Facts) -> Conclusion:
         status=first.number,
     )
     if others := {crash.name for crash in facts.crashes} - {first.name}:
-        sentence += " " + _("These exited with an error too: {names}.", names=names(others))
+        sentence += " " + _("These exited with an error too: {names}.", names=name_list(others))
     outputs: dict[tuple[str, ...], str] = {}
     for name, time in {crash.name: crash.time for crash in facts.crashes}.items():
         outputs.setdefault(tuple(facts.last_output(name, time, CRASH_LINES)), name)
@@ -70,7 +79,7 @@ def _crash(facts: Facts) -> Conclusion:
 def speaks_zeromq(facts: Facts) -> Conclusion:
     group_messages = [message for message in facts.messages if VISITOR not in (message.author, message.receiver)]
     return (
-        checked(group_messages)
+        ok_if_enough(group_messages)
         if group_messages
         else question(_("No ZeroMQ message was seen."), lines=facts.summary.problems)
     )
@@ -94,27 +103,31 @@ def has_replicas_for_members(facts: Facts) -> Conclusion:
 
 def _has_enough(facts: Facts, servers: int, bots: int, reason: str) -> Conclusion:
     """A container that crashed does not count. It may be a missing program, though, so it makes nothing wrong."""
-    live_servers = set(facts.servers) - facts.crashed
-    live_bots = facts.bots.keys() - facts.crashed
+    live_servers = set(facts.servers) - facts.crashed_containers
+    live_bots = facts.bots.keys() - facts.crashed_containers
     sentence = _("Servers: {servers}. Bots: {bots}.", servers=len(live_servers), bots=len(live_bots)) + reason
     counts = [(live_servers, servers, "server"), (live_bots, bots, "client")]
     if all(len(live_names) >= minimum for live_names, minimum, _role in counts):
         return ok(sentence, cases=len(facts.record.members))
-    failed = {entry.name for entry in facts.record.entries if entry.what == "exited" and entry.number}
-    idle = {*facts.unexplained, *(set(facts.clients) - set(facts.bots) - facts.persons), *(failed & facts.persons)}
-    idle |= facts.crashed
+    failed = {entry.name for entry in facts.record.entries if entry.kind == "exited" and entry.number}
+    idle = {
+        *facts.containers_without_role,
+        *(set(facts.clients) - set(facts.bots) - facts.interactive_containers),
+        *(failed & facts.interactive_containers),
+    }
+    idle |= facts.crashed_containers
     for live_names, minimum, role in counts:
         candidates = {name for name in idle if facts.presumed_role(name) in (role, "unknown")}
         if live_names and len(live_names | candidates) < minimum:
-            lines = [names(member.name for member in facts.record.members)]
-            return wrong(sentence, lines=lines, time=facts.began)
+            lines = [name_list(member.name for member in facts.record.members)]
+            return wrong(sentence, lines=lines, time=facts.start_time)
     hint = _("If some services start only with a profile, add --profile.")
-    return question(f"{sentence} {hint}", lines=[names(idle)] if idle else [], needs="P1")
+    return question(f"{sentence} {hint}", lines=[name_list(idle)] if idle else [], needs="P1")
 
 
 def has_envelope(facts: Facts) -> Conclusion:
     examined = []
-    for message, service, fields, is_request in _with_fields(facts):
+    for message, service, fields, is_request in _expected_envelopes(facts):
         data = message.value_of("data")
         sent_service = message.value_of("service")
         if not isinstance(sent_service, str) or not isinstance(data, dict):
@@ -135,7 +148,7 @@ def has_envelope(facts: Facts) -> Conclusion:
             return wrong(sentence, message)
         if service:
             examined.append(message)
-    return _refuses_well_formed(facts) or checked(examined)
+    return _refuses_well_formed(facts) or ok_if_enough(examined)
 
 
 def _refuses_well_formed(facts: Facts) -> Conclusion | None:
@@ -158,18 +171,18 @@ def _refuses_well_formed(facts: Facts) -> Conclusion | None:
     return None
 
 
-def _with_fields(facts: Facts) -> Iterator[tuple[Message, str, tuple[str, ...], bool]]:
+def _expected_envelopes(facts: Facts) -> Iterator[tuple[Message, str, tuple[str, ...], bool]]:
     """Yield each request and reply with the service that it should have, its fields, and whether it is a request."""
     requests = [*(call.request for calls in facts.bots.values() for call in calls), *facts.reference_requests]
     used_services = {(request.sender, str(request.value_of("service"))) for request in requests}
     for request in requests:
         if request.is_transparent and (
-            (service := _due_service(facts, request, used_services)) or request.sender in facts.bots
+            (service := _expected_service(facts, request, used_services)) or request.sender in facts.bots
         ):
             yield request, service, REQUEST_FIELDS.get(service, ()), True
     pairs = [
         (served_call.request, served_call.reply)
-        for served_calls in facts.served.values()
+        for served_calls in facts.served_calls.values()
         for served_call in served_calls
     ]
     pairs += [(request, facts.replies.get(request.number)) for request in facts.reference_requests]
@@ -178,7 +191,7 @@ def _with_fields(facts: Facts) -> Iterator[tuple[Message, str, tuple[str, ...], 
             yield reply, request.wire.kind, REPLY_FIELDS[request.wire.kind], False
 
 
-def _due_service(facts: Facts, request: Message, used_services: set[tuple[str, str]]) -> str:
+def _expected_service(facts: Facts, request: Message, used_services: set[tuple[str, str]]) -> str:
     """A request with a name of its own is an addition if its sender also uses the assignment's name for that purpose.
     Servers may also ask the reference for more than the assignment names."""
     sent_service = str(request.value_of("service"))
@@ -194,29 +207,31 @@ def has_format(facts: Facts) -> Conclusion:
     allowed_formats: set[str] = {*facts.edition.formats}
     if "binary" in allowed_formats:
         allowed_formats |= {name for name, payload_format in FORMATS.items() if payload_format.is_binary}
-    scope = scope_of(facts, facts.specified)
+    scope = scope_of(facts, facts.specified_messages)
     messages = [message for message in scope.demanded if message.wire.format != "empty"]
     in_other_formats = [message for message in messages if message.wire.format not in allowed_formats]
     if offending := _of_certain_format(in_other_formats, len(messages)):
-        return wrong(_in_format(offending), *examples(facts, offending))
+        return wrong(_format_sentence(offending), *examples(facts, offending))
     if len(in_other_formats) > len(messages) / 10:
         sentence = _("Coreto does not know the format of {count} messages.", count=len(in_other_formats))
         return question(sentence, *examples(facts, in_other_formats))
     if not messages:
-        return checked(messages)
-    messages += [message for message in scope.further if message.wire.format != "empty"]
+        return ok_if_enough(messages)
+    messages += [message for message in scope.ambiguous if message.wire.format != "empty"]
     in_other_formats = [message for message in messages if message.wire.format not in allowed_formats]
     if offending := _of_certain_format(in_other_formats, len(messages)):
-        return not_clearly_demanded(_in_format(offending), *examples(facts, offending))
+        return not_clearly_demanded(_format_sentence(offending), *examples(facts, offending))
     counts = Counter(message.wire.format for message in messages if message.wire.format in allowed_formats)
     sentence = ", ".join(f"{format_}: {count}" for format_, count in counts.most_common()) + "."
     left_out = [_("messages of an uncertain format ({count})", count=len(in_other_formats))] if in_other_formats else []
-    return ok(sentence, messages[0], cases=counts.total())._replace(left_out=[*left_out, *signals_left_out(scope)])
+    return ok(sentence, messages[0], cases=counts.total())._replace(
+        unexamined_parts=[*left_out, *signals_left_out(scope)]
+    )
 
 
-def _in_format(messages: list[Message]) -> str:
+def _format_sentence(messages: list[Message]) -> str:
     format_ = _("plain text") if messages[0].wire.format == "text" else FORMATS[messages[0].wire.format].title
-    senders = names(message.author for message in messages)
+    senders = name_list(message.author for message in messages)
     return _("Messages in {format}: {count}, from {names}.", format=format_, count=len(messages), names=senders)
 
 
@@ -235,14 +250,14 @@ def _of_certain_format(messages: list[Message], total: int) -> list[Message]:
 def has_timestamps(facts: Facts) -> Conclusion:
     # The edition with fixed names leaves the shape of a channel's publication open.
     exempt_messages = set(facts.posts) if facts.has_fixed_names else set()
-    demanded = [message for message in facts.specified if message not in exempt_messages]
+    demanded = [message for message in facts.specified_messages if message not in exempt_messages]
     template = N_("Messages without a timestamp: {count} of {total}, from {names}.")
     if (conclusion := has_field(facts, scope_of(facts, demanded), _lacks_time, template)).result == "wrong":
         return conclusion
     for server in facts.servers:
         checker_posts = [
             served_call
-            for served_call in facts.answered(server)
+            for served_call in facts.answered_calls(server)
             if served_call.call.mark and served_call.call.purpose == "publish"
         ]
         if len(checker_posts) > 2 * CASES_MIN and all(
@@ -257,7 +272,7 @@ def has_timestamps(facts: Facts) -> Conclusion:
                 checker_posts[-1].reply,
                 fix=_("read the clock anew for each message"),
             )
-    return _frozen([message for message in demanded if message.is_transparent]) or conclusion
+    return _has_frozen_timestamp([message for message in demanded if message.is_transparent]) or conclusion
 
 
 def _lacks_time(message: Message) -> bool:
@@ -279,7 +294,7 @@ def _echoes_time(request: Message, reply: Message) -> bool:
     return bool(times) and times <= _precise_times(request)
 
 
-def _frozen(messages: list[Message]) -> Conclusion | None:
+def _has_frozen_timestamp(messages: list[Message]) -> Conclusion | None:
     """Conclude if a program keeps one timestamp for long, in messages at several moments. A single message may have
     waited before it left, and a float of 32 bits has steps of two minutes."""
     messages_by_timestamp: dict[tuple[str, frozenset[object]], list[Message]] = defaultdict(list)

@@ -12,17 +12,17 @@ from coreto.tools.capture.meaning.words import says
 from coreto.tools.check.rules.system.rule import (
     CASES_MIN,
     Conclusion,
-    checked,
     differs,
-    doubt,
-    names,
+    name_list,
     ok,
+    ok_if_enough,
     question,
+    question_about_unknown_roles,
     worst,
     wrong,
 )
 from coreto.tools.check.system.facts import Facts
-from coreto.tools.check.system.intervals import intervals_of, regular, timer_seconds
+from coreto.tools.check.system.intervals import intervals_of, regular_intervals, timer_seconds
 from coreto.tools.check.system.steps import HEARTBEAT_SECONDS, LISTED_SECONDS
 from coreto.tools.check.system.timeline import Outage
 
@@ -32,18 +32,20 @@ def _without_reference(facts: Facts) -> Conclusion:
     if not facts.servers:
         return question(_("No server was recognised."))
     sentence = _("No container is a reference: the servers ask none.")
-    return doubt(facts) or wrong(sentence, time=facts.began, fix=_("add the reference to the compose file"))
+    return question_about_unknown_roles(facts) or wrong(
+        sentence, time=facts.start_time, fix=_("add the reference to the compose file")
+    )
 
 
 def has_ranks(facts: Facts) -> Conclusion:
     if not facts.servers or not facts.reference:
         return _without_reference(facts)
-    replies = {server: facts.replies_to(requests) for server, requests in facts.to_reference.items()}
+    replies = {server: facts.replies_to(requests) for server, requests in facts.requests_to_reference.items()}
     failures = [_without_rank(facts, server, replies[server]) for server in facts.servers if server not in facts.ranks]
     owners: dict[int, str] = {}
     for server, rank in facts.ranks.items():
         if (other := owners.setdefault(rank, server)) != server:
-            sentence = _("Two servers got the rank {rank}: {names}.", rank=rank, names=names((server, other)))
+            sentence = _("Two servers got the rank {rank}: {names}.", rank=rank, names=name_list((server, other)))
             failures.append(wrong(sentence, replies[other][0], replies[server][0]))
     ranks = ", ".join(f"{server}: {rank}" for server, rank in facts.ranks.items())
     return worst(failures) or ok(
@@ -54,15 +56,15 @@ def has_ranks(facts: Facts) -> Conclusion:
 
 
 def _without_rank(facts: Facts, server: str, replies: list[Message]) -> Conclusion | None:
-    requests = facts.to_reference[server]
+    requests = facts.requests_to_reference[server]
     if (
         not requests
-        and len(facts.answered(server)) >= CASES_MIN
-        and (facts.ranks or facts.now - facts.began > HEARTBEAT_SECONDS)
+        and len(facts.answered_calls(server)) >= CASES_MIN
+        and (facts.ranks or facts.now - facts.start_time > HEARTBEAT_SECONDS)
     ):
         return wrong(
             _("{name} never sent anything to the reference.", name=server),
-            facts.answered(server)[0].reply,
+            facts.answered_calls(server)[0].reply,
             fix=_("let each server ask for its rank when it starts"),
         )
     if not replies:
@@ -73,12 +75,12 @@ def _without_rank(facts: Facts, server: str, replies: list[Message]) -> Conclusi
         and 1 in facts.ranks.values()
     ):
         return None  # Protobuf leaves out a rank of 0
-    if all(reply.is_transparent and not _numbers(facts, reply) for reply in replies):
+    if all(reply.is_transparent and not _possible_ranks(facts, reply) for reply in replies):
         return wrong(_("No reply of the reference to {name} has a rank.", name=server), requests[0], replies[0])
     return question(_("No rank of {name} was recognised.", name=server), requests[0], replies[0])
 
 
-def _numbers(facts: Facts, reply: Message) -> list[Leaf]:
+def _possible_ranks(facts: Facts, reply: Message) -> list[Leaf]:
     """Return what could be a rank, however it is written."""
     clock = facts.meaning.clock(reply.wire)
     kind = facts.meaning.kind(reply.wire)
@@ -95,11 +97,11 @@ def _numbers(facts: Facts, reply: Message) -> list[Leaf]:
 def keeps_list(facts: Facts) -> Conclusion:
     if not facts.reference:
         return _without_reference(facts)
-    if not (lists := [reply for _request, reply in facts.listings]):
+    if not (lists := [reply for _request, reply in facts.server_listings]):
         return question(_("No list of servers was recognised."), needs="P24")
     if flaw := worst(_lists_twice(facts, reply) for reply in lists) or _lists_no_ranks(facts, lists):
         return flaw
-    conclusions = [_after_death(facts, outage) for outage in facts.outages if facts.survivors_of(outage)]
+    conclusions = [_list_after_death(facts, outage) for outage in facts.outages if facts.survivors_of(outage)]
     best = next((conclusion for conclusion in conclusions if conclusion and conclusion.result == "ok"), None) or worst(
         conclusions
     )
@@ -119,18 +121,18 @@ def _lists_twice(facts: Facts, reply: Message) -> Conclusion | None:
 
 def _lists_no_ranks(facts: Facts, lists: list[Message]) -> Conclusion | None:
     requested_lists = [reply for reply in lists if facts.purpose(reply) == "servers"]
-    if requested_lists and all(reply.is_transparent and not _numbers(facts, reply) for reply in lists):
+    if requested_lists and all(reply.is_transparent and not _possible_ranks(facts, reply) for reply in lists):
         return wrong(
             _("The list has names, but no ranks."), requested_lists[-1], fix=_("list each server's rank with its name")
         )
     return None
 
 
-def _after_death(facts: Facts, outage: Outage) -> Conclusion | None:
-    if (removal := facts.removal(outage)) is not None:
+def _list_after_death(facts: Facts, outage: Outage) -> Conclusion | None:
+    if (removal := facts.first_list_without(outage)) is not None:
         seconds = round(removal.time - outage.since)
         return ok(_("{name} left the list {seconds} s after its death.", name=outage.name, seconds=seconds), removal)
-    outage_lists = [reply for _request, reply in facts.listings if outage.since < reply.time < outage.until]
+    outage_lists = [reply for _request, reply in facts.server_listings if outage.since < reply.time < outage.until]
     if not outage_lists or outage.name not in facts.meaning.servers_in(outage_lists[-1].wire):
         return None
     seconds = round(outage_lists[-1].time - outage.since)
@@ -142,7 +144,7 @@ def _after_death(facts: Facts, outage: Outage) -> Conclusion | None:
     return wrong(sentence, outage_lists[-1]) if seconds >= LISTED_SECONDS - 5 else None
 
 
-def interval(
+def judge_interval(
     facts: Facts, server: str, messages: Sequence[Message], demanded_interval: int, span: tuple[float, float]
 ) -> Conclusion | None:
     """Conclude if a server does not send something every `demanded_interval` messages. Groups disagree on which
@@ -161,7 +163,7 @@ def interval(
         )
         conclude = wrong if longest > demanded_interval + 1 else differs
         return conclude(sentence, *messages[1:3], fix=fix)
-    usual_intervals = regular(intervals)
+    usual_intervals = regular_intervals(intervals)
     if usual_intervals and (count := round(median(gap.requests for gap in usual_intervals))) > demanded_interval + 1:
         sentence = _("{name} sends one every {count} client messages.", name=server, count=count)
         if sum(gap.publications > demanded_interval + 1 for gap in usual_intervals) >= 2:
@@ -176,20 +178,22 @@ def interval(
     return None
 
 
-def beats(facts: Facts) -> Conclusion:
+def sends_heartbeats(facts: Facts) -> Conclusion:
     if not facts.servers or not facts.reference:
         return _without_reference(facts)
-    return worst(_beats(facts, server) for server in facts.servers) or checked([])
+    return worst(_judge_heartbeats(facts, server) for server in facts.servers) or ok_if_enough([])
 
 
-def _beats(facts: Facts, server: str) -> Conclusion:
+def _judge_heartbeats(facts: Facts, server: str) -> Conclusion:
     demanded_interval = facts.edition.numbers.heartbeat_messages
     heartbeats = facts.heartbeats(server)
-    end = min((outage.since for outage in facts.outages if outage.name == server), default=facts.time_of("cut"))
+    end = min((outage.since for outage in facts.outages if outage.name == server), default=facts.time_of_first("cut"))
     end = min([end, *(entry.time for entry in facts.exits if entry.name == facts.reference)])
     earlier = [heartbeat for heartbeat in heartbeats if heartbeat.time < end]
     pace = (
-        interval(facts, server, heartbeats, demanded_interval, facts.fault_free_spans[0]) if demanded_interval else None
+        judge_interval(facts, server, heartbeats, demanded_interval, facts.fault_free_spans[0])
+        if demanded_interval
+        else None
     )
     silence = _falls_silent(facts, server, earlier, end)
     if silence and silence.result == "wrong":
@@ -204,7 +208,7 @@ def _falls_silent(facts: Facts, server: str, heartbeats: list[Message], end: flo
     """Judge the work that a server did after its last heartbeat."""
     demanded_interval = facts.edition.numbers.heartbeat_messages
     since = heartbeats[-1].time if heartbeats else 0.0
-    served_calls = facts.answered(server, since, end)
+    served_calls = facts.answered_calls(server, since, end)
     if len(served_calls) < 3 * (demanded_interval or 1):
         return None
     seconds = served_calls[-1].request.time - served_calls[0].request.time
@@ -214,21 +218,29 @@ def _falls_silent(facts: Facts, server: str, heartbeats: list[Message], end: flo
         count=len(served_calls),
         seconds=round(seconds),
     )
-    requests = [request for request in facts.to_reference[server] if request.time < end - 1]
-    is_overdue = seconds > _patience(facts, server, heartbeats)
+    requests = [request for request in facts.requests_to_reference[server] if request.time < end - 1]
+    is_overdue = seconds > _overdue_seconds(facts, server, heartbeats)
     if is_overdue and len(facts.replies_to(requests)) == len(requests):
         unread = [
-            message for message in facts.to_reference[server] if not facts.purpose(message) and message.time > since
+            message
+            for message in facts.requests_to_reference[server]
+            if not facts.purpose(message) and message.time > since
         ]
         return wrong(sentence, *heartbeats[-1:], served_calls[-1].reply, unless=unread[1:])
     return question(sentence, *heartbeats[-1:], served_calls[-1].reply) if is_overdue or demanded_interval else None
 
 
-def _patience(facts: Facts, server: str, heartbeats: list[Message]) -> float:
+def _overdue_seconds(facts: Facts, server: str, heartbeats: list[Message]) -> float:
     """Return the seconds after which a heartbeat is overdue. One that goes by a timer may still come."""
     demanded_interval = facts.edition.numbers.heartbeat_messages
     if demanded_interval and not facts.heartbeats(server):
         return 0.0
-    gaps = [gap for gap in facts.gaps(server, [*facts.to_reference[server][:1], *heartbeats], (0.0, facts.now)) if gap]
+    gaps = [
+        gap
+        for gap in facts.request_counts_between(
+            server, [*facts.requests_to_reference[server][:1], *heartbeats], (0.0, facts.now)
+        )
+        if gap
+    ]
     counts_messages = demanded_interval and gaps and all(abs(gap - demanded_interval) <= 1 for gap in gaps)
     return HEARTBEAT_SECONDS / 6 if counts_messages else HEARTBEAT_SECONDS

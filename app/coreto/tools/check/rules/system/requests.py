@@ -6,11 +6,11 @@ from coreto.texts import _
 from coreto.tools.check.rules.system.rule import (
     CASES_MIN,
     Conclusion,
-    checked,
     differs,
     fragile,
     last_lines,
     ok,
+    ok_if_enough,
     question,
     worst,
     wrong,
@@ -21,9 +21,9 @@ from coreto.tools.compose.plan import VISITOR
 
 
 def answers(facts: Facts) -> Conclusion:
-    if failure := worst(_leaves_unanswered(facts, server) for server in facts.servers) or _hangs(facts):
+    if failure := worst(_leaves_unanswered(facts, server) for server in facts.servers) or _reply_never_arrives(facts):
         return failure
-    counts = {server: len(facts.answered(server)) for server in facts.servers}
+    counts = {server: len(facts.answered_calls(server)) for server in facts.servers}
     if not any(counts.values()):
         return question(_("No server was seen to answer a client."), *(call.request for call in facts.calls[:1]))
     return ok(
@@ -37,7 +37,7 @@ def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
     end = min([facts.first_fault_time, facts.now, *(entry.time for entry in facts.exits if entry.name == server)])
     ignored = [
         served_call
-        for served_call in facts.served[server]
+        for served_call in facts.served_calls[server]
         if not served_call.reply and not served_call.call.reply and served_call.request.time < end
     ]
     ignored_bot_requests = [
@@ -48,7 +48,7 @@ def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
     if not ignored_bot_requests:
         return None
     first = ignored_bot_requests[0]
-    answered = facts.answered(server, until=end)
+    answered = facts.answered_calls(server, until=end)
     lines = last_lines(facts, server, first.request.time)
     if not answered:
         return wrong(_("{name} received requests, and answered none.", name=server), first.request, lines=lines)
@@ -62,12 +62,12 @@ def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
     return fragile(sentence, first.request, lines=lines) if len(ignored_bot_requests) >= CASES_MIN else None
 
 
-def _hangs(facts: Facts) -> Conclusion | None:
+def _reply_never_arrives(facts: Facts) -> Conclusion | None:
     """Conclude if a server answered a bot's last request long before any fault, and the reply never arrived."""
-    last_calls = {calls[-1] for name, calls in facts.bots.items() if name not in facts.gone}
+    last_calls = {calls[-1] for name, calls in facts.bots.items() if name not in facts.exited_containers}
     until = min(facts.first_fault_time, facts.now) - SETTLE_SECONDS / 2
     for server in facts.servers:
-        for served_call in facts.answered(server, until=until):
+        for served_call in facts.answered_calls(server, until=until):
             if served_call.call in last_calls and not served_call.call.reply:
                 sentence = _(
                     "The reply of {server} never reached {name}, which then waited for ever.",
@@ -82,19 +82,19 @@ def _hangs(facts: Facts) -> Conclusion | None:
 
 def logs_in(facts: Facts) -> Conclusion:
     logins = [call.request for call in facts.calls_for("login") if call.is_accepted and not call.mark]
-    return worst(_login(facts, bot) for bot in facts.bots) or checked(logins, needs="P4")
+    return worst(_judge_login(facts, bot) for bot in facts.bots) or ok_if_enough(logins, needs="P4")
 
 
-def _login(facts: Facts, bot: str) -> Conclusion | None:
+def _judge_login(facts: Facts, bot: str) -> Conclusion | None:
     calls = facts.bots[bot]
-    logins = facts.sent_by(bot, "login")
+    logins = facts.calls_of_bot(bot, "login")
     if not logins and len(calls) >= CASES_MIN:
         sentence = _("{name} sent {count} requests, and none is a login.", name=bot, count=len(calls))
         return wrong(sentence, calls[0].request, unless=[call.request for call in calls if not call.purpose])
     if not any(call.reply for call in logins):
         return question(_("No login of {name} with a reply was recognised.", name=bot), calls[0].request, needs="P4")
     first_login = logins[0]
-    if earlier_calls := facts.sent_by(bot, "publish", "create", until=first_login.time):
+    if earlier_calls := facts.calls_of_bot(bot, "publish", "create", until=first_login.time):
         return wrong(
             _("{name} used the service before its login.", name=bot), earlier_calls[0].request, first_login.request
         )

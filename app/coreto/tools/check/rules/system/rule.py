@@ -14,7 +14,7 @@ CASES_MIN = 3
 """What happens at least this often is systematic, and no race."""
 NAMES_SHOWN = 6
 
-_GRAVITY = "wrong", "fragile", "no verdict", "differs", "ok"
+_WORST_FIRST = "wrong", "fragile", "no verdict", "differs", "ok"
 
 
 class Conclusion(NamedTuple):
@@ -38,7 +38,7 @@ class Conclusion(NamedTuple):
     """For no verdict: whether it shows a failure, such as a crash. The rules that need this one then point to it."""
     cases: int = 0
     """For ok: how many cases were examined."""
-    left_out: Sequence[str] = ()
+    unexamined_parts: Sequence[str] = ()
     """For ok: what this run left unexamined, beyond what the rule never examines."""
 
 
@@ -81,21 +81,21 @@ def worst(candidates: Iterable[Conclusion | None]) -> Conclusion | None:
     """Return the gravest of several conclusions, so that what one program does hides nothing of another. If all
     are ok, it covers the cases of all."""
     conclusions = [conclusion for conclusion in candidates if conclusion]
-    gravest = min(conclusions, key=lambda conclusion: _GRAVITY.index(conclusion.result), default=None)
+    gravest = min(conclusions, key=lambda conclusion: _WORST_FIRST.index(conclusion.result), default=None)
     if gravest is None or gravest.result != "ok":
         return gravest
-    left_out = dict.fromkeys(part for conclusion in conclusions for part in conclusion.left_out)
-    return gravest._replace(cases=sum(conclusion.cases for conclusion in conclusions), left_out=list(left_out))
+    left_out = dict.fromkeys(part for conclusion in conclusions for part in conclusion.unexamined_parts)
+    return gravest._replace(cases=sum(conclusion.cases for conclusion in conclusions), unexamined_parts=list(left_out))
 
 
-def checked(messages: Sequence[Message | None], cases_min: int = 1, needs: str = "") -> Conclusion:
+def ok_if_enough(messages: Sequence[Message | None], cases_min: int = 1, needs: str = "") -> Conclusion:
     """Conclude that a rule holds in these messages, if there are enough of them."""
     if len(messages) < cases_min:
         return question(_("Too few messages could be examined."), *messages, needs=needs)
     return ok("", messages[0], cases=len(messages))
 
 
-def names(items: Iterable[str]) -> str:
+def name_list(items: Iterable[str]) -> str:
     sorted_names = sorted(set(items))
     return ", ".join(sorted_names[:NAMES_SHOWN]) + (", …" if len(sorted_names) > NAMES_SHOWN else "")
 
@@ -109,16 +109,18 @@ def lines_around(facts: Facts, name: str, time: float, count: int = 3) -> list[s
     return [f"{name} | {entry.text}" for entry in facts.log(name)[max(index - count, 0) : index + count]]
 
 
-def doubt(facts: Facts) -> Conclusion | None:
+def question_about_unknown_roles(facts: Facts) -> Conclusion | None:
     """Return why a missing program may exist after all, or None if every container is accounted for. A bot that
     crashed is none of the programs that rules look for."""
     crashed = {entry.name for entry in facts.crashes}
-    silent = sorted(name for name in {*facts.unexplained, *crashed} if facts.presumed_role(name) != "client")
+    silent = sorted(
+        name for name in {*facts.containers_without_role, *crashed} if facts.presumed_role(name) != "client"
+    )
     if not silent:
         return None
     lines = [line for name in silent[:3] for line in last_lines(facts, name, facts.now, 3)]
     return question(
-        _("None was seen, but the role of these containers is unknown: {names}.", names=names(silent)),
+        _("None was seen, but the role of these containers is unknown: {names}.", names=name_list(silent)),
         lines=lines,
         needs="P1" if crashed.intersection(silent) else "",
     )

@@ -9,16 +9,16 @@ from coreto.texts import _
 from coreto.tools.check.rules.system.rule import (
     CASES_MIN,
     Conclusion,
-    checked,
     lines_around,
     ok,
+    ok_if_enough,
     question,
     worst,
     wrong,
 )
 from coreto.tools.check.system import printed_messages
 from coreto.tools.check.system.facts import Facts
-from coreto.tools.check.system.printed_messages import Printed
+from coreto.tools.check.system.printed_messages import Printout
 from coreto.tools.check.system.traffic import MARK, marks_in
 
 MISSING_SHARE = 0.25
@@ -29,11 +29,11 @@ _TIME = re.compile(r"\d{1,2}[:h]\d\d[:m]\d\d|(?<![\d:+-])\d{1,2}:\d\d|\d{9,}|\d\
 
 
 def displays(facts: Facts) -> Conclusion:
-    conclusions = (_display(facts, printed_messages.publications(facts, bot)) for bot in facts.bots)
-    return worst(conclusions) or checked([], needs="P3")
+    conclusions = (_judge_publications(facts, printed_messages.printed_publications(facts, bot)) for bot in facts.bots)
+    return worst(conclusions) or ok_if_enough([], needs="P3")
 
 
-def _display(facts: Facts, printout: Printed) -> Conclusion:
+def _judge_publications(facts: Facts, printout: Printout) -> Conclusion:
     name, in_log, missing, _waiting = printout
     if len(missing) >= max(CASES_MIN, MISSING_SHARE * (len(in_log) + len(missing))):
         if not in_log and _prints_for_others(facts, name):
@@ -45,19 +45,19 @@ def _display(facts: Facts, printout: Printed) -> Conclusion:
             total=len(in_log) + len(missing),
             count=len(in_log),
         )
-        return _unprinted(facts, printout, sentence)
+        return _not_printed(facts, printout, sentence)
     if not in_log:
         return question(_("Too few of the check's messages reached {name}.", name=name), needs="P13 P14 P16")
-    return _incomplete(facts, printout) or ok(
+    return _prints_incompletely(facts, printout) or ok(
         _("{name} printed {count} of the check's messages.", name=name, count=len(in_log)),
         in_log[0],
         cases=len(in_log) + len(missing),
     )
 
 
-def _unprinted(facts: Facts, printout: Printed, sentence: str) -> Conclusion:
+def _not_printed(facts: Facts, printout: Printout, sentence: str) -> Conclusion:
     lines = lines_around(facts, printout.name, printout.missing[0].time)
-    if not printed_messages.is_whole(facts, printout.name):
+    if not printed_messages.has_complete_log(facts, printout.name):
         return question(sentence + " " + _("But it printed so much that lines were left out."), printout.missing[0])
     if not any(entry.time > printout.missing[0].time for entry in facts.log(printout.name)):
         sentence += " " + _("Nothing more came out of it: its output may be waiting in a buffer.")
@@ -74,14 +74,14 @@ def _prints_for_others(facts: Facts, name: str) -> bool:
     )
 
 
-def _incomplete(facts: Facts, printout: Printed) -> Conclusion | None:
+def _prints_incompletely(facts: Facts, printout: Printout) -> Conclusion | None:
     """Conclude if no printed publication has its channel and two times."""
     lines = [entry.text for entry in facts.log(printout.name)]
     sent_marks = {call.mark for call in facts.calls_for("publish")}
     marks_by_line = [sent_marks.intersection(MARK.findall(line)) for line in lines]
     context_lines = 0 if _prints_on_one_line(lines, marks_by_line) else NEAR_LINES
     has_channel = False
-    for message in printout.shown[:20]:
+    for message in printout.in_log[:20]:
         text_marks = set(marks_in(message)) - set(MARK.findall(message.wire.topic))
         near_indexes: set[int] = set()
         for index, line_marks in enumerate(marks_by_line):
@@ -93,11 +93,11 @@ def _incomplete(facts: Facts, printout: Printed) -> Conclusion | None:
             if len(_TIME.findall(text)) >= 2:
                 return None
     what = _("the times of sending and of receipt") if has_channel else _("its channel")
-    first_marks = set(marks_in(printout.shown[0]))
+    first_marks = set(marks_in(printout.in_log[0]))
     example = next(line for line, line_marks in zip(lines, marks_by_line, strict=True) if line_marks & first_marks)
     sentence = _("{name} prints a publication without {what}.", name=printout.name, what=what)
     return wrong(
-        sentence, printout.shown[0], lines=[f"{printout.name} | {example}"], fix=_("also print {what}", what=what)
+        sentence, printout.in_log[0], lines=[f"{printout.name} | {example}"], fix=_("also print {what}", what=what)
     )
 
 
@@ -110,33 +110,33 @@ def _prints_on_one_line(lines: list[str], marks_by_line: list[set[str]]) -> bool
 
 
 def prints_messages(facts: Facts) -> Conclusion:
-    printouts = list(printed_messages.exchanges(facts))
-    if failure := worst(_exchange(facts, printout) for printout in printouts):
+    printouts = list(printed_messages.printed_exchanges(facts))
+    if failure := worst(_judge_exchange(facts, printout) for printout in printouts):
         return failure
-    active_programs = {*facts.bots, *(server for server in facts.servers if facts.answered(server))}
-    unseen = active_programs - {printout.name for printout in printouts if printout.shown}
+    active_programs = {*facts.bots, *(server for server in facts.servers if facts.answered_calls(server))}
+    unseen = active_programs - {printout.name for printout in printouts if printout.in_log}
     if unseen or not facts.bots or not facts.servers:
         return question(_("Too few messages could be examined."), needs="P4")
-    clock_printouts = list(printed_messages.clock_values(facts))
+    clock_printouts = list(printed_messages.printed_clock_values(facts))
     if failure := worst(_lacks_clock_values(facts, printout) for printout in clock_printouts):
         return failure
     examined = {
         (result.name, message)
         for result in (*printouts, *clock_printouts)
-        for message in (*result.shown, *result.missing)
+        for message in (*result.in_log, *result.missing)
     }
     count = sum(len(printed_messages.handled_by(facts, name)) for name in (*facts.bots, *facts.servers)) - len(examined)
     left_out = [_("messages with nothing certain to look for in a log ({count})", count=count)] if count > 0 else []
-    first = next(message for printout in printouts for message in printout.shown)
-    return ok("", first, cases=len(examined))._replace(left_out=left_out)
+    first = next(message for printout in printouts for message in printout.in_log)
+    return ok("", first, cases=len(examined))._replace(unexamined_parts=left_out)
 
 
-def _is_mostly_missing(printout: Printed) -> bool:
-    total = len(printout.shown) + len(printout.missing)
+def _is_mostly_missing(printout: Printout) -> bool:
+    total = len(printout.in_log) + len(printout.missing)
     return len(printout.missing) >= max(CASES_MIN, 2 * MISSING_SHARE * total)
 
 
-def _lacks_clock_values(facts: Facts, printout: Printed) -> Conclusion | None:
+def _lacks_clock_values(facts: Facts, printout: Printout) -> Conclusion | None:
     """Groups disagree on whether a clock is content, and on whether the demand covers more than the chat."""
     name, in_log, missing, _waiting = printout
     if not _is_mostly_missing(printout):
@@ -153,7 +153,7 @@ def _lacks_clock_values(facts: Facts, printout: Printed) -> Conclusion | None:
     return Conclusion("differs", sentence, missing[:1], lines, fix=fix)
 
 
-def _exchange(facts: Facts, printout: Printed) -> Conclusion | None:
+def _judge_exchange(facts: Facts, printout: Printout) -> Conclusion | None:
     name, in_log, missing, _waiting = printout
     if not missing or (in_log and not _is_mostly_missing(printout)):
         return None
@@ -163,4 +163,4 @@ def _exchange(facts: Facts, printout: Printed) -> Conclusion | None:
         count=len(missing),
         total=len(in_log) + len(missing),
     )
-    return _unprinted(facts, printout, sentence)
+    return _not_printed(facts, printout, sentence)

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from coreto.texts import _
 from coreto.tools.capture.meaning.content import Message
-from coreto.tools.check.rules.system.reference import interval
+from coreto.tools.check.rules.system.reference import judge_interval
 from coreto.tools.check.rules.system.rule import (
     CASES_MIN,
     Conclusion,
     differs,
     fragile,
-    names,
+    name_list,
     ok,
     question,
     too_few_servers,
@@ -84,8 +84,10 @@ def _asks_too_rarely(facts: Facts, server: str, requests: list[Message]) -> Conc
     sent_requests = [request for request in involved if request.author == server]
     if server == coordinator or not sent_requests:  # the coordinator may poll, as in Berkeley's algorithm
         return None
-    counts_messages = 0 < max(facts.gaps(server, sent_requests, span), default=0) <= demanded_interval + 1
-    failure = interval(
+    counts_messages = (
+        0 < max(facts.request_counts_between(server, sent_requests, span), default=0) <= demanded_interval + 1
+    )
+    failure = judge_interval(
         facts,
         server,
         [request for request in sent_requests if request.receiver == coordinator],
@@ -99,14 +101,14 @@ def _asks_too_rarely(facts: Facts, server: str, requests: list[Message]) -> Conc
 def _keeps_its_coordinator(facts: Facts, request: Message) -> bool:
     """Whether a request was answered, and no election followed in which its sender may have become the coordinator."""
     since, until = facts.synchronised_span
-    elections = (*facts.election_calls, *facts.on_servers)
+    elections = (*facts.election_calls, *facts.servers_topic_messages)
     return request in facts.time_exchanges(since, until) and not any(
         request.time < message.time < until for message in elections
     )
 
 
 def _works_without_asking(facts: Facts, server: str, since: float, *, is_certain: bool) -> Conclusion | None:
-    served_calls = facts.answered(server, since, facts.synchronised_span[1])
+    served_calls = facts.answered_calls(server, since, facts.synchronised_span[1])
     count = sum(served_call.call.purpose in ("publish", "list") for served_call in served_calls)
     if count < 3 * (facts.edition.numbers.sync_messages or 1):
         return None
@@ -132,14 +134,14 @@ def _corrects_its_clock(facts: Facts, requests: list[Message]) -> Conclusion:
         sentence += _(
             "The check put the coordinator's time forward, but the timestamps of {names} did not follow. "
             "Does the code use the time that it receives?",
-            names=names(reaction.reply.receiver for reaction in unmoved),
+            names=name_list(reaction.reply.receiver for reaction in unmoved),
         )
-        return question(sentence, unmoved[0].reply, unmoved[0].later)
+        return question(sentence, unmoved[0].reply, unmoved[0].later_message)
     sentence += _(
         "The check put the coordinator's time forward, and the timestamps of {names} followed.",
-        names=names(reaction.reply.receiver for reaction in follower_reactions),
+        names=name_list(reaction.reply.receiver for reaction in follower_reactions),
     )
-    return ok(sentence, follower_reactions[0].reply, follower_reactions[0].later, cases=len(requests))
+    return ok(sentence, follower_reactions[0].reply, follower_reactions[0].later_message, cases=len(requests))
 
 
 def _never_asks(facts: Facts) -> Conclusion:
@@ -149,7 +151,7 @@ def _never_asks(facts: Facts) -> Conclusion:
         )
     if published := [message for message in facts.peer_messages if facts.purpose(message) == "time"]:
         return differs(_("The servers send messages about the time as publications."), *published[:2])
-    counts = sorted(len(facts.answered(server, until=facts.first_fault_time)) for server in facts.servers)
+    counts = sorted(len(facts.answered_calls(server, until=facts.first_fault_time)) for server in facts.servers)
     if counts[-2] < 3 * (facts.edition.numbers.sync_messages or 1):
         return question(_("No request for the time was recognised."), needs="P4")
     unread = _recurring_unread(facts)
@@ -160,11 +162,11 @@ def _never_asks(facts: Facts) -> Conclusion:
             unless=unread,
         )
     sentence = _("The servers answered {count} requests, and none asked another for the time.", count=sum(counts))
-    if claimants := facts.rivals(facts.first_fault_time):
+    if claimants := facts.competing_claims(facts.first_fault_time):
         sentence += " " + _(
             "Each of these announced itself as the coordinator: {names}. If one missed the "
             "announcement of another by chance, the next run may end differently.",
-            names=names(claimants),
+            names=name_list(claimants),
         )
         return wrong(
             sentence, *list(claimants.values())[:2], unless=unread, fix=_("let each server accept the announced winner")
@@ -174,6 +176,6 @@ def _never_asks(facts: Facts) -> Conclusion:
 
 def _recurring_unread(facts: Facts) -> list[Message]:
     """What is sent only when a server starts or dies is no request that recurs every few messages."""
-    since = facts.began + QUIET_SECONDS / 3
-    unread = [message for message in facts.unread_peer_messages if since < message.time < facts.first_fault_time]
+    since = facts.start_time + QUIET_SECONDS / 3
+    unread = [message for message in facts.unrecognised_peer_messages if since < message.time < facts.first_fault_time]
     return unread if len(unread) > len(facts.servers) else []

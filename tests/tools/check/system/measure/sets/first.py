@@ -1233,18 +1233,18 @@ class ReturnsAsCoordinator:
 
     class Server:
         def start(self):
-            self.is_back = self.world.now() > self.world.recording.record.entries[0].time + 5 and bool(
-                self.world.recording.record.acts
+            self.has_answered_after_rerun = self.world.now() > self.world.recording.record.entries[0].time + 5 and bool(
+                self.world.recording.record.actions
             )
             super().start()
-            self.coordinator = self.name if self.is_back else ""
+            self.coordinator = self.name if self.has_answered_after_rerun else ""
 
         def elect(self):
-            if not self.is_back:
+            if not self.has_answered_after_rerun:
                 super().elect()
 
         def on_announce(self, message):
-            return {} if self.is_back else super().on_announce(message)
+            return {} if self.has_answered_after_rerun else super().on_announce(message)
 
 
 # Removals: part 5.
