@@ -9,8 +9,8 @@ from coreto.core.chat.protected_names import Owners
 from coreto.core.client.session import Session
 from coreto.core.clocks import berkeley
 from coreto.core.clocks.clock_follower import ClockFollower
-from coreto.core.consensus.membership import Membership
-from coreto.core.server import requests
+from coreto.core.consensus.joining import Joiner
+from coreto.core.server import write_admission
 from coreto.core.server.node import Node
 from coreto.simulator.removed_rules import instead, replace
 
@@ -52,14 +52,14 @@ FOUND_BY = {
 """For each rule, the number of servers and the seeds; the first seed with a violation is enough."""
 
 replace("no read before the start is known", dispatch, "_is_session_read", lambda incoming: False)
-replace("who lives knows where to join", Membership, "on_list", lambda self, rows: None)
+replace("who lives knows where to join", Joiner, "on_list", lambda self, rows: None)
 replace("who moved says where it is", Node, "change_address", lambda self, address: None)
 replace("adjustments to each server", ClockFollower, "on_adjust", lambda self, message, now: None)
-replace("protecting a name is a decision", requests, "DECISION_KINDS", {"moderate"})
+replace("protecting a name is a decision", write_admission, "DECISION_KINDS", {"moderate"})
 replace("private messages stay with their owner", Owners, "owned_at", lambda self, user, index: True)
 replace("contested requests are not admitted", NameRequests, "_is_contested", lambda self, request, time: False)
 replace("an earlier code takes the name back", Owners, "_earlier_with", lambda self, user, code_hash: None)
-replace("the sender is warned", requests, "warn_about_receiver", lambda request, source, chat, log: None)
+replace("the sender is warned", write_admission, "warn_about_receiver", lambda request, source, chat, log: None)
 # Read the wall clock only once, at the start of a run.
 replace("wall clock followed", ApplicationClock, "follow_wall_clock", lambda self, now, wall: 0.0)
 

@@ -5,8 +5,8 @@ from collections import Counter
 import msgspec
 import pytest
 
-from coreto.core.consensus import audit
-from coreto.core.server import node
+from coreto.core.consensus import state_hashes
+from coreto.core.server import applier
 from coreto.core.server.snapshot_sender import Transfer
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import SnapshotChanged
@@ -120,7 +120,7 @@ def test_sender_with_a_damaged_row_repairs_itself_instead_of_passing_it_on(value
 
 @pytest.mark.parametrize("wrong", ["s2", "s3"], ids=["the third server", "the source"])
 def test_only_the_server_with_a_wrong_state_halts_after_a_snapshot(monkeypatch, wrong):
-    monkeypatch.setattr(audit, "HASH_INTERVAL", MESSAGES + 50)
+    monkeypatch.setattr(state_hashes, "HASH_INTERVAL", MESSAGES + 50)
     monkeypatch.setattr(Checkers, "installed", lambda self, disk: None)
     monkeypatch.setattr(Checkers, "started", started_without_comparing)
     lab = Lab()
@@ -138,20 +138,20 @@ def started_without_comparing(checkers, node, started=Checkers.started):
 
 
 def test_copy_counts_again_once_the_others_have_confirmed_its_state(monkeypatch):
-    monkeypatch.setattr(audit, "HASH_INTERVAL", 50)
+    monkeypatch.setattr(state_hashes, "HASH_INTERVAL", 50)
     lab = Lab()
     lab.s1.start()
     lab.wait(2)
     assert lab.s1.node.replica.is_unverified
     lab.write(60)
-    assert not lab.s1.disk.start().is_copy
+    assert not lab.s1.disk.start().is_unverified
 
 
 def test_server_leaves_the_election_to_the_others_while_it_rebuilds_its_tables(monkeypatch):
     lab = Lab()
     lab.s1.start()
     lab.wait(2)
-    monkeypatch.setattr(node, "APPLY_MAX", 0)  # the rebuilding does not end
+    monkeypatch.setattr(applier, "APPLY_MAX", 0)  # the rebuilding does not end
     lab.s3.crash()
     lab.s3.disk.discard_tables()
     lab.s3.start()

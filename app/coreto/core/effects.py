@@ -63,6 +63,7 @@ class Persist(Effect, frozen=True):
     number: int
     log: tuple[int | Batch, ...] = ()
     meta: tuple[tuple[str, Value], ...] = ()
+    """Values of the server's persistent state, each with its key."""
     tables: tuple[TableWrite, ...] = ()
     repairs: tuple[RepairWrite, ...] = ()
     snapshot: SnapshotWrite | None = None
@@ -169,10 +170,12 @@ EffectMaker = Callable[[float], Effect | Iterator[Effect]]
 
 def make_effects(queued: Iterable[EffectMaker | Effect], now: float) -> Iterator[Effect]:
     """Yield the effects in order. The caller must perform each one before it takes the next."""
-    for item in queued:
-        if isinstance(item, Effect):
-            yield item
-        elif isinstance(made := item(now), Effect):
-            yield made
+    for effect_or_maker in queued:
+        if isinstance(effect_or_maker, Effect):
+            yield effect_or_maker
+            continue
+        effects = effect_or_maker(now)
+        if isinstance(effects, Effect):
+            yield effects
         else:
-            yield from made
+            yield from effects

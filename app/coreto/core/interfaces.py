@@ -1,6 +1,6 @@
 """The interfaces that the state machines rely on.
 
-A driver provides the stored log, the tables, and random numbers. `machines/consensus` provides the `SharedLog`.
+A driver provides the stored log, the tables, and random numbers. `core.consensus` provides the `SharedLog`.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ class DamagedRange(msgspec.Struct, frozen=True):
     first: int
     last: int
     before: int
-    """h(first - 1): the chain value of the intact entry before the range."""
+    """The running CRC of the log at the intact entry before the range."""
     chain: int | None
-    """h(last), or None if it is unknown."""
+    """The running CRC of the log at `last`, or None if it is unknown."""
 
 
 class DamageError(Exception):
@@ -64,8 +64,8 @@ class TableView(Protocol):
 class Random(Protocol):
     """A seeded source of random numbers."""
 
-    def uniform(self, a: float, b: float, /) -> float:
-        """Return a number between `a` and `b`."""
+    def uniform(self, low: float, high: float, /) -> float:
+        """Return a number between `low` and `high`."""
 
 
 class SharedLog(Protocol):

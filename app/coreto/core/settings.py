@@ -1,6 +1,6 @@
 """The times and limits of the protocol (replication.md §16).
 
-Times are in seconds. The settings affect availability, not safety.
+Times are in seconds. The settings affect availability, not safety. Their names are also keys in the files of scenarios.
 """
 
 from __future__ import annotations
@@ -22,17 +22,17 @@ class Settings(msgspec.Struct, frozen=True):
     busy_after: int = 16
     """A server is busy after this many messages in quick succession that only pass entries on (`TimerPause`)."""
     idle_after: float = 3.0
-    """A server is idle when its role and its log have not changed for this long (`Contact`)."""
+    """A server is idle when its role and its log have not changed for this long (`Heartbeats`)."""
     suspect_min: float = 0.8
     """A coordinator counts as alive for this long after its last message."""
     suspect_low: float = 1.0
     suspect_high: float = 1.5
-    """A voter starts an election if it receives nothing from the coordinator for a random time between `suspect_low`
-    and `suspect_high`."""
+    """The election timeout is a random time between `suspect_low` and `suspect_high`. A voter starts an election if it
+    receives nothing from the coordinator for that long."""
     suspect_place: float = 0.2
     """A voter waits this much longer for each voter of higher rank."""
     call_round: float = 0.15
-    """Maximum duration of an election round."""
+    """Maximum duration of a pre-vote round."""
     yield_time: float = 1.0
     """How long the voter that started an election waits for a server of higher rank to become the coordinator."""
     quorum_timeout: float = 1.0
@@ -40,6 +40,7 @@ class Settings(msgspec.Struct, frozen=True):
     prepare_again: float = 0.1
     """A candidate sends PREPARE again after this time to the voters that have not answered."""
     reference_heartbeat: float = 1.0
+    """Time between two heartbeats from a server to the reference."""
     reference_expiry: float = 5.0
     """The reference removes a server from its list after this long without a heartbeat."""
     broker_budget: float = 4.5
@@ -49,6 +50,7 @@ class Settings(msgspec.Struct, frozen=True):
     copy_after: tuple[float, float] = (1.5, 3.0)
     """If a request is not answered, the broker sends further copies of it after these times."""
     copies_max: int = 3
+    """Maximum copies of one request that the broker sends."""
     copy_left_min: float = 1.0
     """The broker does not send another copy of a request that has less time left than this."""
     hold_max: float = 4.0
@@ -97,7 +99,7 @@ class Settings(msgspec.Struct, frozen=True):
     votes_by_hand: bool = False
     """Whether voters are chosen by hand. Otherwise learners replace missing voters."""
     older_forms: bool = False
-    """Whether a change of a channel is told in a stored message, and not published, for windows of 048bf916."""
+    """Whether a change of a channel is a stored message, and not a publication, as clients of release 048bf916 need."""
     tail_poll: float = 5.0
     """A subscriber that has received nothing for this long requests the latest messages."""
 
@@ -111,6 +113,6 @@ IN_FLIGHT_MAX = 4
 COUNTER_AHEAD_MAX = 10**6
 """Reject an epoch counter that is further than this above ours. It may be forged."""
 REQUESTS_HELD_MAX = 4096
-"""Maximum open requests of one server."""
+"""Maximum pending requests of one server."""
 REPUBLISH_MAX = 10_000
 """Maximum entries that a new coordinator publishes again."""

@@ -18,7 +18,8 @@ from coreto.core.consensus.context import Environment
 from coreto.core.consensus.repair import Repair
 from coreto.core.interfaces import DamageError
 from coreto.core.lamport import Lamport
-from coreto.core.server.node import Node, StoredState
+from coreto.core.server.node import Node
+from coreto.core.server.stored_state import StoredState
 from coreto.faults.roles import RoleFault
 from coreto.journal.events import ClockSet, ClusterRefused, Halted, TablesDiscarded
 from coreto.journal.recorder import Recorder

@@ -13,7 +13,7 @@ from coreto.core.consensus.outbox import ServerIdentity
 from coreto.core.consensus.peer_memory import is_peer_memory_key
 from coreto.core.effects import Persist, RepairWrite, SnapshotWrite, persist_discarding_tables
 from coreto.core.interfaces import DamagedRange, DamageError, Key, Value
-from coreto.core.server.node import StoredState
+from coreto.core.server.stored_state import StoredState
 from coreto.wire.log import Batch, Config, Epoch, Voter, may_hold_config, slice_batch
 
 
@@ -83,11 +83,11 @@ class Disk:
             checkpoint=int(checkpoint),
             digest=int(digest),
             rank=int(self.meta.get("rank", (0,))[0]),
-            stable=float(self.meta.get("stable", (0.0,))[0]),
+            handover_delay=float(self.meta.get("stable", (0.0,))[0]),
             addresses=tuple(str(part) for part in self.meta.get("addresses", ())),
-            memory=tuple((key, value) for key, value in self.meta.items() if is_peer_memory_key(key)),
+            peer_memory=tuple((key, value) for key, value in self.meta.items() if is_peer_memory_key(key)),
             stream=(int(self.meta["stream"][0]), int(self.meta["stream"][1])) if "stream" in self.meta else None,
-            is_copy=bool(self.meta.get("is_copy", (0,))[0]),
+            is_unverified=bool(self.meta.get("is_copy", (0,))[0]),
             rebuilds_to=int(self.meta.get("rebuilds_to", (0,))[0]),
         )
 

@@ -15,7 +15,6 @@ from coreto.core.broker.dispatch import Dispatch
 from coreto.core.chat.chat import Chat, Outcome
 from coreto.core.client.inbox import Inbox
 from coreto.core.consensus import candidacy, election, membership, replica, replication
-from coreto.core.consensus.audit import StateHashes
 from coreto.core.consensus.candidacy import Candidacy
 from coreto.core.consensus.election import Election
 from coreto.core.consensus.handover import HandoverSource, HandoverTarget
@@ -26,9 +25,11 @@ from coreto.core.consensus.peer_memory import PeerDiskState, PeerMemory
 from coreto.core.consensus.repair import Repair
 from coreto.core.consensus.replica import Replica, Role
 from coreto.core.consensus.replication import CoordinatorState
+from coreto.core.consensus.state_hashes import StateHashes
 from coreto.core.server import publisher
 from coreto.core.server.node import Node
-from coreto.core.server.requests import RequestState, RequestTable
+from coreto.core.server.pending_request import RequestState
+from coreto.core.server.requests import RequestTable
 from coreto.core.server.teacher_decisions import TeacherDecisions
 from coreto.simulator.cluster import Server
 from coreto.simulator.disk import Disk
@@ -132,18 +133,18 @@ def _repair_with_anything(original: Any, repair: Repair, batches: Sequence[Batch
 
 
 # Accept every HELLO, even from a server with an old disk.
-replace("D6 peer memory", PeerMemory, "_is_older", lambda self, hello, known: False)
+replace("D6 peer memory", PeerMemory, "_is_older", lambda self, hello, remembered: False)
 
 
 @instead("D6 acknowledged entries", PeerMemory, "_is_older")
-def _compare_promises_only(_original: Any, _memory: PeerMemory, hello: Hello, known: PeerDiskState) -> bool:
-    return hello.incarnation <= known.incarnation or hello.promised < known.promised
+def _compare_promises_only(_original: Any, _memory: PeerMemory, hello: Hello, remembered: PeerDiskState) -> bool:
+    return hello.incarnation <= remembered.incarnation or hello.promised < remembered.promised
 
 
 @instead("D6 compares within an epoch", PeerMemory, "_is_older")
-def _compare_lengths(original: Any, memory: PeerMemory, hello: Hello, known: PeerDiskState) -> bool:
+def _compare_lengths(original: Any, memory: PeerMemory, hello: Hello, remembered: PeerDiskState) -> bool:
     """Reject every server whose log has become shorter, even if a newer epoch removed the entries."""
-    return original(memory, hello, known) or hello.last < known.match
+    return original(memory, hello, remembered) or hello.last < remembered.acked_index
 
 
 # Elections and epochs.
@@ -341,13 +342,14 @@ def _claim_it_was_not_logged(original: Any, dispatch: Dispatch, request: Any, co
     original(dispatch, request, "no_coordinator" if code == "unknown" else code, now)
 
 
-@instead("a lost forward is in doubt", RequestTable, "_doubt_lost_forwards")
+@instead("a lost forward is in doubt", RequestTable, "_recover_lost_forwards")
 def _forget_lost_forwards(_original: Any, requests: RequestTable, now: float) -> None:
     """If a write was forwarded to a coordinator that is then lost, treat the write as never sent."""
-    current = requests._coordinator()
-    for item in [item for item in requests._forwarded.values() if item.sent_to != current]:
-        assert item.state is RequestState.FORWARDED
-        requests._hold(item, now)
+    coordinator = requests._remote_coordinator()
+    for request in list(requests._forwarded.values()):
+        if request.forwarded_to != coordinator:
+            assert request.state is RequestState.FORWARDED
+            requests._hold(request, now)
 
 
 @instead("tail poll", Inbox, "tick")

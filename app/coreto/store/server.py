@@ -15,7 +15,7 @@ from coreto.core.consensus.outbox import ServerIdentity
 from coreto.core.consensus.peer_memory import is_peer_memory_key
 from coreto.core.effects import Persist, SnapshotWrite, persist_discarding_tables
 from coreto.core.interfaces import DamagedRange, DamageError, Value
-from coreto.core.server.node import StoredState
+from coreto.core.server.stored_state import StoredState
 from coreto.store.database import (
     SERVER_REMEDY,
     DiskError,
@@ -176,11 +176,11 @@ class ServerStore:
             checkpoint=int(checkpoint),
             digest=int(digest),
             rank=int(self._value("rank")[0]),
-            stable=float(self._optional_value("stable", (0.0,))[0]),
+            handover_delay=float(self._optional_value("stable", (0.0,))[0]),
             addresses=tuple(str(part) for part in self._optional_value("addresses", ())),
-            memory=self._peer_memory(),
+            peer_memory=self._peer_memory(),
             stream=self._stored_stream_position(),
-            is_copy=bool(self._optional_value("is_copy", (0,))[0]),
+            is_unverified=bool(self._optional_value("is_copy", (0,))[0]),
             rebuilds_to=int(self._optional_value("rebuilds_to", (0,))[0]),
         )
 

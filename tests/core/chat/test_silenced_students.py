@@ -64,7 +64,7 @@ class Classroom(Room):
         self.abuse = self.node.log.last.index
 
     def send_heartbeat(self):
-        self.node._contact.is_registered = True
+        self.node._heartbeats.is_registered = True
         self.wait(DEFAULTS.reference_heartbeat + 0.1)
         heartbeat = [effect.request for effect in self.others if isinstance(effect, AskReference)][-1]
         self.reference.on_request(ROUTE, request("heartbeat", **msgspec.structs.asdict(heartbeat)), self.time.now)

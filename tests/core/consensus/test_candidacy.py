@@ -10,7 +10,7 @@ from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import Batch, Config, Epoch, Noop, Position
 from coreto.wire.peer import Append, AppendAccepted, Entries, Fetch, Prepare, Promise, StaleEpoch, TimeoutNow
-from tests.core.consensus.mending import rows
+from tests.core.consensus.repairing import rows
 from tests.core.consensus.replicating import VOTERS, batch_of, holding
 from tests.support.machines import (
     Server,

@@ -4,8 +4,8 @@
 import msgspec
 import pytest
 
-from coreto.core.consensus.peer_memory import HELLO_RETRY_INTERVAL
 from coreto.core.consensus.replica import Role
+from coreto.core.server.handshake import HELLO_RETRY_INTERVAL
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, make_batch
 from coreto.wire.peer import Append, AppendAccepted, Hello, HelloReply, Prepare, PreVote, PreVoteReply, Promise

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.core.consensus.peer_memory import HELLO_RETRY_INTERVAL
+from coreto.core.server.handshake import HELLO_RETRY_INTERVAL
 from coreto.wire.log import POSITION_ZERO, make_batch
 from coreto.wire.peer import Append, Hello, HelloReply, Prepare, PreVote, Promise
 from tests.core.consensus.group import Group

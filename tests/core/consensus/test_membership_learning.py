@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.core.consensus.membership import JOIN_INTERVAL, JOIN_RETRY_INTERVAL
+from coreto.core.consensus.joining import JOIN_INTERVAL, JOIN_RETRY_INTERVAL
 from coreto.core.consensus.replica import Role
 from coreto.core.effects import Connect
 from coreto.core.settings import DEFAULTS

@@ -7,7 +7,7 @@ from coreto.core.consensus.repair import RETRY_INTERVAL
 from coreto.journal.events import LogDamaged
 from coreto.wire.log import POSITION_ZERO
 from coreto.wire.peer import Append, Hello, Join, Prepare, PreVote, RepairReply, RepairRequest
-from tests.core.consensus.mending import Patient, damaged, divided, give, rows
+from tests.core.consensus.repairing import Patient, damaged, divided, give, rows
 from tests.support.machines import Server, epoch, from_peer
 
 LOG = rows(epoch(1), 4, 4, 4)

@@ -11,7 +11,7 @@ from coreto.core.settings import DEFAULTS
 from coreto.simulator.disk import Disk
 from coreto.wire.log import Batch
 from coreto.wire.peer import RepairReply
-from tests.core.consensus.mending import VOTERS, Patient, damaged, divided, give, rows
+from tests.core.consensus.repairing import VOTERS, Patient, damaged, divided, give, rows
 from tests.support.machines import config_of, epoch, replica
 
 TURNS_MAX = 100

@@ -3,8 +3,8 @@
 import msgspec
 import pytest
 
-from coreto.core.consensus.peer_memory import CLUSTERS_MAX
 from coreto.core.effects import AskReference, Persist, SendBroker, SendPeer
+from coreto.core.server.message_filter import CLUSTERS_MAX
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import ClusterRefused, RoleChanged
 from coreto.wire.broker_messages import Answers, OtherCluster, Ready, WorkItem

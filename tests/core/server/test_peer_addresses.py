@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.core.effects import AskReference, Connect
-from coreto.core.server.heartbeats import LIST_REFRESH_INTERVAL, LIST_RETRY_INTERVAL
+from coreto.core.server.peer_addresses import LIST_REFRESH_INTERVAL, LIST_RETRY_INTERVAL
 from coreto.core.settings import DEFAULTS
 from coreto.wire.broker_messages import Ready
 from coreto.wire.log import POSITION_ZERO, Config, Voter, make_batch

@@ -5,7 +5,7 @@ FAST 2018, §3). The server may have acknowledged a damaged entry, and the major
 on this server. So a server with a damaged log neither votes nor truncates its log. It requests copies of the damaged
 entries from all peers, and accepts them in two cases:
 
-- They have the expected chain hash. Then they are the original entries.
+- They have the expected running CRC. Then they are the original entries.
 - The sender has committed them. Then no other entries can be at these indexes.
 
 Otherwise the server waits until the entries are committed.
@@ -24,6 +24,7 @@ When every range is repaired, the server restarts normally.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from math import inf
 from typing import Any
 
 import msgspec
@@ -65,17 +66,25 @@ class Repair:
         self._addresses = {voter.replica: voter.address for voter in self._peers}
         self._asks_reference = environment.looks_up_peers
         self._damaged_ranges = list(damages)
-        self._outbox = outbox = Outbox(identity, environment.lamport, environment.clock)
+        self._outbox = Outbox(identity, environment.lamport, environment.clock)
         self._join = Join(name=identity.name, address=environment.address, is_streamed=environment.is_streamed)
-        self._next_request_at = float("-inf")
+        self._next_request_at = -inf
         self._awaited_write = 0
+        """The number of the disk write that must end before the repair continues, or 0."""
+        self._next_index = 0
+        """The first entry of the current range that is not repaired yet."""
+        self._previous_crc = 0
+        """The running CRC of the log before that entry."""
+        self._unverified_batches: list[Batch] = []
+        """The received entries from `_next_index` on, until we know that they are the right ones."""
         self._differs_at = 0
         """An index at which our log differs from the committed log, or 0 if none is known."""
         self._begin_range()
-        first, last = damages[0].first, damages[-1].last
-        outbox.report(LogDamaged(role="server", name=identity.name, first=first, last=last))
+        self._outbox.report(
+            LogDamaged(role="server", name=identity.name, first=damages[0].first, last=damages[-1].last)
+        )
         for voter in self._peers:
-            outbox.emit(Connect(voter.replica, voter.name, voter.address))
+            self._outbox.emit(Connect(voter.replica, voter.name, voter.address))
 
     @property
     def done(self) -> bool:
@@ -94,7 +103,9 @@ class Repair:
         """Accept entries from a peer if they are provably correct."""
         if message.cluster != self._identity.cluster or not isinstance(message, RepairReply):
             return
-        if self._damaged_ranges and not self._awaited_write and self._accept_batches(message.batches, message.commit):
+        if self.done or self._awaited_write:
+            return
+        if self._accept_batches(message.batches, message.commit):
             self._next_request_at = now
 
     def on_list(self, rows: list[Any]) -> None:
@@ -126,8 +137,9 @@ class Repair:
 
     def _begin_range(self) -> None:
         if self._damaged_ranges:
-            self._next_index, self._previous_crc = self._damaged_ranges[0].first, self._damaged_ranges[0].before
-        self._unverified_batches: list[Batch] = []
+            self._next_index = self._damaged_ranges[0].first
+            self._previous_crc = self._damaged_ranges[0].before
+        self._unverified_batches = []
 
     def _request_entries(self, now: float) -> None:
         self._next_request_at = now + RETRY_INTERVAL
@@ -144,82 +156,91 @@ class Repair:
     def _unverified_count(self) -> int:
         return sum(batch.count for batch in self._unverified_batches)
 
-    def _accept_batches(self, batches: Sequence[Batch], commit: int) -> bool:
-        """Use the received entries if they are the next ones that we need. Return whether the repair has made
-        progress."""
-        damage, chain = (
-            self._damaged_ranges[0],
-            self._unverified_batches[-1].chain if self._unverified_batches else self._previous_crc,
-        )
-        expected = self._next_index + self._unverified_count
-        for batch in batches:
-            if batch.first != expected or batch.last > damage.last:
-                return False
-            if not is_intact(batch, chain):
-                # The entries received before may be from the end of a log that has been replaced since.
-                self._unverified_batches = []
-                return expected == damage.first and commit >= batch.last and self._step_back()
-            expected, chain = batch.last + 1, batch.chain
+    def _accept_batches(self, batches: Sequence[Batch], sender_commit: int) -> bool:
+        """Use the received entries if they are the next ones that we need. Return whether that was any progress."""
         if not batches:
             return False
+        damage = self._damaged_ranges[0]
+        crc = self._unverified_batches[-1].chain if self._unverified_batches else self._previous_crc
+        expected_index = self._next_index + self._unverified_count
+        for batch in batches:
+            if batch.first != expected_index or batch.last > damage.last:
+                return False
+            if not is_intact(batch, crc):
+                # The entries received before may be from the end of a log that has been replaced since.
+                self._unverified_batches = []
+                # If a committed batch does not continue our intact entries, those differ from the committed log.
+                has_diverged = expected_index == damage.first and sender_commit >= batch.last
+                return has_diverged and self._step_back()
+            expected_index = batch.last + 1
+            crc = batch.chain
         self._unverified_batches.extend(batches)
         if self._differs_at:
-            return self._replace_diverged_suffix(commit)
-        if commit >= expected - 1 or (expected > damage.last and chain == damage.chain):
-            self._repair_range(chain)
-        elif expected > damage.last:
+            return self._replace_diverged_suffix(sender_commit)
+        are_committed = sender_commit >= batches[-1].last
+        is_range_complete = batches[-1].last == damage.last
+        if are_committed or (is_range_complete and crc == damage.chain):
+            self._repair_range(crc)
+        elif is_range_complete:
             self._unverified_batches = []
             return False
         return True
 
     def _step_back(self) -> bool:
-        """Extend the damaged range by the batch before it, and return True. If that batch is committed, change nothing
-        and return False."""
+        """Extend the damaged range by the batch before it, unless that is committed. Return whether it was extended."""
         damage = self._damaged_ranges[0]
         batch = self._log.batch_at(damage.first - 1)
         if batch is None or batch.first <= self._commit_index:
             return False
-        before = self._log.batch_at(batch.first - 1)
+        previous_batch = self._log.batch_at(batch.first - 1)
+        previous_crc = previous_batch.chain if previous_batch is not None else 0
         self._differs_at = damage.first - 1
-        self._damaged_ranges[0] = DamagedRange(
-            batch.first, damage.last, before.chain if before is not None else 0, damage.chain
-        )
+        self._damaged_ranges[0] = DamagedRange(batch.first, damage.last, previous_crc, damage.chain)
         self._begin_range()
         return True
 
-    def _replace_diverged_suffix(self, commit: int) -> bool:
-        """Replace our entries with the received ones once these reach the index at which our log differs from the
-        committed log. If one of the received entries is not committed, replace nothing and return False."""
+    def _replace_diverged_suffix(self, sender_commit: int) -> bool:
+        """Replace the end of our log with the received entries, once these reach `_differs_at`.
+
+        If one of the received entries is not committed, replace nothing and return False.
+        """
         last = self._unverified_batches[-1].last
-        if commit < last:
+        if sender_commit < last:
             self._unverified_batches = []
             return False
         if last >= self._differs_at:
-            self._persist_repair(last, cut=True)
+            self._persist_repair(last, truncate=True)
             self._finish()
         return True
 
-    def _repair_range(self, chain: int) -> None:
-        damage, last = self._damaged_ranges[0], self._unverified_batches[-1].last
-        ends = last == damage.last
-        replaced = ends and damage.chain is not None and chain != damage.chain
-        self._persist_repair(last, cut=replaced)
-        if ends:
+    def _repair_range(self, crc: int) -> None:
+        """Store the received entries, which are verified now. `crc`: the running CRC after them."""
+        damage = self._damaged_ranges[0]
+        last = self._unverified_batches[-1].last
+        is_range_complete = last == damage.last
+        # If the damaged entries were not the committed ones, our entries after them are wrong too.
+        is_suffix_wrong = is_range_complete and damage.chain is not None and crc != damage.chain
+        self._persist_repair(last, truncate=is_suffix_wrong)
+        if is_range_complete:
             del self._damaged_ranges[0]
             self._begin_range()
         else:
-            self._next_index, self._previous_crc, self._unverified_batches = last + 1, chain, []
-        if replaced or not self._damaged_ranges:
+            self._next_index = last + 1
+            self._previous_crc = crc
+            self._unverified_batches = []
+        if is_suffix_wrong or not self._damaged_ranges:
             self._finish()
 
-    def _persist_repair(self, last: int, *, cut: bool) -> None:
-        """On disk, replace our entries up to `last` with the received ones. If `cut` is true, also remove all entries
-        after `last`."""
-        if cut:
-            self._outbox.set_persistent("promised", (self._promised.counter, self._promised.replica + "\0"))
-        self._awaited_write = number = self._outbox.next_write_number
-        mend = RepairWrite(self._next_index, last, tuple(self._unverified_batches))
-        self._outbox.persist(Persist(number, (last + 1,) if cut else (), repairs=(mend,)))
+    def _persist_repair(self, last: int, *, truncate: bool) -> None:
+        """On disk, replace our entries up to `last` with the received ones. `truncate`: also remove all later ones."""
+        log_changes: tuple[int, ...] = ()
+        if truncate:
+            log_changes = (last + 1,)
+            smallest_newer_epoch = (self._promised.counter, self._promised.replica + "\0")
+            self._outbox.set_persistent("promised", smallest_newer_epoch)
+        self._awaited_write = self._outbox.next_write_number
+        write = RepairWrite(self._next_index, last, tuple(self._unverified_batches))
+        self._outbox.persist(Persist(self._awaited_write, log_changes, repairs=(write,)))
 
     def _finish(self) -> None:
         self._damaged_ranges.clear()

@@ -18,13 +18,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from enum import Enum
 
-from coreto.core.consensus.audit import NO_STATE_HASH
 from coreto.core.consensus.candidacy import Candidacy, adopt_batch
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.election import Election
 from coreto.core.consensus.handover import HandoverSource, HandoverTarget
 from coreto.core.consensus.replication import CoordinatorState
 from coreto.core.consensus.reports import Reports
+from coreto.core.consensus.state_hashes import NO_STATE_HASH
 from coreto.core.settings import COUNTER_AHEAD_MAX
 from coreto.wire.log import EPOCH_ZERO, Command, Config, Entry, Epoch, Noop, Position
 from coreto.wire.peer import (
@@ -83,7 +83,7 @@ class Replica:
         self.is_rebuilding = False
         """Whether we derive discarded tables again (D9). Meanwhile we vote, but leave coordinating to others."""
         self.state_hash = NO_STATE_HASH
-        """Our latest mark (see `core.consensus.audit`), sent with every ACK."""
+        """Our latest mark (see `core.consensus.state_hashes`), sent with every ACK."""
         self.is_unverified = False
         """Whether that mark rests on an unconfirmed snapshot."""
         self.role = Role.FOLLOWER

@@ -20,8 +20,8 @@ from collections.abc import Callable
 from math import inf
 from operator import attrgetter
 
-from coreto.core.consensus.audit import NO_STATE_HASH
 from coreto.core.consensus.context import Context
+from coreto.core.consensus.state_hashes import NO_STATE_HASH
 from coreto.core.settings import IN_FLIGHT_MAX
 from coreto.wire.log import Batch, Config, Epoch, Position, is_majority
 from coreto.wire.peer import Append, AppendAccepted, AppendRejected
@@ -71,7 +71,7 @@ class CoordinatorState:
         self.rank = 0
         """Our rank, sent with every APPEND."""
         self.agreed_state_hash = NO_STATE_HASH
-        """The latest mark of a majority (see `core.consensus.audit`), sent with every APPEND."""
+        """The latest mark of a majority (see `core.consensus.state_hashes`), sent with every APPEND."""
         self.is_disputed = False
         """Whether the voters differ at a later mark; sent with it."""
         self.learners: tuple[str, ...] = ()

@@ -71,8 +71,8 @@ class AdminRequests:
         if announcement.cluster not in ("", self._identity.cluster):
             return
         self._announced_coordinator = printable(announcement.coordinator)
-        ours = {voter.name for voter in self._log.config.voters}
-        self._is_announced_by_outsider = not announcement.epoch or announcement.coordinator not in ours
+        voter_names = {voter.name for voter in self._log.config.voters}
+        self._is_announced_by_outsider = not announcement.epoch or announcement.coordinator not in voter_names
 
     def try_answer(self, origin: Origin, incoming: Incoming, now: float) -> bool:
         """Answer a request about this server; return False for any other request."""
@@ -85,35 +85,40 @@ class AdminRequests:
         data = self._reply_data(incoming, origin, now)
         if data is None and incoming.refusal is None and incoming.service in ("rank", "list", "heartbeat"):
             data = error_data("bad_request", "reference_only", self._catalogue, service=incoming.service)
-        if data is not None:
-            self._answer(origin, incoming, data)
-        return data is not None
+        if data is None:
+            return False
+        self._answer(origin, incoming, data)
+        return True
 
     def tick(self, now: float) -> None:
         """Answer the requests for membership changes that are now committed or lost."""
         if not self._pending_changes:
             return
-        waiting, self._pending_changes = self._pending_changes, []
-        for change in waiting:
-            held = self._log.matches(change.entry)
-            if held and self._replica.commit_index >= change.entry.index and not self._membership.is_replacing:
+        undecided_changes = []
+        for change in self._pending_changes:
+            is_in_log = self._log.matches(change.entry)
+            is_committed = is_in_log and self._replica.commit_index >= change.entry.index
+            if is_committed and not self._membership.is_replacing:
                 self._answer(change.origin, change.incoming, {"status": "OK", **self.members()})
-            elif not held or not self._replica.is_coordinating:
+            elif not is_in_log or not self._replica.is_coordinating:
                 self._answer(change.origin, change.incoming, error_data("unknown", "unknown", self._catalogue))
             else:
-                self._pending_changes.append(change)
+                undecided_changes.append(change)
+        self._pending_changes = undecided_changes
 
     def coordinator_name(self) -> str:
         """Return the name of the coordinator, or an empty string if none is known."""
-        names = [v.name for v in self._log.config.voters if v.replica == self._replica.coordinator]
-        return names[0] if names else ""
+        for voter in self._log.config.voters:
+            if voter.replica == self._replica.coordinator:
+                return voter.name
+        return ""
 
     def members(self) -> dict[str, Any]:
         """Return the cluster id, the voters, and the known learners."""
-        genesis = [[voter.replica, voter.name] for voter in self._log.initial_config.voters]
+        initial_voters = [[voter.replica, voter.name] for voter in self._log.initial_config.voters]
         return {
             "cluster": self._identity.cluster,
-            "genesis": genesis,
+            "genesis": initial_voters,
             "apply": APPLY_VERSION,
             # While a disk is being replaced, the old replica and the new one are both voters, under one name.
             "voters": list(dict.fromkeys(voter.name for voter in self._log.config.voters)),
@@ -122,10 +127,11 @@ class AdminRequests:
         }
 
     def status(self, now: float, *, for_teacher: bool = False) -> dict[str, Any]:
-        replica, members = self._replica, self.members()
-        lost_disks = self._membership.lost_disks()
-        return {
-            "role": self._shown_role(),
+        """Return the data of a reply to `status`. `for_teacher`: include what only the teacher may see."""
+        replica = self._replica
+        members = self.members()
+        status: dict[str, Any] = {
+            "role": self._displayed_role(),
             "name": self._identity.name,
             "cluster": members["cluster"],
             "rank": self._election.rank,
@@ -146,18 +152,17 @@ class AdminRequests:
             "no_quorum": replica.lacks_quorum(now),
             "uptime": now - self.started_at,
             "moderation": current_decisions(self._chat.tables, for_teacher=for_teacher),
-            **self._name_request_status(now, for_teacher=for_teacher),
-            **({"older_forms": True} if self._has_older_forms else {}),
-            **(
-                {"lost_disks": lost_disks, "has_lost_majority": self._membership.has_lost_majority}
-                if lost_disks
-                else {}
-            ),
-            **self._replication_status(now),
-            **self._berkeley.status(now),
         }
+        status |= self._name_request_status(now, for_teacher=for_teacher)
+        if self._has_older_forms:
+            status["older_forms"] = True
+        lost_disks = self._membership.lost_disks()
+        if lost_disks:
+            status["lost_disks"] = lost_disks
+            status["has_lost_majority"] = self._membership.has_lost_majority
+        return status | self._replication_status(now) | self._berkeley.status(now)
 
-    def _shown_role(self) -> str:
+    def _displayed_role(self) -> str:
         """A new voter is shown as a learner until the cluster can rely on it (replication.md M5), because people wipe
         the next server as soon as they read "follower"."""
         replica = self._replica
@@ -168,12 +173,18 @@ class AdminRequests:
         """Return the number of open requests for names, if there are any. The teacher also gets the requests."""
         requests = self._chat.owners.requests
         listed = requests.listed(self._clock.read(now)) if requests.by_user else []
-        return {"requested": len(listed), **({"requests": listed} if for_teacher else {})} if listed else {}
+        if not listed:
+            return {}
+        if for_teacher:
+            return {"requested": len(listed), "requests": listed}
+        return {"requested": len(listed)}
 
     def _replication_status(self, now: float) -> dict[str, Any]:
-        """Return the name of every other voter, the number of entries that it lacks, and the seconds since its last
-        answer. `silences` has those seconds for the learners too. Return nothing unless this server is the
-        coordinator."""
+        """Return how far the followers are, or nothing unless this server is the coordinator.
+
+        `copies` has the name of every other voter, the number of entries that it lacks, and the seconds since its last
+        answer. `silences` has those seconds for the learners too.
+        """
         coordinator_state = self._replica.coordinator_state
         if coordinator_state is None or not coordinator_state.is_established:
             return {}
@@ -210,7 +221,8 @@ class AdminRequests:
         return {"status": "OK", **self._berkeley.status(now)}
 
     def _silencing_rule(self, origin: DirectOrigin, source: str) -> str:
-        """Somebody with the key can run a server, so the teacher's decisions could not stop them anyway."""
+        """Return the rule by which the teacher has silenced the sender, or an empty string if there is none."""
+        # Somebody with the key can run a server, so the teacher's decisions could not stop them anyway.
         return "" if origin.trusted else silencing_rule(self._chat.tables, source)
 
     def _election_data(self, origin: Origin, source: str, now: float) -> dict[str, Any]:
@@ -240,14 +252,16 @@ class AdminRequests:
             self._answer(origin, incoming, {"status": "OK", **self.members()})
 
     def _propose_change(self, source: str, request: Promote | Remove, now: float) -> int:
+        """Return the log index of the change, or 0 if nothing has to change. Raise `RefusalError` to refuse it."""
         if source != TEACHER:
             raise RefusalError("teacher_only")
         if not self._replica.is_coordinating:
             raise RefusalError("not_coordinator", name=self.coordinator_name() or "?")
         if len(self._pending_changes) >= CHANGES_MAX:
             raise RefusalError("overloaded")
-        change = self._membership.promote if isinstance(request, Promote) else self._membership.remove
-        return change(request.server, now)
+        if isinstance(request, Promote):
+            return self._membership.promote(request.server, now)
+        return self._membership.remove(request.server, now)
 
     def _conflict_warning(self, established: str) -> str:
         """Return a warning if an external server claims to be the coordinator, otherwise an empty string."""

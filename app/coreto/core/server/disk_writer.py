@@ -44,29 +44,44 @@ class DiskWriter:
         self._is_writing = False
 
     def write(self, now: float, commit: int, published: int) -> bool:
-        """Write the changes to disk, unless a disk write is under way. Return whether changes are left for another disk
-        write."""
-        waiting = max(1, self._chat.applied - self._tables.checkpoint) if self._tables.has_changes else 0
-        dirty = self._log.has_writes or self._outbox.has_persistent_values or self._snapshot.write is not None
-        self._oldest_change_at = min(self._oldest_change_at, now) if waiting or dirty else inf
-        is_late = now >= self._oldest_change_at + self._flush_after
-        is_urgent = dirty and (not self._is_streamed or self._outbox.awaits_disk)
-        if self._is_writing or not (is_urgent or is_late or waiting >= self._flush_entries * FORCED_FLUSH_FACTOR):
-            return dirty
+        """Begin a disk write if one is due and none is under way. Return whether changes are left for another one.
+
+        `commit`, `published`: the indexes to store with the rows of the tables.
+        """
+        unwritten_entries = 0  # applied, but their rows are not on disk
+        if self._tables.has_changes:
+            unwritten_entries = max(1, self._chat.applied - self._tables.checkpoint)
+        is_dirty = self._log.has_writes or self._outbox.has_persistent_values or self._snapshot.write is not None
+        if unwritten_entries or is_dirty:
+            self._oldest_change_at = min(self._oldest_change_at, now)
+        else:
+            self._oldest_change_at = inf
+        is_overdue = now >= self._oldest_change_at + self._flush_after
+        is_urgent = is_dirty and (not self._is_streamed or self._outbox.awaits_disk)
+        is_due = is_urgent or is_overdue or unwritten_entries >= self._flush_entries * FORCED_FLUSH_FACTOR
+        if self._is_writing or not is_due:
+            return is_dirty
+
         self._is_writing = True
         number = self._outbox.next_write_number
-        writes: tuple[TableWrite, ...] = ()
-        if is_late or waiting >= self._flush_entries or not waiting:
-            self._oldest_change_at = inf
-            writes = self._tables.take_writes(number, self._chat.applied, self._chat.digest)
-            self._outbox.set_persistent("checkpoint", (self._tables.checkpoint, self._tables.digest))
-            self._outbox.set_persistent("commit", (commit,))
-            self._outbox.set_persistent("published", (published,))
-            for key, value in self._peer_memory.take_changes():
-                self._outbox.set_persistent(key, value)
+        rows: tuple[TableWrite, ...] = ()
+        rows_can_wait = 0 < unwritten_entries < self._flush_entries and not is_overdue
+        if not rows_can_wait:
+            rows = self._take_checkpoint(number, commit, published)
         snapshot = self._snapshot.take_pending_write(number, now)
-        self._outbox.persist(Persist(number, self._log.take_writes(number), tables=writes, snapshot=snapshot))
+        self._outbox.persist(Persist(number, self._log.take_writes(number), tables=rows, snapshot=snapshot))
         return False
+
+    def _take_checkpoint(self, number: int, commit: int, published: int) -> tuple[TableWrite, ...]:
+        """Return the changed rows for disk write `number`, and add to it the values that are stored with them."""
+        self._oldest_change_at = inf
+        rows = self._tables.take_writes(number, self._chat.applied, self._chat.digest)
+        self._outbox.set_persistent("checkpoint", (self._tables.checkpoint, self._tables.digest))
+        self._outbox.set_persistent("commit", (commit,))
+        self._outbox.set_persistent("published", (published,))
+        for key, value in self._peer_memory.take_changes():
+            self._outbox.set_persistent(key, value)
+        return rows
 
     @property
     def has_urgent_changes(self) -> bool:

@@ -1,8 +1,10 @@
-"""The state machine of a whole server: combines election, replica, chat and open requests.
+"""The state machine of a whole server: creates its components, passes each input to one of them, and runs their timers.
 
 Theory of operation. The driver runs a loop. In each iteration it calls `wake`, passes in everything that arrived, calls
 `tick` and `flush`, and performs the effects that `take` returns, in order. When a `Persist` is on disk, the driver
 calls `persisted`, and then `take` once more.
+
+A write passes through `RequestIntake`, `RequestTable`, `Replica` (the replicated log) and `Applier`, in this order.
 
 A server must not call an election merely because its own process was suspended (E6). So the driver handles all input
 before it calls `tick`, and `wake` extends the timers after a long gap.
@@ -11,40 +13,44 @@ before it calls `tick`, and `wake` extends the timers after a long gap.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from math import inf
 from typing import Any, get_args
 
-import msgspec
-
-from coreto.core.chat.chat import AppliedEntry, Chat
-from coreto.core.chat.checksums import WrongTablesError
+from coreto.core.chat.chat import Chat
 from coreto.core.chat.tables import Tables
 from coreto.core.chat.word_index import Indexer
 from coreto.core.clocks.berkeley import Berkeley
-from coreto.core.consensus.audit import StateHashes
 from coreto.core.consensus.context import Context, Environment
 from coreto.core.consensus.election import Election
+from coreto.core.consensus.joining import Joiner
 from coreto.core.consensus.log import ReplicatedLog, TruncationError
 from coreto.core.consensus.membership import Membership
-from coreto.core.consensus.outbox import BrokerOrigin, DirectOrigin, Origin, Outbox, PeerOrigin, ServerIdentity
-from coreto.core.consensus.peer_memory import DuplicateFilter, HelloHandshake, MessageFilter, PeerMemory
+from coreto.core.consensus.outbox import Outbox
+from coreto.core.consensus.peer_memory import PeerMemory
 from coreto.core.consensus.replica import Replica, Role
 from coreto.core.consensus.stream import FATAL_PROBLEMS, Bookmark, StreamError, StreamReplica
 from coreto.core.effects import Effect, Halt, Reload, Route
-from coreto.core.interfaces import LogView, TableView, Value
+from coreto.core.interfaces import LogView, TableView
 from coreto.core.server.admin_requests import AdminRequests
+from coreto.core.server.applier import Applier
 from coreto.core.server.disk_writer import DiskWriter
+from coreto.core.server.divergence_check import DivergenceCheck
+from coreto.core.server.handshake import HelloHandshake
 from coreto.core.server.heartbeats import Heartbeats
-from coreto.core.server.publisher import Publisher
+from coreto.core.server.message_filter import MessageFilter
+from coreto.core.server.peer_addresses import PeerAddresses
+from coreto.core.server.request_intake import RequestIntake
 from coreto.core.server.requests import RequestTable
 from coreto.core.server.snapshot_receiver import SnapshotReceiver
 from coreto.core.server.snapshot_sender import SnapshotSender
 from coreto.core.server.state_reports import StateReports
+from coreto.core.server.stored_state import StoredState
 from coreto.core.server.table_scrub import TableScrub
 from coreto.core.server.timer_pause import TimerPause
 from coreto.texts import Sentence
-from coreto.wire.broker_messages import BackendMessage, OtherCluster, RegisterSession, SessionRegistered, Work
+from coreto.wire.broker_messages import BackendMessage, OtherCluster, RegisterSession, Work
 from coreto.wire.envelope import read
-from coreto.wire.log import APPLY_VERSION, Batch, Command, Config, Epoch, RequestKey
+from coreto.wire.log import APPLY_VERSION, Batch
 from coreto.wire.peer import (
     AnyPeerMessage,
     Append,
@@ -57,7 +63,6 @@ from coreto.wire.peer import (
     HandoverRequest,
     Hello,
     HelloReply,
-    IndexedStateHash,
     Join,
     JoinRedirect,
     JoinRefused,
@@ -81,115 +86,93 @@ from coreto.wire.server_list import write_server_list
 from coreto.wire.services import TEACHER, Incoming
 from coreto.wire.timestamps import as_clock
 
-DIRECT_BUDGET = 4.5
-"""Seconds to answer a request to a server's own port. Clients wait for 5 s (protocol.md §6)."""
-
-APPLY_MAX = 4096
-"""Maximum entries applied in one iteration."""
 NONCE_MAX = 2**52
 """Maximum of the random number that a server gets each time it starts."""
-
-
-class StoredState(msgspec.Struct, frozen=True):
-    """The state that a server loads from disk when it starts."""
-
-    identity: ServerIdentity
-    initial_config: Config
-    promised: Epoch
-    commit: int
-    published: int
-    checkpoint: int
-    digest: int
-    rank: int
-    stable: float = 0.0
-    """The waiting time before this server asks for a handover, in seconds, or 0 for the default."""
-    addresses: tuple[str, ...] = ()
-    """Replica id and address of each peer, alternating."""
-    memory: tuple[tuple[str, Value], ...] = ()
-    """The rows of `PeerMemory`."""
-    stream: tuple[int, int] | None = None
-    """The number of the last message that the server has read from the stream, and the log index of the last entry in
-    that message. None if the log is not in a stream."""
-    is_copy: bool = False
-    """Whether the tables come from a snapshot that the other servers have not confirmed yet (N6)."""
-    rebuilds_to: int = 0
-    """The checkpoint of tables that were discarded. Up to this index the server takes no snapshot."""
+SUSPENSION_SHARE = 0.25
+"""A gap between two iterations that is longer than this share of `suspect_min` means that the process was suspended."""
 
 
 class Node:
     """One server of the cluster. Creating it, and any input, may raise `WrongTablesError`."""
 
     def __init__(self, stored: StoredState, log: LogView, tables: TableView, environment: Environment) -> None:
-        identity = stored.identity
-        clock, settings, catalogue = environment.clock, environment.settings, environment.catalogue
-        self.identity = identity
-        self.settings = settings
-        self.catalogue = catalogue
-        self.clock = clock
+        self.identity = stored.identity
+        self.settings = environment.settings
+        self.catalogue = environment.catalogue
+        self.clock = environment.clock
         self.lamport = environment.lamport
-        self._outbox = Outbox(identity, self.lamport, clock)
-        self.log = ReplicatedLog(log, stored.initial_config, settings)
-        derived = Tables(tables, stored.checkpoint, stored.digest)
-        self._scrub = TableScrub(derived, identity.name)
-        self.chat = Chat(derived)
-        context = Context(identity, settings, catalogue, self.log, self.lamport, clock, self._outbox)
+        self._outbox = Outbox(self.identity, self.lamport, self.clock)
+        self.log = ReplicatedLog(log, stored.initial_config, self.settings)
+        derived_tables = Tables(tables, stored.checkpoint, stored.digest)
+        self._scrub = TableScrub(derived_tables, self.identity.name)
+        self.chat = Chat(derived_tables)
+        self._pause = TimerPause(self.settings.busy_after)
+
+        context = Context(
+            self.identity, self.settings, self.catalogue, self.log, self.lamport, self.clock, self._outbox
+        )
         self.election = Election(context, environment.random)
         self.replica = _make_replica(context, self.election, stored, is_streamed=environment.is_streamed)
-        self.replica.published_index = stored.published
-        self.replica.is_rebuilding = stored.checkpoint < stored.rebuilds_to
-        self._indexer = Indexer(self.chat, self.log, settings.search_segment)
-        self.requests = RequestTable(context, self.replica, self.chat, self._indexer)
-        self._create_components(context, stored, environment)
-        self._audit = StateHashes(is_copy=stored.is_copy)
-        self._duplicates = DuplicateFilter()
-        self._promised_before = stored.promised
-        """The epoch that we had promised before the last restart. Requests forwarded in this epoch are ignored, because
-        they were meant for this server before its restart."""
-        self._publisher = Publisher(context, self.replica, self.chat)
-        self._state_reports = StateReports(context, self.replica, self.election, environment.address)
-        self._opening: dict[int, str] = {}
-        self._announced_epoch = Epoch(0, "")
-        self._last_turn = float("-inf")
-        self._halted = False
-        self._pause = TimerPause(settings.busy_after)
-        self._apply_next = False
-        """Whether the next `flush` must apply entries, because the latest one postponed this."""
-        self.unfinished = False
-        """Whether the driver must call `flush` again immediately."""
+        self._create_cluster_components(context, stored, environment)
+        self._create_storage_components(context, stored, environment)
+        self._create_request_components(context, stored)
         self._handlers = self._peer_handlers()
-        self.roles: dict[str, str] = {}
-        """Where clients find the roles of the lab's first machine (see `ServerList`). The driver sets it."""
         self._outbox.list_endpoints = self._server_list
 
-    def _server_list(self) -> dict[str, object]:
-        voters = self._contact.voter_addresses()
-        learners = {one.name: one.address for one in self.membership.learners.values() if one.name not in voters}
-        return write_server_list(self.identity.cluster, self.coordinator_name(), voters, learners, self.roles)
+        self._woke_at = -inf
+        self._is_halted = False
+        self._has_postponed_apply = False
+        """Whether the latest `flush` left the committed entries to the next one."""
+        self.unfinished = False
+        """Whether the driver must call `flush` again immediately."""
+        self.roles: dict[str, str] = {}
+        """Where clients find the roles of the lab's first machine (see `ServerList`). The driver sets it."""
 
-    def _create_components(self, context: Context, stored: StoredState, environment: Environment) -> None:
-        address, nonce = environment.address, int(environment.random.uniform(1, NONCE_MAX))
+    def _create_cluster_components(self, context: Context, stored: StoredState, environment: Environment) -> None:
+        """Create the components that keep in touch with the other servers, the broker and the reference."""
+        replica, election = self.replica, self.election
+        nonce = int(environment.random.uniform(1, NONCE_MAX))
         addresses = dict(zip(stored.addresses[::2], stored.addresses[1::2], strict=True))
-        self.membership = Membership(context, self.replica, self.election, address, addresses)
-        self.berkeley = Berkeley(context, self.replica, self.membership)
-        self._inquiries = AdminRequests(context, self.replica, self.election, self.membership, self.chat, self.berkeley)
-        self._contact = Heartbeats(context, environment, self.replica, self.election, self.chat, stored.rank, addresses)
-        self._memory = PeerMemory(stored.memory)
+        self._addresses = PeerAddresses(context, environment, replica, addresses)
+        self._joiner = Joiner(context, replica, election, environment.address, addresses)
+        self.membership = Membership(context, replica, environment.address, addresses)
+        self.berkeley = Berkeley(context, replica, self.membership)
+        self._heartbeats = Heartbeats(context, replica, election, self.chat, self._addresses, stored.rank)
+        self._peer_memory = PeerMemory(stored.peer_memory)
+        self._handshake = HelloHandshake(context, self._peer_memory, self._addresses, nonce, stored.promised)
+        self._message_filter = MessageFilter(context, self._handshake)
+        self._state_reports = StateReports(context, replica, election, environment.address)
+
+    def _create_storage_components(self, context: Context, stored: StoredState, environment: Environment) -> None:
+        """Create the components that index, copy, compare and store the tables."""
+        replica, chat = self.replica, self.chat
+        self._indexer = Indexer(chat, self.log, self.settings.search_segment)
         self.snapshot = SnapshotReceiver(
-            context, self.replica, self.chat, rebuilds_to=stored.rebuilds_to, is_local=environment.is_local
+            context, replica, chat, rebuilds_to=stored.rebuilds_to, is_local=environment.is_local
         )
-        self._snapshot_sender = SnapshotSender(context, self.chat)
-        self._writer = DiskWriter(context, self.chat, self._memory, self.snapshot, is_streamed=environment.is_streamed)
-        self._introduction = HelloHandshake(context, nonce, stored.promised, address)
-        self._message_filter = MessageFilter(context, self._introduction)
+        self._snapshot_sender = SnapshotSender(context, chat)
+        self._divergence = DivergenceCheck(context, replica, self._halt, is_unverified=stored.is_unverified)
+        self._writer = DiskWriter(context, chat, self._peer_memory, self.snapshot, is_streamed=environment.is_streamed)
+
+    def _create_request_components(self, context: Context, stored: StoredState) -> None:
+        """Create the components that lead from a request to its reply."""
+        replica, chat = self.replica, self.chat
+        self.requests = RequestTable(context, replica, chat, self._indexer)
+        self._admin = AdminRequests(context, replica, self.election, self.membership, chat, self.berkeley)
+        self._intake = RequestIntake(context, replica, self.requests, self._admin, self.berkeley, stored.promised)
+        self._applier = Applier(
+            context, replica, chat, self.requests, self._intake, self._divergence.hashes, self._heartbeats
+        )
 
     # Input.
 
     def start(self, now: float) -> None:
         """Start the server: apply committed entries and connect to the other voters."""
-        self._inquiries.started_at = self._last_turn = now
-        self._apply(now)
-        self._contact.connect_voters()
-        self._introduction.tick(now, self.replica.unresponsive_voters)
+        self._admin.started_at = now
+        self._woke_at = now
+        self._applier.apply_committed(now, has_entries=self.is_applying, is_busy=False)
+        self._addresses.connect_voters()
+        self._handshake.tick(now, self.replica.unresponsive_voters)
         self.election.begin(now)
         self._join_elections(now)
 
@@ -200,82 +183,50 @@ class Node:
         """
         if wall is not None:
             self.berkeley.follow_wall_clock(now, wall)
-        gap = now - self._last_turn
-        self._last_turn = now
-        if gap > self.settings.suspect_min / 4:
+        gap = now - self._woke_at
+        self._woke_at = now
+        if gap > self.settings.suspect_min * SUSPENSION_SHARE:
             self.election.extend_timers(gap)
             if self.replica.coordinator_state is not None:
                 self.replica.coordinator_state.extend_timers(gap)
 
     def on_peer(self, message: PeerMessage, now: float) -> bool:
         """Handle a message from another server; return False if it was ignored."""
-        if self._halted or not self._message_filter.admits(message):
+        if self._is_halted or not self._message_filter.admits(message):
             return False
         self.lamport.receive(message.clock)
+        replica = self.replica
+        message_type = type(message)
+        # Hot path: this tuple is written out twice, to save two calls for each message.
+        state_before = (replica.role, replica.coordinator, replica.promised, self.log.config)
         self._outbox.cause = message
-        kind, replica = type(message), self.replica
-        before = replica.role, replica.coordinator, replica.promised, self.log.config
         try:
-            self._handlers[kind](message, now)
+            self._handlers[message_type](message, now)
         except TruncationError as error:
-            self._halt("committed_truncated", index=error.index, commit=error.commit)
+            self._halt(Sentence("committed_truncated", {"index": error.index, "commit": error.commit}))
         self._outbox.cause = None
-        if kind in (Append, AppendAccepted) and before == (
-            replica.role,
-            replica.coordinator,
-            replica.promised,
-            self.log.config,
-        ):
+        state_after = (replica.role, replica.coordinator, replica.promised, self.log.config)
+        if message_type in (Append, AppendAccepted) and state_after == state_before:
             self._pause.on_routine(now)
         else:
             self._pause.end()
         return True
 
-    @property
-    def bookmark(self) -> Bookmark:
-        """How far this server has read the stream that holds the log."""
-        assert isinstance(self.replica, StreamReplica)
-        return self.replica.bookmark
-
-    def on_stream_trouble(self, trouble: Sentence | None, now: float) -> None:
-        """Handle a problem with the stream, or with None its end."""
-        self._pause.end()
-        assert isinstance(self.replica, StreamReplica)
-        if trouble is not None and trouble.code in FATAL_PROBLEMS:
-            self._halted = True
-            self._outbox.emit(Halt(trouble))
-        else:
-            self.replica.on_stream_problem(trouble, now)
-
-    def on_stream(self, place: int, batches: Sequence[Batch], now: float) -> None:
-        """Handle message number `place` in the stream that holds the log."""
-        self._pause.end()
-        assert isinstance(self.replica, StreamReplica)
-        try:
-            self.replica.on_stream_message(place, batches, now)
-        except StreamError as error:
-            self._halt("stream_differs", place=error.stream_seq)
-
     def on_backend(self, message: BackendMessage, now: float) -> None:
+        """Handle a message from the broker."""
         self.lamport.receive(message.clock)
         if isinstance(message, Work) and self.replica.is_established:
             self._pause.on_routine(now)
         else:
             self._pause.end()
         if isinstance(message, OtherCluster):
-            self._halt("other_cluster", name=self.identity.name)
+            self._halt(Sentence("other_cluster", {"name": self.identity.name}))
             return
-        self._contact.was_served = True
+        self._heartbeats.was_served = True
         if isinstance(message, Work):
-            meant = message.incarnation == self.identity.incarnation
-            for item in message.items if meant and self._duplicates.admits(message.broker, message.number) else ():
-                origin = BrokerOrigin(message.broker, item.number, item.copy)
-                self._take(origin, item.incoming, item.key, item.left_ms / 1000, item.min_index, now)
-        elif isinstance(message, RegisterSession) and self.replica.accepts_commands:
-            if message.nonce in self._opening.values():
-                return
-            command = Command("open", RequestKey(0, 0, 0), text=message.nonce)
-            self._opening[self.replica.propose(now, [command])] = message.nonce
+            self._intake.on_work(message, now)
+        elif isinstance(message, RegisterSession):
+            self._intake.on_register_session(message, now)
 
     def on_request(self, route: Route, raw: bytes, now: float, *, trusted: bool = True, source: str = TEACHER) -> None:
         """Handle a request of the course protocol on our own port.
@@ -288,45 +239,47 @@ class Node:
         self.on_incoming(route, incoming, now, trusted=trusted)
 
     def on_incoming(self, route: Route, incoming: Incoming, now: float, *, trusted: bool) -> None:
-        """Like `on_request`, for a request that has been read and has its `source`."""
+        """Like `on_request`, for a request that has been decoded and has its `source`."""
         if incoming.is_write and self.replica.is_established:
             self._pause.on_routine(now)
         else:
             self._pause.end()
-        if incoming.level == "session" and incoming.min_index == 0:
-            # None of our brokers knows what this client has seen, so only the coordinator is surely up to date.
-            incoming.level = "linear"
         self.lamport.receive_external(incoming.clock)
-        self._take(DirectOrigin(route, trusted), incoming, None, DIRECT_BUDGET, 0, now)
+        self._intake.on_direct_request(route, incoming, now, trusted=trusted)
 
     def on_reference(self, data: dict[str, Any], now: float) -> None:
-        """Handle a reply of the reference. It may be another group's program, and anybody can send it requests. So it
-        can stop this server only before it has given it a rank (M7)."""
+        """Handle a reply of the reference.
+
+        The reference may be another group's program, and anybody can send it requests. So it can halt this server only
+        before it has given it a rank (M7).
+        """
         self._pause.end()
         self.lamport.receive_external(as_clock(data.get("clock")))
-        if data.get("rule") == "other_cluster" and not self._contact.is_registered:
-            self._halt("other_cluster", name=self.identity.name)
+        if data.get("rule") == "other_cluster" and not self._heartbeats.is_registered:
+            self._halt(Sentence("other_cluster", {"name": self.identity.name}))
         elif isinstance(data.get("rank"), int):
             self.on_rank(data["rank"], now)
         elif isinstance(data.get("list"), list):
             self.on_list(data["list"], now)
 
     def on_rank(self, rank: int, now: float) -> None:
+        """Handle the rank that the reference has given us."""
         self._pause.end()
         if rank > 0:
-            self._contact.on_rank(rank)
+            self._heartbeats.on_rank(rank)
             self._join_elections(now)
 
     def on_list(self, rows: list[dict[str, Any]], now: float) -> None:
+        """Handle the reference's list of live servers."""
         self._pause.end()
-        self._contact.on_list(rows, now)
-        self.membership.on_list(rows)
+        self._addresses.on_list(rows, now)
+        self._joiner.on_list(rows)
         self.berkeley.on_server_list(rows)
 
     def on_announcement(self, announcement: Announcement) -> None:
         """Handle an announcement of a coordinator on the topic `servers`."""
         self.lamport.receive_external(announcement.clock)
-        self._inquiries.on_announcement(announcement)
+        self._admin.on_announcement(announcement)
 
     def on_disconnected(self, peer: str, now: float) -> None:
         """Handle a broken connection to a peer. If the peer was the coordinator, call an election (E5)."""
@@ -339,21 +292,51 @@ class Node:
     def change_address(self, address: str) -> None:
         """Send our new address to the reference and to every server."""
         self._pause.end()
-        self._contact.change_address(address)
-        self.membership.change_address(address)
-        self._introduction.change_address(address)
+        self._addresses.own_address = address
+        self.membership.own_address = address
         self._state_reports.address = address
+        self._heartbeats.schedule_reference_heartbeat(-inf)
+        self._joiner.change_address(address)
+        self._handshake.change_address(address)
 
     def leave(self) -> None:
         """Prepare a normal shutdown; the next `take` returns the messages that announce it."""
-        if not self._halted:
-            self.membership.leave()
+        if not self._is_halted:
+            self._joiner.leave()
 
     def write_rest(self, now: float) -> None:
-        """Write what may usually wait. Call this last, before a normal shutdown."""
-        if not self._halted:
+        """Write the changes that may usually wait. Call this last, before a normal shutdown."""
+        if not self._is_halted:
             self._writer.hurry()
-            self._write(now)
+            self._write_to_disk(now)
+
+    # Input if the log is in a NATS stream.
+
+    @property
+    def bookmark(self) -> Bookmark:
+        """How far this server has read the stream that holds the log."""
+        assert isinstance(self.replica, StreamReplica)
+        return self.replica.bookmark
+
+    def on_stream_trouble(self, error: Sentence | None, now: float) -> None:
+        """Handle an error of the stream. None means that the stream works again."""
+        self._pause.end()
+        assert isinstance(self.replica, StreamReplica)
+        if error is not None and error.code in FATAL_PROBLEMS:
+            self._halt(error)
+        else:
+            self.replica.on_stream_problem(error, now)
+
+    def on_stream(self, message_number: int, batches: Sequence[Batch], now: float) -> None:
+        """Handle a message of the stream that holds the log."""
+        self._pause.end()
+        assert isinstance(self.replica, StreamReplica)
+        try:
+            self.replica.on_stream_message(message_number, batches, now)
+        except StreamError as error:
+            self._halt(Sentence("stream_differs", {"place": error.stream_seq}))
+
+    # The end of an iteration.
 
     def tick(self, now: float) -> None:
         """Run the timers. Call this once in each iteration, after handling the input."""
@@ -368,13 +351,14 @@ class Node:
         self._snapshot_sender.tick(now)
         self._scrub.tick(now)
         self.requests.tick(now)
+        self._joiner.tick(now)
         self.membership.tick(now)
-        self._inquiries.tick(now)
+        self._admin.tick(now)
         self.berkeley.tick(now)
-        self._introduction.tick(now, self.replica.unresponsive_voters)
-        self._contact.tick(now)
-        if self.membership.refused_by:
-            self._halt(self.membership.refused_by, name=self.identity.name)
+        self._handshake.tick(now, self.replica.unresponsive_voters)
+        self._heartbeats.tick(now)
+        if self._joiner.refusal:
+            self._halt(Sentence(self._joiner.refusal, {"name": self.identity.name}))
 
     def flush(self, now: float) -> None:
         """End the iteration: apply committed entries, write new entries, and send messages.
@@ -382,82 +366,87 @@ class Node:
         If the attribute `unfinished` is true afterwards, call this again immediately.
         """
         self.unfinished = False
-        if self._halted:
+        if self._is_halted:
             return
-        if self._opening and not self.replica.is_coordinating:
+        if self._intake.pending_sessions and not self.replica.is_coordinating:
             # Another coordinator may replace these entries; the broker repeats its request.
-            self._opening.clear()
+            self._intake.pending_sessions.clear()
         self._start_wanted_candidacy(now)
         self.requests.resume(now)
         self.requests.propose(now)
         if self._may_apply_later:
-            self._outbox.end_iteration(has_unwritten_changes=self._write(now))
+            self._outbox.end_iteration(has_unwritten_changes=self._write_to_disk(now))
             return
         if self.replica.reports.is_detailed:
             self._state_reports.report(now)
-        if self.log.has_writes and self.is_applying and not self._apply_next:
-            self._apply_next = self.unfinished = True
-            self.replica.flush(now)
-            self._outbox.end_iteration(has_unwritten_changes=self.replica.is_coordinating or self._write(now))
+        is_applying = self.is_applying
+        if is_applying and self.log.has_writes and not self._has_postponed_apply:
+            self._replicate_before_applying(now)
             return
-        self._apply_next = False
-        self._apply(now)
+        self._has_postponed_apply = False
+        self._applier.apply_committed(now, has_entries=is_applying, is_busy=self._pause.is_on)
         self.unfinished = self.requests.has_proposals  # writes that waited for the entries just applied
         if not self._pause.is_on:
             if not self.snapshot.is_active and self._indexer.fill(now):
                 self._writer.hurry()
-            self._contact.report_change(now)
-        self._compare_states()
+            self._heartbeats.send_ready_if_changed(now)
+        self._divergence.compare()
         self.replica.flush(now)
         self._outbox.flush_answers()
-        self._outbox.end_iteration(has_unwritten_changes=self._write(now))
+        self._outbox.end_iteration(has_unwritten_changes=self._write_to_disk(now))
 
-    @property
-    def _may_apply_later(self) -> bool:
-        """Whether we are a busy follower whose state nobody waits for. It applies entries when its timers run."""
-        replica = self.replica
-        return (
-            self._pause.is_on
-            and replica.coordinator_state is None
-            and not (self.requests.are_open or replica.reports.is_watched)
-        )
+    def _replicate_before_applying(self, now: float) -> None:
+        """Pass new entries on, and leave the committed ones to the next `flush`, so that both jobs overlap.
+
+        The coordinator sends the new entries to its followers. A follower begins to write them to its disk.
+        """
+        self._has_postponed_apply = True
+        self.unfinished = True
+        self.replica.flush(now)
+        if self.replica.is_coordinating:
+            self._outbox.end_iteration(has_unwritten_changes=True)
+        else:
+            self._outbox.end_iteration(has_unwritten_changes=self._write_to_disk(now))
 
     def persisted(self, number: int, now: float) -> None:
+        """Continue, now that the `Persist` with this number is on disk."""
         self._writer.persisted(number)
         if self.snapshot.persisted(number):
-            self._halted = True  # all that we know of the tables is out of date
+            self._is_halted = True  # all that we know of the tables is out of date
             self._outbox.emit(Reload())
             return
-        role = self.replica.role
+        role_before = self.replica.role
         self.replica.persisted(now)
-        if self.replica.role is not role:
+        if self.replica.role is not role_before:
             self._pause.end()
+        # Hot path: a busy server skips the `flush` after a disk write, unless there is work for it.
         must_apply = self.is_applying and not self._may_apply_later
-        is_idle = not (must_apply or self._writer.has_urgent_changes or self.replica.reports.is_watched)
-        self.unfinished |= not (self._pause.is_on and is_idle)
+        has_work = must_apply or self._writer.has_urgent_changes or self.replica.reports.is_watched
+        if has_work or not self._pause.is_on:
+            self.unfinished = True
 
-    @property
-    def is_applying(self) -> bool:
-        """Whether some committed entries have not been applied yet, and no snapshot will do that."""
-        return self.chat.applied < self.replica.commit_index and not self.snapshot.is_active
+    def _write_to_disk(self, now: float) -> bool:
+        """Begin a disk write if one is due. Return whether changes are left for another one."""
+        return self._writer.write(now, self.replica.commit_index, self.replica.published_index)
+
+    # Output.
 
     def deadline(self) -> float:
+        """Return the time by which the driver must begin the next iteration."""
         if self.is_applying and not self._may_apply_later:
-            return self._last_turn
+            return self._woke_at  # at once
         if self._pause.is_on:
             coordinator_state = self.replica.coordinator_state
-            return (
-                self._pause.until
-                if coordinator_state is None
-                else min(self._pause.until, coordinator_state.next_send_at())
-            )
+            if coordinator_state is None:
+                return self._pause.until
+            return min(self._pause.until, coordinator_state.next_send_at())
         return min(
             self.replica.deadline(),
             self.election.deadline(),
             self.requests.deadline(),
-            self.membership.deadline(),
-            self._introduction.deadline(),
-            self._contact.deadline(),
+            self._joiner.deadline(),
+            self._handshake.deadline(),
+            self._heartbeats.deadline(),
             self.berkeley.deadline(),
             self._writer.deadline(),
             self.snapshot.deadline() if self.snapshot.is_active else self._indexer.deadline(),
@@ -472,26 +461,60 @@ class Node:
         """Return all effects in order. The caller must perform each one before it takes the next."""
         return self._outbox.take(now)
 
-    # Peers.
+    def _halt(self, reason: Sentence) -> None:
+        self._is_halted = True
+        self._outbox.emit(Halt(reason))
+
+    # State.
+
+    @property
+    def is_applying(self) -> bool:
+        """Whether some committed entries have not been applied yet, and no snapshot will do that."""
+        return self.chat.applied < self.replica.commit_index and not self.snapshot.is_active
+
+    @property
+    def _may_apply_later(self) -> bool:
+        """Whether we are a busy follower whose state nobody waits for. It applies entries when its timers run."""
+        replica = self.replica
+        is_busy_follower = self._pause.is_on and replica.coordinator_state is None
+        return is_busy_follower and not self.requests.has_pending and not replica.reports.is_watched
+
+    def coordinator_name(self) -> str:
+        """Return the name of the coordinator, or an empty string if none is known."""
+        return self._admin.coordinator_name()
+
+    def status(self, now: float) -> dict[str, Any]:
+        """Return the data of a reply to `status`."""
+        return self._admin.status(now)
+
+    def _server_list(self) -> dict[str, object]:
+        """Return the addresses at which a client finds the servers without a broker."""
+        voters = self._addresses.voter_addresses()
+        learners = {
+            learner.name: learner.address for learner in self.membership.learners.values() if learner.name not in voters
+        }
+        return write_server_list(self.identity.cluster, self.coordinator_name(), voters, learners, self.roles)
+
+    # Messages from peers.
 
     def _peer_handlers(self) -> dict[type, Callable[[Any, float], None]]:
         handlers: dict[type, Callable[[Any, float], None]] = {
-            Hello: self._on_hello,
-            HelloReply: self._on_hello_answer,
+            Hello: lambda message, _now: self._handshake.on_hello(message),
+            HelloReply: self._on_hello_reply,
             Join: self.membership.on_join,
-            JoinRedirect: self.membership.on_elsewhere,
-            JoinRefused: lambda message, _: self.membership.on_refused(message),
-            Leave: lambda message, _: self.membership.on_leave(message),
+            JoinRedirect: self._joiner.on_redirect,
+            JoinRefused: lambda message, _now: self._joiner.on_refused(message),
+            Leave: lambda message, _now: self.membership.on_leave(message),
             Append: self._on_append,
-            AppendAccepted: self._on_ack,
+            AppendAccepted: self._on_append_accepted,
             AppendRejected: self.replica.on_append_rejected,
-            PreVote: self._on_call,
+            PreVote: self._on_pre_vote,
             PreVoteReply: self.election.on_pre_vote_reply,
             Prepare: self._on_prepare,
             Promise: self._on_promise,
             StaleEpoch: self.replica.on_stale_epoch,
             RepairRequest: self.replica.on_repair_request,
-            RepairReply: lambda _message, _now: None,
+            RepairReply: lambda _message, _now: None,  # a late reply: the repair has ended
             SnapshotRequest: self._snapshot_sender.on_request,
             SnapshotSent: self.snapshot.on_sent,
             SnapshotPart: self.snapshot.on_part,
@@ -500,164 +523,72 @@ class Node:
             Entries: self.replica.on_entries,
             HandoverRequest: self.replica.on_handover_request,
             TimeoutNow: self.replica.on_timeout_now,
-            Forward: self._on_forward,
-            ForwardReply: self.requests.on_result,
+            Forward: self._intake.on_forward,
+            ForwardReply: self.requests.on_forward_reply,
             **self.berkeley.handlers(),
         }
         assert handlers.keys() == set(get_args(AnyPeerMessage)), "a kind of peer message has no handler"
         return handlers
 
-    def _on_hello(self, message: Hello, now: float) -> None:
-        self._contact.connect_sender(message.sender, message.name, message.address)
-        answer = self._memory.check_hello(message)
-        ours = {"last": self.log.last, "config": self.log.config, "address": self._contact.address}
-        self._outbox.send(message.sender, msgspec.structs.replace(answer, **ours))
-
-    def _on_hello_answer(self, message: HelloReply, now: float) -> None:
+    def _on_hello_reply(self, message: HelloReply, now: float) -> None:
         if message.apply != APPLY_VERSION:
-            if not self._introduction.done:  # otherwise a majority has our version, and the sender halts
-                self._halt("other_version")
+            if not self._handshake.is_complete:  # otherwise a majority has our version, and the sender halts
+                self._halt(Sentence("other_version"))
             return
-        self._contact.note_address(message.sender, message.address)
-        self._introduction.on_answer(message)
-        if self._introduction.contradiction is not None:
-            found = self._introduction.contradiction
-            # If the peer remembers no promise of ours, it only remembers a later start of this server.
-            code = "older_copy" if found.promised.counter else "older_life"
-            self._halt(code, epoch=found.promised.counter, count=found.match)
+        rejection = self._handshake.on_reply(message)
+        if rejection is not None:
+            self._halt(rejection)
         self._join_elections(now)
 
     def _on_append(self, message: Append, now: float) -> None:
-        if self._check_state(message.state_hash, is_disputed=message.is_disputed):
+        if self._divergence.verify(message.state_hash, is_disputed=message.is_disputed):
             self.replica.on_append(message, now)
             self.snapshot.begin_if_behind(now)
 
-    def _on_ack(self, message: AppendAccepted, now: float) -> None:
-        self._memory.record(message.sender, message.incarnation, message.epoch, message.match)
-        self._audit.record_peer(message.sender, message.state_hash, is_copy=message.is_unverified)
+    def _on_append_accepted(self, message: AppendAccepted, now: float) -> None:
+        self._peer_memory.record(message.sender, message.incarnation, message.epoch, message.match)
+        self._divergence.hashes.record_peer(message.sender, message.state_hash, is_unverified=message.is_unverified)
         self.replica.on_append_accepted(message, now)
 
+    def _on_pre_vote(self, message: PreVote, now: float) -> None:
+        self.election.on_pre_vote(
+            message, now, live=self.replica.has_live_coordinator(now), eligible=self.replica.is_eligible
+        )
+
     def _on_prepare(self, message: Prepare, now: float) -> None:
-        if self._introduction.done:
+        if self._handshake.is_complete:
             self.replica.on_prepare(message, now)
         else:
-            self._introduction.greet_candidate(message.sender)
+            self._handshake.send_to_candidate(message.sender)
 
     def _on_promise(self, message: Promise, now: float) -> None:
-        self._memory.record(message.sender, message.incarnation, message.epoch, 0)
+        self._peer_memory.record(message.sender, message.incarnation, message.epoch, 0)
         self.replica.on_promise(message, now)
 
-    def _on_call(self, message: PreVote, now: float) -> None:
-        live = self.replica.has_live_coordinator(now)
-        self.election.on_pre_vote(message, now, live=live, eligible=self.replica.is_eligible)
-
-    def _on_forward(self, message: Forward, now: float) -> None:
-        if message.epoch > self._promised_before and self._duplicates.admits(message.sender, message.number):
-            origin = PeerOrigin(message.sender, message.number)
-            self._take(origin, message.incoming, message.key, message.left_ms / 1000, message.min_index, now)
+    # Elections.
 
     def _join_elections(self, now: float) -> None:
-        self.election.rank = self._contact.rank
-        if self._introduction.done:
-            self.election.start(now, self._contact.rank)
+        """Take part in elections, provided that a majority has accepted our HELLO (D6)."""
+        self.election.rank = self._heartbeats.rank
+        if self._handshake.is_complete:
+            self.election.start(now, self._heartbeats.rank)
 
     def _start_wanted_candidacy(self, now: float) -> None:
+        """Become a candidate if we have won a pre-vote."""
         if self.election.wants_candidacy:
             self.election.wants_candidacy = False
             if self.replica.role is Role.FOLLOWER and self.replica.is_voter and not self.replica.is_rebuilding:
                 self.replica.become_candidate(now)
 
-    def _compare_states(self) -> None:
-        audit, coordinator_state = self._audit, self.replica.coordinator_state
-        self.replica.state_hash, self.replica.is_unverified = audit.latest, audit.is_copy
-        if coordinator_state is not None:
-            audit.count(self.identity.replica, self.log.config)
-            coordinator_state.agreed_state_hash, coordinator_state.is_disputed = audit.agreed, audit.is_disputed
-        self._check_state(audit.agreed, is_disputed=audit.is_disputed)
-
-    def _check_state(self, agreed: IndexedStateHash, *, is_disputed: bool) -> bool:
-        """Halt and return False if our state is not the agreed one. A copy is not to blame, and starts anew (N6)."""
-        differs = self._audit.contradicts(agreed)
-        if self._audit.is_copy:
-            if self._audit.confirm(agreed):
-                self._outbox.set_persistent("is_copy", (0,))
-            elif differs or is_disputed:
-                raise WrongTablesError("disputed")
-        elif differs:
-            self._halt("state_differs", index=agreed[0])
-        return not differs
-
-    def _halt(self, code: str, **fields: str | int) -> None:
-        self._halted = True
-        self._outbox.emit(Halt(Sentence(code, dict(fields))))
-
-    # Requests.
-
-    def _take(
-        self, origin: Origin, incoming: Incoming, key: RequestKey | None, left: float, min_index: int, now: float
-    ) -> None:
-        if incoming.is_write or not self._inquiries.try_answer(origin, incoming, now):
-            self.berkeley.count_request()
-            self.requests.take(origin, incoming, key, left, min_index, now)
-
-    def coordinator_name(self) -> str:
-        """Return the name of the coordinator, or an empty string if none is known."""
-        return self._inquiries.coordinator_name()
-
-    def status(self, now: float) -> dict[str, Any]:
-        return self._inquiries.status(now)
-
-    # Applying and publishing.
-
-    def _apply(self, now: float) -> None:
-        replica = self.replica
-        executed = self._execute(min(replica.commit_index, self.chat.applied + APPLY_MAX)) if self.is_applying else []
-        if replica.is_rebuilding and not self.is_applying:
-            replica.is_rebuilding = False
-        if executed:
-            if replica.is_coordinating:
-                if acknowledged := self.requests.answer(executed):
-                    replica.reports.acknowledged(replica.epoch, acknowledged)
-                if self._opening:
-                    self._send_start_numbers()
-            self.requests.resume(now)
-        elif self._pause.is_on:
-            return
-        self._announce_if_new(now)
-        replica.reports.flush()
-        if len(executed) > 1:
-            self._outbox.flush_answers()  # the clients can send their next requests while we publish
-        self._publisher.publish(executed)
-
-    def _execute(self, last: int) -> list[AppliedEntry]:
-        """Apply the entries up to index `last`."""
-        chat, reports = self.chat, self.replica.reports
-        executed: list[AppliedEntry] = []
-        for index, entry in self.log.entries(chat.applied + 1, last):
-            executed.append((index, entry, chat.apply(index, entry)))
-            self._audit.record(index, chat.digest)
-            if reports.is_detailed:
-                reports.applied(index, chat.digest, entry)
-        return executed
-
-    def _send_start_numbers(self) -> None:
-        for index in [index for index in self._opening if index <= self.chat.applied]:
-            self._outbox.send_broker(SessionRegistered(nonce=self._opening.pop(index), session_id=index))
-
-    def _announce_if_new(self, now: float) -> None:
-        if not self.replica.is_established or self._announced_epoch == self.replica.epoch:
-            return
-        self._announced_epoch = self.replica.epoch
-        name, rank, epoch = self.identity.name, self.election.rank, self.replica.epoch.counter
-        self._outbox.announce(name, rank, epoch)
-        self.replica.reports.announced(rank, epoch)
-        self._contact.schedule_heartbeat(now)
-
-    def _write(self, now: float) -> bool:
-        return self._writer.write(now, self.replica.commit_index, self.replica.published_index)
-
 
 def _make_replica(context: Context, election: Election, stored: StoredState, *, is_streamed: bool) -> Replica:
+    replica: Replica
     if is_streamed:
-        return StreamReplica(context, election, stored.promised, stored.stable, stored.stream or (0, 0))
-    return Replica(context, election, stored.promised, max(stored.commit, stored.checkpoint), stored.stable)
+        replica = StreamReplica(context, election, stored.promised, stored.handover_delay, stored.stream or (0, 0))
+    else:
+        replica = Replica(
+            context, election, stored.promised, max(stored.commit, stored.checkpoint), stored.handover_delay
+        )
+    replica.published_index = stored.published
+    replica.is_rebuilding = stored.checkpoint < stored.rebuilds_to
+    return replica

@@ -13,7 +13,7 @@ A private message is published without its author and its text. That makes its r
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from coreto.core.chat.chat import AppliedEntry, Chat
 from coreto.core.chat.moderation import is_withheld, visible_text
@@ -40,26 +40,24 @@ class Publisher:
         self._catalogue = context.catalogue
         self._publishes_changes = not context.settings.older_forms
 
-    def publish(self, executed: Sequence[AppliedEntry]) -> None:
-        """Publish all stored messages that have not been published yet. `executed`: the entries that were just
-        applied."""
-        consensus, applied = self._consensus, self._chat.applied
-        if (
-            not consensus.is_established
-            or consensus.published_index >= applied
-            or applied < consensus.noop_position.index
-        ):
+    def publish(self, just_applied: Sequence[AppliedEntry]) -> None:
+        """Publish all stored messages that have not been published yet."""
+        consensus = self._consensus
+        last = self._chat.applied
+        if not consensus.is_established or consensus.published_index >= last or last < consensus.noop_position.index:
             return
-        first = max(consensus.published_index, applied - REPUBLISH_MAX) + 1
-        if first <= applied - len(executed):
-            for index, seq, topic, entry in sorted(self._inherited_messages(first, applied)):
+        first = max(consensus.published_index, last - REPUBLISH_MAX) + 1
+        has_backlog = first <= last - len(just_applied)
+        if has_backlog:
+            for index, seq, topic, entry in sorted(self._inherited_messages(first, last)):
                 self._publish_message(index, seq, topic, entry)
         else:
-            for index, entry, outcome in executed:
-                # A retry has the outcome of the first attempt.
-                if outcome and outcome.position == index >= first and outcome.code == "ok":
+            for index, entry, outcome in just_applied:
+                if index < first or outcome is None or outcome.code != "ok":
+                    continue
+                if outcome.position == index:  # otherwise it is a retry, with the outcome of the first attempt
                     self._publish_entry(index, outcome.seq, entry)
-        consensus.published_index = applied
+        consensus.published_index = last
 
     def _publish_entry(self, index: int, seq: int, entry: Entry) -> None:
         command = entry.body
@@ -72,12 +70,18 @@ class Publisher:
     def _publish_message(self, index: int, seq: int, topic: str, entry: Entry) -> None:
         command = entry.body
         assert isinstance(command, Command)
-        text = visible_text(self._chat.tables, index, command.user, command.text, self._catalogue)
-        direct, name = command.kind == "message", message_id(command, index)
-        user = command.user
         if isinstance(command, MarkedCommand) and command.is_private:
-            user, text, name = "", self._catalogue.sentence("message_private"), str(index)
-        self._outbox.publish(Publication(topic, direct, user, text, seq, index, name, entry.time, entry.lamport))
+            user = ""
+            text = self._catalogue.sentence("message_private")
+            public_id = str(index)
+        else:
+            user = command.user
+            text = visible_text(self._chat.tables, index, command.user, command.text, self._catalogue)
+            public_id = message_id(command, index)
+        is_direct = command.kind == "message"
+        self._outbox.publish(
+            Publication(topic, is_direct, user, text, seq, index, public_id, entry.time, entry.lamport)
+        )
 
     def _publish_change(self, index: int, entry: Entry, command: ChannelCommand) -> None:
         user, channel = command.user, command.target
@@ -85,21 +89,33 @@ class Publisher:
             return
         rule = "topic_removed" if command.change == "topic" and not command.text else _CHANGE_SENTENCES[command.change]
         text = self._catalogue.sentence(rule, user=user, channel=channel, text=command.text)
-        stamps = message_id(command, index), entry.time, entry.lamport
-        self._outbox.publish(Publication(channel, False, user, text, 0, index, *stamps, command.change))
+        public_id = message_id(command, index)
+        self._outbox.publish(
+            Publication(channel, False, user, text, 0, index, public_id, entry.time, entry.lamport, command.change)
+        )
 
     def _inherited_messages(self, first: int, last: int) -> Iterator[tuple[int, int, str, Entry]]:
-        """Yield (index, seq, topic, entry) for each message that an earlier coordinator may not have published. The
-        topic is the name that the channel has now."""
+        """Yield (index, seq, topic, entry) for each message that an earlier coordinator may not have published.
+
+        The log does not say which writes succeeded, so they are looked up among the latest messages of each topic. The
+        topic is the name that the channel has now.
+        """
         entries = dict(self._log.entries(first, last))
-        most: Counter[str] = Counter()  # no topic has more messages among these entries
-        for command in (entry.body for entry in entries.values() if isinstance(entry.body, Command)):
-            if command.kind in _MESSAGE_KINDS:
-                most[command.target] += 1
-            elif isinstance(command, ChannelCommand) and command.change == "rename":
-                most[command.text] = max(most[command.text], most[command.target])  # the command may have been refused
-        for topic, count in most.items():
+        for topic, count in _max_messages_by_topic(entries.values()).items():
             key = self._chat.messages_key(topic)
             for (_topic, seq), (index,) in self._chat.tables.scan("messages", (key,), limit=count, reverse=True):
                 if index in entries:
                     yield int(index), int(seq), topic, entries[int(index)]
+
+
+def _max_messages_by_topic(entries: Iterable[Entry]) -> Counter[str]:
+    """Return for each topic an upper bound of the messages that these entries have stored in it."""
+    counts: Counter[str] = Counter()
+    for entry in entries:
+        command = entry.body
+        if isinstance(command, Command) and command.kind in _MESSAGE_KINDS:
+            counts[command.target] += 1
+        elif isinstance(command, ChannelCommand) and command.change == "rename":
+            old_name, new_name = command.target, command.text
+            counts[new_name] = max(counts[new_name], counts[old_name])  # the command may have been refused
+    return counts

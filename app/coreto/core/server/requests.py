@@ -1,8 +1,8 @@
-"""The open requests of a server. Each gets exactly one reply (replication.md §7, §8).
+"""The pending requests of a server. Each gets exactly one reply (replication.md §7, §8).
 
-Theory of operation. A request arrives through the broker, from a peer that forwards it, or directly at the server's own
-port. The coordinator proposes a write. A follower forwards the write to the coordinator. If no coordinator is known,
-the server keeps the write for a while. A read is answered as soon as enough of the log is applied.
+Theory of operation. The coordinator proposes a write, once `WriteAdmission` allows it. A follower forwards the write to
+the coordinator. If no coordinator is known, the server holds the write for a while. A read is answered as soon as
+enough of the log is applied.
 
 Replies must be true. A write gets `ok` or `refused` only after its log entry was applied. `no_quorum`,
 `no_coordinator`, `overloaded` and `bad_request` are *definite* refusals: this copy of the request is not in the log and
@@ -12,210 +12,166 @@ never will be. Once a write may be in the log, the only possible replies are `ok
 from __future__ import annotations
 
 from collections.abc import Iterable
-from enum import Enum
 from typing import Any
 
 import msgspec
 
 from coreto.core.chat.chat import AppliedEntry, Chat
 from coreto.core.chat.commands import command_for
-from coreto.core.chat.moderation import Moderation
 from coreto.core.chat.reads import answer_read, decision_details, is_past_the_end
-from coreto.core.chat.receiver_warning import warn_about_receiver
 from coreto.core.chat.replies import error_data, outcome_data, refusal_data
 from coreto.core.chat.word_index import Indexer
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.outbox import Origin, PeerOrigin
 from coreto.core.deadlines import Deadlines
 from coreto.core.interfaces import SharedLog
-from coreto.core.server.teacher_decisions import DECISION_KINDS, TeacherDecisions
+from coreto.core.server.pending_request import PendingRequest, RequestState
 from coreto.core.server.uncertain_writes import UncertainWrites
+from coreto.core.server.write_admission import WriteAdmission
 from coreto.core.settings import BATCH_ENTRIES_MAX, REQUESTS_HELD_MAX
-from coreto.wire.log import EPOCH_ZERO, Command, Epoch, ModerateCommand, RequestKey
+from coreto.wire.log import Command, ModerateCommand, RequestKey
 from coreto.wire.peer import Forward, ForwardReply
 from coreto.wire.refusal import RefusalError
-from coreto.wire.services import TEACHER, DirectText, Incoming, Moderate, Refused
+from coreto.wire.services import Incoming, Refused
 
 DEFINITE_REFUSALS = frozenset({"no_quorum", "no_coordinator", "overloaded", "bad_request"})
-"""Codes of definite refusals: the refused copy is certainly not in the log."""
-
-INCARNATION_SHIFT = 32
-"""Bits for the number of requests between two restarts."""
-
-LOST_SESSION = "lost_start"
-"""Code for a broker whose run number is no longer in the log. The broker must request a new one."""
-
+"""Codes which mean that the refused copy is certainly not in the log."""
 FINAL_CODES = frozenset({"ok", "refused"})
 """For a write, these codes mean that its log entry was applied."""
+LOST_SESSION = "lost_start"
+"""Code for a broker whose session the chat no longer knows. The broker must register a new one."""
+INCARNATION_SHIFT = 32
+"""A request number has the incarnation above this many bits, and a counter below."""
 
 
-class RequestState(Enum):
-    """The state of an open request."""
-
-    HELD = "held"
-    PROPOSED = "proposed"
-    FORWARDED = "forwarded"
-    READING = "reading"
-
-
-class PendingRequest(msgspec.Struct, eq=False):
-    """One open request."""
-
-    number: int
-    origin: Origin
-    incoming: Incoming
-    key: RequestKey | None
-    deadline: float
-    min_index: int
-    state: RequestState = RequestState.HELD
-    command: Command | None = None
-    sent_to: str = ""
-    sent_in: Epoch = EPOCH_ZERO
-    """The epoch in which the request was forwarded."""
-    attempt: int = 0
-    """The number of the latest FORWARD of this request."""
-    refused_by: tuple[str, Epoch] | None = None
-    """The coordinator that refused the request, and the epoch. In this epoch, the request is not sent to this
-    coordinator again."""
-    hold_until: float = 0.0
-    """When to stop waiting for a coordinator, or 0 before the first wait."""
-    doubtful: bool = False
-    """Whether the request may be in the log, because a FORWARD was not answered."""
-    due: float = 0.0
-    """When the timer of the request expires."""
-    question: int = 0
-    """For a linear read or a forbidden write: the number that `SharedLog.start_read_index` returned."""
-    asked_in: Epoch = EPOCH_ZERO
-    """For a forbidden write: the epoch in which the majority was asked."""
+def session_command(label: str) -> Command:
+    """Return the command that registers a session. The index of its entry becomes the id of the session."""
+    return Command("open", RequestKey(0, 0, 0), text=label)
 
 
 class RequestTable:
-    """The table of open requests."""
+    """Keeps each request to write or read chat data until it is answered."""
 
-    def __init__(self, context: Context, shared: SharedLog, chat: Chat, indexer: Indexer) -> None:
+    def __init__(self, context: Context, consensus: SharedLog, chat: Chat, indexer: Indexer) -> None:
         self._name = context.identity.name
-        self._shared = shared
+        self._consensus = consensus
         self._log = context.log
         self._chat = chat
         self._indexer = indexer
         self._outbox = context.outbox
         self._settings = context.settings
         self._catalogue = context.catalogue
-        self._moderation = Moderation(chat.tables)
-        self._decisions = TeacherDecisions(shared, context.log, chat)
-        self._open: dict[int, PendingRequest] = {}
+        self._admission = WriteAdmission(consensus, context.log, chat, self._admitted_writes)
+        self._uncertain_writes = UncertainWrites()
+        self._pending: dict[int, PendingRequest] = {}
+        """All requests, by number. Each is also in one of the next five collections."""
         self._held: dict[int, PendingRequest] = {}
         self._reading: dict[int, PendingRequest] = {}
         self._forwarded: dict[int, PendingRequest] = {}
-        self._proposed: dict[int, PendingRequest] = {}
+        """By the number of the FORWARD."""
         self._to_propose: list[PendingRequest] = []
-        self._deadlines: Deadlines[int] = Deadlines(self._open.__contains__)
-        self._count = context.identity.incarnation << INCARNATION_SHIFT
-        """The latest request number. A restart does not reuse numbers, because a RESULT may arrive late."""
-        self._doubts = UncertainWrites()
-        self._own_start = 0
-        """The start number for writes without a deduplication key, or 0 until this server has proposed one."""
-        self._own_n = 0
+        self._proposed: dict[int, PendingRequest] = {}
+        """By log index."""
+        self._timers: Deadlines[int] = Deadlines(self._pending.__contains__)
+        self._last_number = context.identity.incarnation << INCARNATION_SHIFT
+        """The number of the latest request or FORWARD. A restart reuses none, because a reply may arrive late."""
+        self._own_session_id = 0
+        """Our session for writes that arrive without a deduplication key, or 0 until we have proposed one."""
+        self._own_seq = 0
+        """The number of such writes so far."""
 
     # Input.
 
-    def take(
-        self,
-        origin: Origin,
-        incoming: Incoming,
-        key: RequestKey | None,
-        left: float,
-        min_index: int,
-        now: float,
+    def add(
+        self, origin: Origin, incoming: Incoming, key: RequestKey | None, time_limit: float, min_index: int, now: float
     ) -> None:
-        """Accept a request to write or read chat data. The request must be answered within `left` seconds."""
-        self._count += 1
-        wanted = max(min_index, incoming.min_index)
-        item = PendingRequest(self._count, origin, incoming, key, now + left, wanted)
+        """Accept a request, which must be answered within `time_limit` seconds."""
+        self._last_number += 1
+        min_index = max(min_index, incoming.min_index)
+        request = PendingRequest(self._last_number, origin, incoming, key, now + time_limit, min_index)
         if isinstance(incoming.request, Refused):
-            self._finish(item, "bad_request", refusal_data(incoming.request, self._catalogue))
-        elif len(self._open) >= REQUESTS_HELD_MAX:
-            self._fail(item, "overloaded")
+            self._reply(request, "bad_request", refusal_data(incoming.request, self._catalogue))
+        elif len(self._pending) >= REQUESTS_HELD_MAX:
+            self._fail(request, "overloaded")
         elif incoming.is_write:
-            self._open[item.number] = item
-            self._write(item, now)
+            self._pending[request.number] = request
+            self._route_write(request, now)
         else:
-            self._open[item.number] = item
-            self._read(item, now)
+            self._pending[request.number] = request
+            self._start_read(request, now)
 
-    def on_result(self, message: ForwardReply, now: float) -> None:
-        """Handle the coordinator's answer to a FORWARD."""
-        item = self._forwarded.get(message.number)
-        if item is None or item.sent_to != message.sender:
+    def on_forward_reply(self, reply: ForwardReply, now: float) -> None:
+        """Pass the coordinator's reply on to the client, or hold a refused write for the next coordinator."""
+        request = self._forwarded.get(reply.number)
+        if request is None or request.forwarded_to != reply.sender:
             return
-        if (
-            message.code not in DEFINITE_REFUSALS
-            or not item.incoming.is_write
-            or (message.code in ("bad_request", "overloaded") and not item.doubtful)
-        ):
-            self._finish(item, message.code, message.body, message.index)
+        is_refused_write = request.incoming.is_write and reply.code in DEFINITE_REFUSALS
+        needs_other_coordinator = reply.code in ("no_quorum", "no_coordinator")
+        if is_refused_write and (needs_other_coordinator or request.may_be_in_log):
+            request.refused_by = (request.forwarded_to, request.forwarded_in)
+            if not request.may_be_in_log and not self._has_other_copy_in_flight(request):
+                self._uncertain_writes.discard(request.key)
+            self._hold(request, now)
         else:
-            item.refused_by = (item.sent_to, item.sent_in)
-            self._end_doubt(item)
-            self._hold(item, now)
+            self._reply(request, reply.code, reply.body, reply.index)
 
-    def answer(self, executed: Iterable[AppliedEntry]) -> int:
-        """Answer the requests whose entries were applied. Return the log index of the first successful write, or 0 if
-        there is none."""
-        first = 0
-        for index, _entry, outcome in executed:
-            item = self._proposed.pop(index, None)
-            if item is None or item.number not in self._open:
+    def answer(self, applied: Iterable[AppliedEntry]) -> int:
+        """Answer the writes whose entries were applied. Return the index of the first successful one, or 0."""
+        first_success = 0
+        for index, _entry, outcome in applied:
+            request = self._proposed.pop(index, None)
+            if request is None or request.number not in self._pending:
                 continue
-            assert item.command is not None
+            command = request.command
+            assert command is not None
             if outcome is None:
-                self._fail_ignored(item, item.command.key.session_id)
+                self._fail_ignored(request, command.key.session_id)
                 continue
-            # A name may have been protected or freed since the attempt that stored a message.
-            is_retried_message = outcome.position != index and item.command.kind == "message"
-            command = self._command_at(outcome.position) if is_retried_message else item.command
+            is_retry = outcome.position != index
+            if is_retry and command.kind == "message":
+                # A name may have been protected or freed since the attempt that stored the message.
+                command = self._command_at(outcome.position)
             data = outcome_data(outcome, command, self._catalogue)
             if isinstance(command, ModerateCommand) and outcome.code == "ok":
                 data |= decision_details(command, outcome.position, self._chat)
-            self._finish(item, outcome.code, data, outcome.position)
-            if outcome.code == "ok":
-                first = first or index
-        return first
+            self._reply(request, outcome.code, data, outcome.position)
+            if outcome.code == "ok" and not first_success:
+                first_success = index
+        return first_success
 
     def _command_at(self, index: int) -> Command:
         command = self._log.entries_in_batch_of(index)[index].body
         assert isinstance(command, Command), index
         return command
 
-    def _fail_ignored(self, item: PendingRequest, start: int) -> None:
-        """Answer a write with an error, because its log entry was ignored."""
-        known = self._chat.tables.get("starts", (start,)) is not None
-        if not known and self._own_start == start:
-            self._own_start = 0
-        self._fail(item, "unknown" if known else LOST_SESSION)
+    def _fail_ignored(self, request: PendingRequest, session_id: int) -> None:
+        """Answer a write with an error, because the chat has ignored its log entry."""
+        if self._chat.tables.get("starts", (session_id,)) is not None:
+            self._fail(request, "unknown")
+            return
+        if self._own_session_id == session_id:
+            self._own_session_id = 0
+        self._fail(request, LOST_SESSION)
 
     # Once in each iteration.
 
     def resume(self, now: float) -> None:
         """Continue the requests that are waiting for a coordinator, for a majority, or for entries to be applied."""
-        if (self._proposed or self._to_propose or self._own_start) and not self._shared.is_coordinating:
-            self._lose_proposals()
-        if self._held and (self._shared.accepts_commands or self._coordinator()):
-            for item in [item for item in self._held.values() if self._may_move_on(item)]:
-                self._write(item, now)
-        if self._held and self._shared.lacks_quorum(now):
-            for item in list(self._held.values()):
-                self._give_up(item, "no_quorum")
+        # Hot path: each step first tests whether it has any requests, which is cheaper than a call.
+        if (self._proposed or self._to_propose or self._own_session_id) and not self._consensus.is_coordinating:
+            self._fail_proposals()
+        if self._held:
+            self._resume_held(now)
         if self._reading:
-            for item in list(self._reading.values()):
-                self._try_read(item)
+            for request in list(self._reading.values()):
+                self._try_read(request)
         if self._forwarded:
-            self._doubt_lost_forwards(now)
+            self._recover_lost_forwards(now)
 
     @property
-    def are_open(self) -> bool:
+    def has_pending(self) -> bool:
         """Whether any request has not been answered yet."""
-        return bool(self._open)
+        return bool(self._pending)
 
     @property
     def has_proposals(self) -> bool:
@@ -223,285 +179,260 @@ class RequestTable:
         return bool(self._to_propose)
 
     def propose(self, now: float) -> None:
+        """Append all admitted writes to the log."""
         if not self._to_propose:
             return
-        items, self._to_propose = self._to_propose, []
-        self._decisions.has_queued_decision = False
-        for at in range(0, len(items), BATCH_ENTRIES_MAX):
-            self._propose_batch(items[at : at + BATCH_ENTRIES_MAX], now)
+        requests = self._to_propose
+        self._to_propose = []
+        self._admission.on_queue_emptied()
+        for start in range(0, len(requests), BATCH_ENTRIES_MAX):
+            self._propose_batch(requests[start : start + BATCH_ENTRIES_MAX], now)
 
     def tick(self, now: float) -> None:
-        """Answer the requests whose time limit has passed."""
-        for number in self._deadlines.pop_expired(now):
-            item = self._open.get(number)
-            if item is None or item.due > now:
+        """Handle the requests whose timer has expired."""
+        for number in self._timers.pop_expired(now):
+            request = self._pending.get(number)
+            if request is None or request.timer_at > now:
                 continue
-            if item.state is RequestState.READING and now < item.deadline:
-                self._forward_read(item, now)
-            elif item.state is RequestState.HELD or not item.incoming.is_write:
-                self._give_up(item, "no_coordinator")
+            if request.state is RequestState.READING and now < request.deadline:
+                self._forward_read(request, now)
+            elif request.state is RequestState.HELD or not request.incoming.is_write:
+                self._give_up(request, "no_coordinator")
             else:
-                self._fail(item, "unknown")
+                self._fail(request, "unknown")
 
     def deadline(self) -> float:
-        return self._deadlines.earliest()
+        return self._timers.earliest()
 
-    def _set_due(self, item: PendingRequest, moment: float) -> None:
-        item.due = moment
-        self._deadlines.add(moment, item.number)
+    def _set_timer(self, request: PendingRequest, time: float) -> None:
+        request.timer_at = time
+        self._timers.add(time, request.number)
 
     # Writes.
 
-    def _write(self, item: PendingRequest, now: float) -> None:
-        self._held.pop(item.number, None)
-        if self._shared.accepts_commands:
-            if self._shared.lacks_quorum(now):
-                self._give_up(item, "no_quorum")
+    def _route_write(self, request: PendingRequest, now: float) -> None:
+        """Admit, forward, hold or refuse a write, depending on who the coordinator is."""
+        self._held.pop(request.number, None)
+        if self._consensus.accepts_commands:
+            if self._consensus.lacks_quorum(now):
+                self._give_up(request, "no_quorum")
             else:
-                self._admit(item, now)
-        elif self._shared.is_coordinating:
-            self._hold(item, now)
-        elif isinstance(item.origin, PeerOrigin):
-            self._fail(item, "no_coordinator")
-        elif self._coordinator() and self._may_move_on(item) and not (item.doubtful and item.key is None):
-            self._forward(item, now)
+                self._admit(request, now)
+        elif self._consensus.is_coordinating:  # during a handover
+            self._hold(request, now)
+        elif isinstance(request.origin, PeerOrigin):  # a request is forwarded only once
+            self._fail(request, "no_coordinator")
+        elif self._remote_coordinator() and not self._was_refused(request) and _is_safe_to_repeat(request):
+            self._forward(request, now)
         else:
-            self._hold(item, now)
+            self._hold(request, now)
 
-    def _admit(self, item: PendingRequest, now: float) -> None:
-        """Propose a write, unless a decision of the teacher forbids it, or its name is somebody else's."""
-        if isinstance(item.incoming.request, Moderate):
-            if item.incoming.source == TEACHER:
-                self._accept(item)
-            else:
-                self._refuse(item, RefusalError("teacher_only"))
-        elif self._decisions.are_applied():
-            self._judge(item, now)
-        else:
-            self._hold(item, now)
-
-    def _judge(self, item: PendingRequest, now: float) -> None:
-        try:
-            self._chat.owners.check(item.incoming)
-            if isinstance(request := item.incoming.request, DirectText) and request.warn:
-                warn_about_receiver(request, item.incoming.source, self._chat, self._log)
-            if self._moderation.has_decisions:
-                self._moderation.check(item.incoming, _identify(item), now)
-        except RefusalError as refusal:
-            if self._chat.has_outcome(
-                command_for(item.incoming, item.key or RequestKey(0, 0, 0), self._chat, self._log)
-            ):
-                self._accept(item)  # the log answers a retry with the outcome of the earlier attempt
-            elif self._may_refuse(item, now):
-                self._refuse(item, refusal)
-            else:
-                self._hold(item, now)
-        else:
-            self._accept(item)
-
-    def _may_refuse(self, item: PendingRequest, now: float) -> bool:
-        """Whether our state is current, as for a linear read. Otherwise another coordinator may have opened the class,
-        or an entry that we have not applied may be an earlier attempt of this write."""
-        if not self._shared.is_established:
-            return False
-        if item.asked_in != self._shared.epoch:
-            item.asked_in, item.min_index = self._shared.epoch, self._log.last.index
-            item.question = self._shared.start_read_index(now)
-        if self._chat.applied < item.min_index or not self._shared.is_read_confirmed(item.question):
-            return False
-        return _identify(item) not in map(_identify, (*self._proposed.values(), *self._to_propose))
-
-    def _accept(self, item: PendingRequest) -> None:
-        if item.incoming.service in DECISION_KINDS:
-            self._decisions.has_queued_decision = True
-        item.state = RequestState.PROPOSED
-        self._set_due(item, item.deadline)
-        self._to_propose.append(item)
-
-    def _refuse(self, item: PendingRequest, refusal: RefusalError) -> None:
-        # For the broker it is like a malformed request: this copy is not in the log, and it sends no other.
-        self._finish(item, "bad_request", error_data("refused", refusal.rule, self._catalogue, **refusal.fields))
-
-    def _hold(self, item: PendingRequest, now: float) -> None:
-        if item.doubtful and item.key is None:
-            self._fail(item, "unknown")
+    def _hold(self, request: PendingRequest, now: float) -> None:
+        """Keep a write until `resume` can route it again, or until its time is nearly up."""
+        if not _is_safe_to_repeat(request):
+            self._fail(request, "unknown")
             return
-        item.state = RequestState.HELD
-        item.sent_to = ""
-        self._forwarded.pop(item.attempt, None)
-        self._held[item.number] = item
-        left = item.deadline - now
-        item.hold_until = item.hold_until or now + min(self._settings.hold_max, left - self._settings.hold_reserve)
-        if item.due != item.hold_until:
-            self._set_due(item, item.hold_until)
+        request.state = RequestState.HELD
+        request.forwarded_to = ""
+        self._forwarded.pop(request.forward_number, None)
+        self._held[request.number] = request
+        if not request.hold_until:
+            time_left = request.deadline - now
+            request.hold_until = now + min(self._settings.hold_max, time_left - self._settings.hold_reserve)
+        if request.timer_at != request.hold_until:
+            self._set_timer(request, request.hold_until)
 
-    def _forward(self, item: PendingRequest, now: float) -> None:
-        self._count += 1
-        item.state, item.attempt = RequestState.FORWARDED, self._count
-        self._forwarded[item.attempt] = item
-        self._doubts.add(item.key if item.incoming.is_write else None, now)
-        item.sent_to, item.sent_in = self._coordinator(), self._shared.epoch
-        left = int((item.deadline - now) * 1000)
-        self._set_due(item, item.deadline)
-        self._outbox.send(
-            item.sent_to,
-            Forward(
-                epoch=item.sent_in,
-                number=item.attempt,
-                key=item.key,
-                incoming=item.incoming,
-                left_ms=left,
-                min_index=item.min_index,
-            ),
-        )
+    def _resume_held(self, now: float) -> None:
+        if self._consensus.accepts_commands:
+            routable = list(self._held.values())
+        elif self._remote_coordinator():
+            routable = [request for request in self._held.values() if not self._was_refused(request)]
+        else:
+            routable = []
+        for request in routable:
+            self._route_write(request, now)
+        if self._held and self._consensus.lacks_quorum(now):
+            for request in list(self._held.values()):
+                self._give_up(request, "no_quorum")
 
-    def _doubt_lost_forwards(self, now: float) -> None:
-        current = self._coordinator(), self._shared.epoch
-        lost = [item for item in self._forwarded.values() if (item.sent_to, item.sent_in) != current]
-        for item in lost:
-            if item.incoming.is_write:
-                item.doubtful = True
-                self._hold(item, now)
-            else:
-                self._fail(item, "no_coordinator")
+    # Writes on the coordinator.
 
-    def _lose_proposals(self) -> None:
-        """Answer all proposed requests with an error, because we are no longer the coordinator."""
-        for item in self._to_propose:
-            if item.number in self._open:
-                self._give_up(item, "no_coordinator")
-        self._to_propose = []
-        self._decisions.has_queued_decision = False
-        for item in self._proposed.values():
-            if item.number in self._open:
-                self._fail(item, "unknown")
-        self._proposed = {}
-        self._own_start = 0
+    def _admit(self, request: PendingRequest, now: float) -> None:
+        """Queue a write for `propose`, unless it is forbidden or must wait."""
+        try:
+            is_admitted = self._admission.admit(request, now)
+        except RefusalError as refusal:
+            # For the broker it is like a malformed request: this copy is not in the log, and it sends no other.
+            self._reply(request, "bad_request", error_data("refused", refusal.rule, self._catalogue, **refusal.fields))
+            return
+        if is_admitted:
+            request.state = RequestState.PROPOSED
+            self._set_timer(request, request.deadline)
+            self._to_propose.append(request)
+        else:
+            self._hold(request, now)
 
-    def _propose_batch(self, items: list[PendingRequest], now: float) -> None:
+    def _admitted_writes(self) -> list[PendingRequest]:
+        return [*self._proposed.values(), *self._to_propose]
+
+    def _propose_batch(self, requests: list[PendingRequest], now: float) -> None:
+        first_index = self._log.last.index + 1
         commands: list[Command] = []
-        places: list[tuple[int, PendingRequest]] = []
-        first = self._log.last.index + 1
-        for item in items:
-            if item.number not in self._open:
+        requests_by_index: dict[int, PendingRequest] = {}
+        for request in requests:
+            if request.number not in self._pending:
                 continue
-            if item.key is None:
-                item.key = self._own_key(first, commands)
-            item.command = command_for(item.incoming, item.key, self._chat, self._log)
-            index = first + len(commands)
-            if item.command.kind in DECISION_KINDS:
-                self._decisions.proposed(index)
-            self._doubts.add(item.key, now)
-            places.append((index, item))
-            commands.append(item.command)
+            if request.key is None:
+                if not self._own_session_id:
+                    self._own_session_id = first_index + len(commands)
+                    commands.append(session_command(self._name))
+                request.key = self._next_own_key()
+            request.command = command_for(request.incoming, request.key, self._chat, self._log)
+            self._uncertain_writes.add(request.key, now)
+            requests_by_index[first_index + len(commands)] = request
+            commands.append(request.command)
         if commands:
-            self._shared.propose(now, commands)
-            self._proposed.update(places)
+            self._admission.on_proposed(first_index, commands)
+            self._consensus.propose(now, commands)
+            self._proposed.update(requests_by_index)
 
-    def _own_key(self, first: int, commands: list[Command]) -> RequestKey:
+    def _next_own_key(self) -> RequestKey:
         """Create a deduplication key for a write that arrived without one."""
-        if not self._own_start:
-            self._own_start = first + len(commands)
-            commands.append(Command("open", RequestKey(0, 0, 0), text=self._name))
-        self._own_n += 1
-        # The write is proposed only once, which a `floor` above `n` says.
-        return RequestKey(self._own_start, self._own_n, self._own_n + 1)
+        self._own_seq += 1
+        # The write is proposed only once, so the key counts it as answered already.
+        return RequestKey(self._own_session_id, self._own_seq, first_unanswered=self._own_seq + 1)
+
+    def _fail_proposals(self) -> None:
+        """Answer all admitted writes with an error, because we are no longer the coordinator."""
+        for request in self._to_propose:
+            if request.number in self._pending:
+                self._give_up(request, "no_coordinator")
+        self._to_propose = []
+        self._admission.on_queue_emptied()
+        for request in self._proposed.values():
+            if request.number in self._pending:
+                self._fail(request, "unknown")
+        self._proposed = {}
+        self._own_session_id = 0
+
+    # Forwarding.
+
+    def _remote_coordinator(self) -> str:
+        """Return the replica id of the coordinator that we follow, or an empty string if we follow none."""
+        return "" if self._consensus.is_coordinating else self._consensus.coordinator
+
+    def _was_refused(self, request: PendingRequest) -> bool:
+        """Whether the coordinator that we follow has refused this request in its present epoch."""
+        return request.refused_by == (self._remote_coordinator(), self._consensus.epoch)
+
+    def _forward(self, request: PendingRequest, now: float) -> None:
+        self._last_number += 1
+        request.state = RequestState.FORWARDED
+        request.forward_number = self._last_number
+        request.forwarded_to = self._remote_coordinator()
+        request.forwarded_in = self._consensus.epoch
+        self._forwarded[request.forward_number] = request
+        if request.incoming.is_write:
+            self._uncertain_writes.add(request.key, now)
+        self._set_timer(request, request.deadline)
+        forward = Forward(
+            epoch=request.forwarded_in,
+            number=request.forward_number,
+            key=request.key,
+            incoming=request.incoming,
+            left_ms=int((request.deadline - now) * 1000),
+            min_index=request.min_index,
+        )
+        self._outbox.send(request.forwarded_to, forward)
+
+    def _recover_lost_forwards(self, now: float) -> None:
+        """Stop waiting for replies from a former coordinator. It may have put a forwarded write into the log."""
+        coordinator = self._remote_coordinator()
+        epoch = self._consensus.epoch
+        for request in list(self._forwarded.values()):
+            if request.forwarded_to == coordinator and request.forwarded_in == epoch:
+                continue
+            if request.incoming.is_write:
+                request.may_be_in_log = True
+                self._hold(request, now)
+            else:
+                self._fail(request, "no_coordinator")
+
+    def _has_other_copy_in_flight(self, request: PendingRequest) -> bool:
+        """Whether we have proposed or forwarded another request with the same key."""
+        in_flight = (RequestState.PROPOSED, RequestState.FORWARDED)
+        return any(
+            other_request is not request and other_request.key == request.key and other_request.state in in_flight
+            for other_request in self._pending.values()
+        )
 
     # Reads.
 
-    def _read(self, item: PendingRequest, now: float) -> None:
-        item.state = RequestState.READING
-        self._reading[item.number] = item
-        if item.incoming.level == "session" and is_past_the_end(item.incoming.request, self._chat):
+    def _start_read(self, request: PendingRequest, now: float) -> None:
+        request.state = RequestState.READING
+        self._reading[request.number] = request
+        if request.incoming.level == "session" and is_past_the_end(request.incoming.request, self._chat):
             # Either we are behind, or the channel was created again. Only the coordinator knows which.
-            item.incoming = msgspec.structs.replace(item.incoming, level="linear")
-        if item.incoming.level == "linear" and not self._start_linear(item, now):
-            return
-        self._try_read(item)
-        if item.number in self._open:
-            self._set_due(item, min(now + self._settings.read_wait, item.deadline))
-
-    def _start_linear(self, item: PendingRequest, now: float) -> bool:
-        if not self._shared.is_established:
-            self._forward_read(item, now)
-            return False
-        item.min_index = max(item.min_index, self._shared.commit_index)
-        item.question = self._shared.start_read_index(now)
-        return True
-
-    def _try_read(self, item: PendingRequest) -> None:
-        if item.incoming.level != "local" and self._chat.applied < item.min_index:
-            return
-        if item.incoming.level == "linear":
-            if not self._shared.is_established:
-                self._give_up(item, "no_coordinator")
+            request.incoming = msgspec.structs.replace(request.incoming, level="linear")
+        if request.incoming.level == "linear":
+            if not self._consensus.is_established:
+                self._forward_read(request, now)
                 return
-            if not self._shared.is_read_confirmed(item.question):
-                return
-        data = answer_read(item.incoming, self._chat, self._log, self._indexer, self._catalogue)
-        self._finish(item, "ok", {**data, "index": self._chat.applied}, self._chat.applied)
+            # ReadIndex (Ongaro's thesis §6.4): wait for the present commit index, and for a majority that follows us.
+            request.min_index = max(request.min_index, self._consensus.commit_index)
+            request.read_seq = self._consensus.start_read_index(now)
+        self._try_read(request)
+        if request.number in self._pending:
+            self._set_timer(request, min(now + self._settings.read_wait, request.deadline))
 
-    def _forward_read(self, item: PendingRequest, now: float) -> None:
-        self._reading.pop(item.number, None)
-        if isinstance(item.origin, PeerOrigin) or not self._coordinator():
-            self._give_up(item, "no_quorum" if self._shared.lacks_quorum(now) else "no_coordinator")
+    def _try_read(self, request: PendingRequest) -> None:
+        """Answer a read if our state is recent enough for its level."""
+        if request.incoming.level != "local" and self._chat.applied < request.min_index:
+            return
+        if request.incoming.level == "linear":
+            if not self._consensus.is_established:
+                self._give_up(request, "no_coordinator")
+                return
+            if not self._consensus.is_read_confirmed(request.read_seq):
+                return
+        data = answer_read(request.incoming, self._chat, self._log, self._indexer, self._catalogue)
+        self._reply(request, "ok", {**data, "index": self._chat.applied}, self._chat.applied)
+
+    def _forward_read(self, request: PendingRequest, now: float) -> None:
+        self._reading.pop(request.number, None)
+        if isinstance(request.origin, PeerOrigin) or not self._remote_coordinator():
+            self._give_up(request, "no_quorum" if self._consensus.lacks_quorum(now) else "no_coordinator")
         else:
-            self._forward(item, now)
+            self._forward(request, now)
 
-    # Writes in doubt.
+    # Replies.
 
-    def _end_doubt(self, item: PendingRequest) -> None:
-        """Record that a refused write cannot be committed any more. Do nothing if another copy of it may still be
-        committed."""
-        moving = (RequestState.PROPOSED, RequestState.FORWARDED)
-        others = (o for o in self._open.values() if o is not item and o.key == item.key and o.state in moving)
-        if not item.doubtful and not any(others):
-            self._doubts.discard(item.key)
+    def _give_up(self, request: PendingRequest, code: str) -> None:
+        """Answer with a definite refusal, or with `unknown` if an earlier FORWARD may have succeeded."""
+        self._fail(request, "unknown" if request.may_be_in_log else code)
 
-    def _may_move_on(self, item: PendingRequest) -> bool:
-        """Whether there is a coordinator, possibly this server, that has not refused this request."""
-        if self._shared.accepts_commands:
-            return True
-        return item.refused_by != (self._coordinator(), self._shared.epoch)
-
-    # Output.
-
-    def _coordinator(self) -> str:
-        """Return the replica id of the coordinator that we follow, or an empty string if we follow none."""
-        return "" if self._shared.is_coordinating else self._shared.coordinator
-
-    def _give_up(self, item: PendingRequest, code: str) -> None:
-        self._fail(item, "unknown" if item.doubtful else code)
-
-    def _fail(self, item: PendingRequest, code: str) -> None:
+    def _fail(self, request: PendingRequest, code: str) -> None:
         """Answer a request with an error."""
-        if code in DEFINITE_REFUSALS and item.incoming.is_write and self._doubts.may_commit(item.key):
+        if code in DEFINITE_REFUSALS and request.incoming.is_write and self._uncertain_writes.may_commit(request.key):
             code = "unknown"  # another copy of the write may still be committed
-        shown = "unknown" if code == LOST_SESSION else code
-        self._finish(item, code, error_data(shown, shown, self._catalogue))
+        client_code = "unknown" if code == LOST_SESSION else code
+        self._reply(request, code, error_data(client_code, client_code, self._catalogue))
 
-    def _finish(self, item: PendingRequest, code: str, data: dict[str, Any] | bytes, index: int = 0) -> None:
-        """Answer a request with `data`. If `data` is bytes, it is a complete reply from the coordinator, and is sent
-        unchanged."""
-        self._forget(item)
+    def _reply(self, request: PendingRequest, code: str, data: dict[str, Any] | bytes, index: int = 0) -> None:
+        """Answer a request and forget it. If `data` is bytes, it is the coordinator's reply, and is sent unchanged."""
+        self._pending.pop(request.number, None)
+        if self._held or self._reading or self._forwarded:  # hot path: on a busy coordinator all three are empty
+            self._held.pop(request.number, None)
+            self._reading.pop(request.number, None)
+            self._forwarded.pop(request.forward_number, None)
         if code in FINAL_CODES:
-            self._doubts.discard(item.key)
+            self._uncertain_writes.discard(request.key)
         if isinstance(data, dict):
-            epoch = self._shared.epoch
+            epoch = self._consensus.epoch
             data |= {"server": self._name, "epoch": epoch.counter, "epoch_id": epoch.replica}
-        self._outbox.answer(item.origin, item.incoming, data, code, index)
-
-    def _forget(self, item: PendingRequest) -> None:
-        self._open.pop(item.number, None)
-        if self._held or self._reading or self._forwarded:
-            self._held.pop(item.number, None)
-            self._reading.pop(item.number, None)
-            self._forwarded.pop(item.attempt, None)
+        self._outbox.answer(request.origin, request.incoming, data, code, index)
 
 
-def _identify(item: PendingRequest) -> object:
-    """Return a value that is equal for all attempts of one write. An id alone is not enough: a client can send any
-    request with it."""
-    if item.incoming.id:
-        return item.incoming.id, item.incoming.request
-    return item.key[:2] if item.key else item.number
+def _is_safe_to_repeat(request: PendingRequest) -> bool:
+    """Whether another copy of a write cannot be applied twice: it has a key, or no earlier copy is in the log."""
+    return request.key is not None or not request.may_be_in_log

@@ -3,7 +3,7 @@
 Theory of operation. The log itself arrives as always, by APPEND, because it is the history of the chat. But a follower
 that is far behind does not apply it. It asks its coordinator for the tables (N1), and stores the pages beside its own
 tables. The last part names the entry after which the tables have this state. When that entry is on our disk and
-committed, and our log has the sender's chain hash there, one transaction puts the new tables in place (N4). Then the
+committed, and our log has the sender's running CRC there, one transaction puts the new tables in place (N4). Then the
 server starts again from its disk, and applies the rest of the log.
 
 A snapshot saves processor time, but adds to the bytes of the log. So the follower first lets entries pile up for a
@@ -36,11 +36,15 @@ PROBE_SECONDS = 0.5
 """A link is fast enough for a snapshot if it brings `snapshot_behind` entries in this time: about 25 Mbit/s."""
 PAGE_BYTES_MAX = 64 * 1024 * 1024
 """Maximum bytes of one page. A usual page is one part."""
-RESEND_INTERVAL_MIN, RESEND_INTERVAL_MAX = 0.25, 4.0
+RESEND_INTERVAL_MIN = 0.25
+RESEND_INTERVAL_MAX = 4.0
 """A request is repeated after twice the time that the previous part took, within these seconds."""
-PROGRESS_TIMEOUT, FORMER_COORDINATOR_TIMEOUT = 15.0, 1.0
-"""Seconds without progress after which we give up: while the sender is our coordinator, and after that."""
-RETRY_FIRST, RETRY_MAX = 1.0, 60.0
+PROGRESS_TIMEOUT = 15.0
+"""Seconds without progress after which we give up."""
+FORMER_COORDINATOR_TIMEOUT = 1.0
+"""The same if the sender is no longer our coordinator, because it may be down."""
+RETRY_FIRST = 1.0
+RETRY_MAX = 60.0
 """Seconds until another attempt; they double with each failure."""
 REPORT_SECONDS = 2.0
 """Minimum seconds between two events about progress."""
@@ -57,12 +61,15 @@ class Download:
         self.losses = 0
         """How often that part was lost."""
         self.checksum = 0
+        """The CRC-32 of all parts so far."""
         self.size = 0
         """Bytes so far."""
         self.page = bytearray()
         """The parts of a page that is not complete."""
         self.end: SnapshotEnd | None = None
+        """The description of the whole snapshot, once its last part has arrived."""
         self.log_length = 0
+        """The entries on our disk at the latest check. A complete snapshot waits for the log to catch up."""
         self.progress_at = self.reported_at = self.next_request_at = now
         self.resend_interval = RESEND_INTERVAL_MIN
 
@@ -103,22 +110,16 @@ class SnapshotReceiver:
     def begin_if_behind(self, now: float) -> None:
         """Ask the coordinator for a snapshot if that is cheaper than applying the log (N1)."""
         replica = self._replica
-        behind = replica.coordinator_commit_index - self._chat.applied
-        if (
-            behind < self._behind_min
-            or self._download
-            or now < self._retry_at
-            or self._chat.applied < self._rebuilds_to
-        ):
+        entries_behind = replica.coordinator_commit_index - self._chat.applied
+        if entries_behind < self._behind_min or entries_behind * APPLY_COST < replica.coordinator_commit_index:
             return
-        if (
-            replica.role is not Role.FOLLOWER
-            or not replica.coordinator
-            or behind * APPLY_COST < replica.coordinator_commit_index
-        ):
+        if self._download is not None or now < self._retry_at or self._chat.applied < self._rebuilds_to:
+            return
+        if replica.role is not Role.FOLLOWER or not replica.coordinator:
             return
         self.is_active = replica.awaits_snapshot = True
-        if not self._is_local and replica.commit_index - self._chat.applied < self._behind_min:
+        is_link_fast = self._is_local or replica.commit_index - self._chat.applied >= self._behind_min
+        if not is_link_fast:  # or not known to be: let entries pile up for a moment
             self._probe_until = min(self._probe_until, now + PROBE_SECONDS)
             return
         self._probe_until = inf
@@ -136,17 +137,22 @@ class SnapshotReceiver:
             return
         download.checksum = crc32(part.body, download.checksum)
         download.page += part.body
-        is_intact = download.checksum == part.checksum and len(download.page) <= PAGE_BYTES_MAX
-        rows = _decode_page(download.page) if is_intact and part.ends_page else ()
-        if not is_intact or rows is None:
+        if download.checksum != part.checksum or len(download.page) > PAGE_BYTES_MAX:
             self._give_up("damaged", now)
             return
         if part.ends_page:
-            self.write, download.end = SnapshotWrite(rows=rows), part.end
+            rows = _decode_page(download.page)
+            if rows is None:
+                self._give_up("damaged", now)
+                return
+            self.write = SnapshotWrite(rows=rows)
+            download.end = part.end
             download.page.clear()
-        download.number, download.losses = download.number + 1, 0
+        download.number += 1
+        download.losses = 0
         download.size += len(part.body)
-        download.resend_interval = min(max(2 * (now - download.progress_at), RESEND_INTERVAL_MIN), RESEND_INTERVAL_MAX)
+        part_seconds = now - download.progress_at
+        download.resend_interval = min(max(2 * part_seconds, RESEND_INTERVAL_MIN), RESEND_INTERVAL_MAX)
         download.progress_at = download.next_request_at = now
 
     def on_sent(self, message: SnapshotSent, now: float) -> None:
@@ -160,8 +166,9 @@ class SnapshotReceiver:
 
     def on_refused(self, message: SnapshotRefused, now: float) -> None:
         download = self._download
-        is_open = download is not None and download.end is None
-        if download and is_open and (message.sender, message.transfer) == (download.source, download.transfer):
+        if download is None or download.end is not None:
+            return
+        if (message.sender, message.transfer) == (download.source, download.transfer):
             self._give_up("refused", now)
 
     def deadline(self) -> float:
@@ -172,32 +179,47 @@ class SnapshotReceiver:
 
     def tick(self, now: float) -> None:
         """Ask for the next part, install a complete snapshot, or give up."""
-        download, replica = self._download, self._replica
-        if download is None and self.is_active and (now >= self._probe_until or replica.role is not Role.FOLLOWER):
-            self._fall_back_to_log(now)
-        if download is None or self._install_write_number or (self.write is not None and self.write.install):
+        download = self._download
+        is_follower = self._replica.role is Role.FOLLOWER
+        if download is None:
+            if self.is_active and (now >= self._probe_until or not is_follower):
+                self._fall_back_to_log(now)
             return
-        if download.end is not None and self._log.durable_index > download.log_length:
-            download.log_length, download.progress_at = self._log.durable_index, now
-        may_be_gone = download.end is None and download.source != replica.coordinator
-        if replica.role is not Role.FOLLOWER:
+        is_installing = self._install_write_number or (self.write is not None and self.write.install)
+        if is_installing:
+            return
+        if not is_follower:
             self._give_up("candidate", now)
-        elif (
-            download.end is not None
-            and min(self._log.durable_index, replica.commit_index) >= download.end.position.index
-        ):
-            self._install(download.end, now)
-        elif now > download.progress_at + (FORMER_COORDINATOR_TIMEOUT if may_be_gone else PROGRESS_TIMEOUT):
-            self._give_up("silence", now)
+        elif download.end is not None:
+            self._wait_for_log(download, download.end, now)
+        elif download.source == self._replica.coordinator:
+            self._continue_download(download, PROGRESS_TIMEOUT, now)
         else:
-            self._request_part_if_due(download, now)
-            if now >= download.reported_at + REPORT_SECONDS:
-                download.reported_at = now
-                self._report("progress", index=self._log.durable_index)
+            self._continue_download(download, FORMER_COORDINATOR_TIMEOUT, now)
+
+    def _wait_for_log(self, download: Download, end: SnapshotEnd, now: float) -> None:
+        """Install a complete snapshot once its entry is on our disk and committed. A growing log counts as progress."""
+        if self._log.durable_index > download.log_length:
+            download.log_length = self._log.durable_index
+            download.progress_at = now
+        if min(self._log.durable_index, self._replica.commit_index) >= end.position.index:
+            self._install(end, now)
+        else:
+            self._continue_download(download, PROGRESS_TIMEOUT, now)
+
+    def _continue_download(self, download: Download, timeout: float, now: float) -> None:
+        if now > download.progress_at + timeout:
+            self._give_up("silence", now)
+            return
+        self._request_part_if_due(download, now)
+        if now >= download.reported_at + REPORT_SECONDS:
+            download.reported_at = now
+            self._report("progress", index=self._log.durable_index)
 
     def take_pending_write(self, number: int, now: float) -> SnapshotWrite | None:
         """Return what disk write `number` must include. The next part can travel while that is written."""
-        write, self.write = self.write, None
+        write = self.write
+        self.write = None
         if write is not None and write.install:
             self._install_write_number = number
             self._outbox.set_persistent("is_copy", (1,))
@@ -240,23 +262,24 @@ class SnapshotReceiver:
     def _fall_back_to_log(self, now: float) -> None:
         self.is_active = self._replica.awaits_snapshot = False
         self._probe_until = inf
-        self._retry_at, self._retry_delay = now + self._retry_delay, min(2 * self._retry_delay, RETRY_MAX)
+        self._retry_at = now + self._retry_delay
+        self._retry_delay = min(2 * self._retry_delay, RETRY_MAX)
 
     def _report(self, step: str, *, index: int = 0, reason: str = "") -> None:
         assert self._download is not None
-        sender = self._download.source  # our log may not have the entry yet that made it a voter
-        name, source = self._identity.name, self._outbox.peer_names.get(sender) or self._log.name_of(sender)
-        self._outbox.report(
-            SnapshotChanged(
-                role="server",
-                name=name,
-                source=source,
-                step=step,
-                index=index,
-                bytes=self.received_bytes,
-                reason=reason,
-            )
+        sender = self._download.source
+        # Our log may not have the entry yet that made the sender a voter.
+        sender_name = self._outbox.peer_names.get(sender) or self._log.name_of(sender)
+        event = SnapshotChanged(
+            role="server",
+            name=self._identity.name,
+            source=sender_name,
+            step=step,
+            index=index,
+            bytes=self.received_bytes,
+            reason=reason,
         )
+        self._outbox.report(event)
 
 
 def _decode_page(page: bytearray) -> tuple[TableRows, ...] | None:
@@ -268,7 +291,10 @@ def _decode_page(page: bytearray) -> tuple[TableRows, ...] | None:
     for piece in pieces:
         if piece.table not in TABLES:
             return None
-        keys, values = map(len, TABLES[piece.table])
-        if set(map(len, piece.rows)) - {keys + values} or set(map(len, piece.deleted)) - {keys}:
+        key_columns, value_columns = TABLES[piece.table]
+        # A snapshot has many rows, and `map` measures them faster than a loop.
+        row_lengths = set(map(len, piece.rows))
+        key_lengths = set(map(len, piece.deleted))
+        if not row_lengths <= {len(key_columns) + len(value_columns)} or not key_lengths <= {len(key_columns)}:
             return None
     return pieces

@@ -52,11 +52,18 @@ class Transfer:
         """The `losses` of the latest request that was answered with that part."""
         self.last_request_at = 0.0
 
+    def can_reach(self, number: int) -> bool:
+        """Whether the part with this number has been made, or is the next one."""
+        is_complete = self.part.end is not None
+        return number <= self.part.number or (number == self.part.number + 1 and not is_complete)
+
     def advance(self) -> None:
         """Replace `part` with the next one."""
         self.losses = -1
         page = self._unsent_bytes or memoryview(self._next_page())
-        body, self._unsent_bytes = bytes(page[: self._part_bytes * 2]), page[self._part_bytes * 2 :]
+        body_max = 2 * self._part_bytes  # a usual page is a little over `_part_bytes`, and should be one part
+        body = bytes(page[:body_max])
+        self._unsent_bytes = page[body_max:]
         self.part = SnapshotPart(
             transfer=self.part.transfer,
             number=self.part.number + 1,
@@ -86,7 +93,9 @@ class Transfer:
     def _read_next_rows(self) -> list[bytes]:
         """Return the next rows of the tables, about `snapshot_part_bytes` of them. A row of the search index can be
         larger than that, so the first read takes one row, and each further one twice as many."""
-        pieces, size, limit = [], 0, 1
+        pieces = []
+        size = 0
+        limit = 1
         while self._unread_tables and size < self._part_bytes:
             cursor = self._unread_tables[0]
             rows = self._chat.tables.read_next(cursor, limit)
@@ -100,17 +109,14 @@ class Transfer:
 
 
 def _encode_changes(changes: Changes) -> list[bytes]:
-    return [
-        write_rows(
-            TableRows(
-                table,
-                [key + value for key, value in rows.items() if value is not None],
-                [key for key, value in rows.items() if value is None],
-            )
-        )
-        for table, rows in changes.items()
-        if rows
-    ]
+    """Return one encoded piece of a page for each table that has changed."""
+    pieces = []
+    for table, rows in changes.items():
+        if rows:
+            written_rows = [key + value for key, value in rows.items() if value is not None]
+            deleted_keys = [key for key, value in rows.items() if value is None]
+            pieces.append(write_rows(TableRows(table, written_rows, deleted_keys)))
+    return pieces
 
 
 class SnapshotSender:
@@ -129,7 +135,7 @@ class SnapshotSender:
             return
         if transfer is None or message.transfer > transfer.part.transfer:
             transfer = self._begin(message)
-        if transfer is None or message.number > transfer.part.number + (transfer.part.end is None):
+        if transfer is None or not transfer.can_reach(message.number):
             self._context.outbox.send(message.sender, SnapshotRefused(transfer=message.transfer))
             return
         transfer.last_request_at = now
@@ -141,16 +147,15 @@ class SnapshotSender:
             transfer.losses = message.losses
             self._context.outbox.send(message.sender, transfer.part)
         else:
-            sent = SnapshotSent(transfer=message.transfer, number=message.number, losses=transfer.losses)
-            self._context.outbox.send(message.sender, sent)
+            # The part may still be on its way. If this notice arrives first, the part was lost (N3).
+            notice = SnapshotSent(transfer=message.transfer, number=message.number, losses=transfer.losses)
+            self._context.outbox.send(message.sender, notice)
 
     def tick(self, now: float) -> None:
         """Forget the transfers whose receivers are silent or too slow."""
         for receiver, transfer in list(self._transfers.items()):
-            if (
-                now > transfer.last_request_at + TRANSFER_TIMEOUT
-                or sum(map(len, transfer.changes.values())) > CHANGES_MAX
-            ):
+            changed_rows = sum(len(rows) for rows in transfer.changes.values())
+            if now > transfer.last_request_at + TRANSFER_TIMEOUT or changed_rows > CHANGES_MAX:
                 self._transfers.pop(receiver).close()
 
     def _begin(self, message: SnapshotRequest) -> Transfer | None:

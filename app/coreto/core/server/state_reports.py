@@ -13,8 +13,10 @@ from coreto.wire.log import POSITION_ZERO, Command, Entry, Noop, PlaceCommand
 
 ENTRIES_MAX = 12
 """Number of entries at the end of the log that a report lists."""
-REPORTS_PER_SECOND, REPORT_BURST = 30.0, 100.0
-"""Limits for reports about the log. A busy server skips some states of its log, and reports the latest one later."""
+REPORTS_PER_SECOND = 30.0
+"""The rate of the token bucket for reports about the log. A busy server skips some states of its log."""
+REPORT_BURST = 100.0
+"""The size of that token bucket."""
 
 
 class StateReports:
@@ -33,7 +35,9 @@ class StateReports:
         self._reported_indexes = (-1, -1)
         """The durable index and the commit index in the previous report."""
         self._reported_timer: tuple[str, float, int, str] | None = None
-        self._tokens, self._refilled_at = REPORT_BURST, 0.0
+        """The kind and value of the timer, the rank and the address in the previous report."""
+        self._tokens = REPORT_BURST
+        self._refilled_at = 0.0
 
     def report(self, now: float) -> None:
         """Report what has changed since the previous call."""
@@ -41,7 +45,8 @@ class StateReports:
         log = self._log
         indexes = (log.durable_index, self._replica.commit_index)
         has_grown = log.last != self._last
-        if (not has_grown and indexes == self._reported_indexes) or not self._take_token(now):
+        has_changed = has_grown or indexes != self._reported_indexes
+        if not has_changed or not self._take_token(now):
             return
         self._reported_indexes = indexes
         self._outbox.report(
@@ -65,6 +70,7 @@ class StateReports:
         return True
 
     def _read_entries(self) -> tuple[LoggedEntry, ...]:
+        """Return the last entries of the log. Read only those that are new since the previous call."""
         log = self._log
         first = max(1, log.last.index - ENTRIES_MAX + 1)
         if self._last.index >= first and log.matches(self._last):
@@ -74,22 +80,23 @@ class StateReports:
         for index, entry in log.entries(first, log.last.index):
             epoch = log.position_at(index).epoch
             owner = log.name_of(epoch.replica)
-            self._entries.append(
-                LoggedEntry(epoch.counter, owner, entry.lamport, *_describe(entry), round(entry.time, 3))
-            )
+            kind, user, topic = _describe(entry)
+            time = round(entry.time, 3)
+            self._entries.append(LoggedEntry(epoch.counter, owner, entry.lamport, kind, user, topic, time))
         self._last = log.last
         return tuple(self._entries)
 
     def _report_timer(self, now: float) -> None:
-        timer, value = self._current_timer()
+        kind, value = self._current_timer()
         rank = self._election.rank
-        if (timer, value, rank, self.address) != self._reported_timer:
-            self._reported_timer = (timer, value, rank, self.address)
-            seconds = value if timer in ("", "heartbeat") else max(0.0, value - now)
-            host = self.address.removeprefix("tcp://").rpartition(":")[0] if self.address.startswith("tcp://") else ""
-            self._outbox.report(
-                TimerSet(role="server", name=self._name, timer=timer, seconds=seconds, rank=rank, host=host)
-            )
+        timer = (kind, value, rank, self.address)
+        if timer == self._reported_timer:
+            return
+        self._reported_timer = timer
+        is_deadline = kind not in ("", "heartbeat")
+        seconds = max(0.0, value - now) if is_deadline else value
+        host = _tcp_host(self.address)
+        self._outbox.report(TimerSet(role="server", name=self._name, timer=kind, seconds=seconds, rank=rank, host=host))
 
     def _current_timer(self) -> tuple[str, float]:
         """Return the kind of the timer, and its deadline. A `heartbeat` timer has a length instead, because every
@@ -103,18 +110,29 @@ class StateReports:
             return "pre_vote", election.deadline()
         if election.heard_coordinator:
             return "heartbeat", election.patience
-        return ("election", election.deadline()) if math.isfinite(election.deadline()) else ("", 0.0)
+        if math.isfinite(election.deadline()):
+            return "election", election.deadline()
+        return "", 0.0
+
+
+def _tcp_host(address: str) -> str:
+    """Return the host in a TCP address, or an empty string for another kind of address."""
+    if not address.startswith("tcp://"):
+        return ""
+    host, _colon, _port = address.removeprefix("tcp://").rpartition(":")
+    return host
 
 
 def _describe(entry: Entry) -> tuple[str, str, str]:
     """Return the kind, the user and the topic of an entry."""
     body = entry.body
     if isinstance(body, PlaceCommand):
-        # Whose direct messages somebody reads is private.
-        is_membership = body.joined is not None and not body.target.startswith("@")
-        return (
-            ("join" if body.joined else "leave", body.user, body.target) if is_membership else ("place", body.user, "")
-        )
+        if body.joined is None or body.target.startswith("@"):
+            return "place", body.user, ""  # whose direct messages somebody reads is private
+        kind = "join" if body.joined else "leave"
+        return kind, body.user, body.target
     if isinstance(body, Command):
         return body.kind, body.user, body.target
-    return "noop" if isinstance(body, Noop) else "config", "", ""
+    if isinstance(body, Noop):
+        return "noop", "", ""
+    return "config", "", ""

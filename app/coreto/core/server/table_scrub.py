@@ -11,8 +11,10 @@ STEP_ROWS = 1000
 """Maximum rows that one step verifies."""
 STEPS_AT_START = 20
 """Enough for a chat of about 10,000 messages. The small tables come first, so they are verified in a longer one too."""
-STEP_SECONDS, REST_SECONDS = 1.0, 10.0
-"""Seconds between two steps, and between two passes over all tables."""
+STEP_SECONDS = 1.0
+"""Seconds between two steps."""
+REST_SECONDS = 10.0
+"""Seconds between two passes over all tables."""
 STAGGER_SECONDS = 0.3
 """Seconds between the steps of s1 and those of s2, and so on. Threads that read SQLite at the same time hand the
 interpreter's lock back and forth at each row, which costs more than the reading."""
@@ -23,6 +25,7 @@ class TableScrub:
 
     def __init__(self, tables: Tables, server: str) -> None:
         self._stagger = sum(server.encode()) * STAGGER_SECONDS % STEP_SECONDS
+        """Seconds by which this server's steps come early. They follow from its name, so servers differ in them."""
         self._tables = tables
         self._cursors: list[TableCursor] = []
         """The tables that this pass has not finished."""
@@ -34,14 +37,16 @@ class TableScrub:
 
     def tick(self, now: float) -> None:
         """Take a step if one is due. This needs no deadline, because heartbeats wake a server often enough."""
-        if now < self._stepped_at:
+        if now < self._stepped_at:  # the first tick
             self._stepped_at = now - self._stagger
         if now >= self._stepped_at + (STEP_SECONDS if self._cursors else REST_SECONDS):
             self._stepped_at = now
             self._step()
 
     def _step(self) -> None:
-        cursors = self._cursors = self._cursors or [TableCursor(table) for table in CHECKED]
+        if not self._cursors:  # begin a new pass
+            self._cursors = [TableCursor(table) for table in CHECKED]
+        cursors = self._cursors
         remaining_rows = STEP_ROWS
         while cursors and remaining_rows:
             remaining_rows -= len(self._tables.read_next(cursors[0], remaining_rows))

@@ -37,19 +37,23 @@ class TeacherDecisions:
 
     def are_applied(self) -> bool:
         """Whether the tables have every decision that a new entry would follow."""
-        if self._inspected_for != self._consensus.noop_position:
-            self._inspected_for, self._last_decision_index = self._consensus.noop_position, self._find_last_unapplied()
+        if self._inspected_for != self._consensus.noop_position:  # we have become the coordinator since the last call
+            self._inspected_for = self._consensus.noop_position
+            self._last_decision_index = self._find_last_unapplied()
         return not self.has_queued_decision and self._chat.applied >= self._last_decision_index
 
-    def proposed(self, index: int) -> None:
+    def on_proposed(self, index: int) -> None:
         """Record that this coordinator has put a decision into the log."""
         self._last_decision_index = index
 
     def _find_last_unapplied(self) -> int:
-        first, last = self._chat.applied + 1, self._log.last.index
+        """Return the index of the last decision in the log that is not applied, or 0 if there is none."""
+        first = self._chat.applied + 1
+        last = self._log.last.index
         if last - first >= INSPECTED_MAX:
             return last
-        bodies = ((index, entry.body) for index, entry in self._log.entries(first, last))
-        return max(
-            (index for index, body in bodies if isinstance(body, Command) and body.kind in DECISION_KINDS), default=0
-        )
+        decision_index = 0
+        for index, entry in self._log.entries(first, last):
+            if isinstance(entry.body, Command) and entry.body.kind in DECISION_KINDS:
+                decision_index = index
+        return decision_index

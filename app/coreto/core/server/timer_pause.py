@@ -1,8 +1,9 @@
 """Lets a busy server skip the timers that need no exact time (hot-path.md).
 
-Theory of operation. Under load a server takes thousands of turns a second, and nearly all of them only pass entries on.
-After a run of such routine messages, its timers for elections, members, clocks and heartbeats run only once in `PAUSE_SECONDS`
-seconds. Any other input ends the pause at once. So a timer is at most `PAUSE_SECONDS` late, and only on a busy server.
+Theory of operation. Under load the loop of a server runs thousands of times a second, and nearly all iterations only
+pass entries on. After a series of such routine messages, the timers for elections, members, clocks and heartbeats run
+only once in `PAUSE_SECONDS`. Any other input ends the pause at once. So a timer is at most `PAUSE_SECONDS` late, and
+only on a busy server.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ PAUSE_SECONDS = 0.01
 
 
 class TimerPause:
-    """Decides in each turn whether the timers run."""
+    """Decides in each iteration whether the timers run."""
 
     def __init__(self, busy_after: int) -> None:
         """`busy_after`: see `Settings`."""
@@ -34,12 +35,15 @@ class TimerPause:
         self.is_on = self._routine_count > self._busy_after and now < self.until
 
     def end(self) -> None:
-        """Let the timers run in this turn."""
-        self.is_on, self.until, self._routine_count = False, -inf, 0
+        """Let the timers run in this iteration."""
+        self.is_on = False
+        self.until = -inf
+        self._routine_count = 0
 
     def skips(self, now: float) -> bool:
-        """Whether this turn skips the timers. Call this once in each turn, after handling the input."""
+        """Whether this iteration skips the timers. Call this once in each iteration, after handling the input."""
         if self.is_on and now < self.until:
             return True
-        self.is_on, self.until = False, now + PAUSE_SECONDS
+        self.is_on = False
+        self.until = now + PAUSE_SECONDS
         return False

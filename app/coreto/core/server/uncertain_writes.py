@@ -19,6 +19,7 @@ class UncertainWrites:
 
     def __init__(self) -> None:
         self._sent_at: OrderedDict[tuple[int, int], float] = OrderedDict()
+        """When each write was last proposed or forwarded, by session id and sequence number."""
         self._expired_at = float("-inf")
         """When old keys were last deleted."""
 
@@ -27,10 +28,14 @@ class UncertainWrites:
         if key is None:
             return
         self._sent_at[key.session_id, key.seq] = now
-        if now != self._expired_at:
-            self._expired_at = now
-            while next(iter(self._sent_at.values())) < now - EXPIRY_SECONDS:
-                self._sent_at.popitem(last=False)
+        if now != self._expired_at:  # hot path: once for all writes of an iteration
+            self._delete_expired(now)
+
+    def _delete_expired(self, now: float) -> None:
+        """Delete old keys from the front. The key that was just added ends the loop at the latest."""
+        self._expired_at = now
+        while next(iter(self._sent_at.values())) < now - EXPIRY_SECONDS:
+            self._sent_at.popitem(last=False)
 
     def discard(self, key: RequestKey | None) -> None:
         """Delete the key of a write whose log entry was applied or can no longer be committed."""

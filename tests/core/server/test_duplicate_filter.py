@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coreto.core.consensus.peer_memory import NUMBERS_MAX, SENDERS_MAX, DuplicateFilter
+from coreto.core.server.duplicate_filter import NUMBERS_MAX, SENDERS_MAX, DuplicateFilter
 
 
 def test_each_message_number_from_a_sender_is_accepted_once():

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.core.consensus.audit import HASH_INTERVAL, HASHES_MAX, NO_STATE_HASH, StateHashes
+from coreto.core.consensus.state_hashes import HASH_INTERVAL, HASHES_MAX, NO_STATE_HASH, StateHashes
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, make_batch
 from coreto.wire.peer import Append, AppendAccepted
@@ -14,7 +14,7 @@ AT, GOOD, BAD = HASH_INTERVAL, 7, 8
 
 
 @pytest.fixture
-def audit():
+def hashes():
     """Server `a` with the mark GOOD."""
     own = StateHashes()
     own.record(AT, GOOD)
@@ -25,65 +25,65 @@ def audit():
 
 
 def test_state_hash_is_recorded_after_every_thousand_entries():
-    audit = StateHashes()
-    audit.record(AT - 1, GOOD)
-    assert audit.latest == NO_STATE_HASH
-    audit.record(AT, GOOD)
-    assert audit.latest == (AT, GOOD)
+    hashes = StateHashes()
+    hashes.record(AT - 1, GOOD)
+    assert hashes.latest == NO_STATE_HASH
+    hashes.record(AT, GOOD)
+    assert hashes.latest == (AT, GOOD)
 
 
-def test_state_hash_is_agreed_on_when_a_majority_reports_it(audit):
-    audit.record_peer("r-b", (AT, GOOD))
-    audit.count("r-a", FIVE)
-    assert audit.agreed == NO_STATE_HASH, "two of five"
-    audit.record_peer("r-c", (AT, GOOD))
-    audit.count("r-a", FIVE)
-    assert audit.agreed == (AT, GOOD)
+def test_state_hash_is_agreed_on_when_a_majority_reports_it(hashes):
+    hashes.record_peer("r-b", (AT, GOOD))
+    hashes.update_agreed("r-a", FIVE)
+    assert hashes.agreed == NO_STATE_HASH, "two of five"
+    hashes.record_peer("r-c", (AT, GOOD))
+    hashes.update_agreed("r-a", FIVE)
+    assert hashes.agreed == (AT, GOOD)
 
 
-def test_state_hash_is_not_agreed_on_without_a_majority(audit):
+def test_state_hash_is_not_agreed_on_without_a_majority(hashes):
     for name, digest in (("b", GOOD), ("c", BAD), ("d", BAD)):
-        audit.record_peer(f"r-{name}", (AT, digest))
-    audit.count("r-a", FIVE)
-    assert audit.agreed == NO_STATE_HASH
-    assert not audit.contradicts(audit.agreed)
+        hashes.record_peer(f"r-{name}", (AT, digest))
+    hashes.update_agreed("r-a", FIVE)
+    assert hashes.agreed == NO_STATE_HASH
+    assert not hashes.contradicts(hashes.agreed)
 
 
-def test_half_of_the_voters_is_not_a_majority(audit):
-    audit.record_peer("r-b", (AT, GOOD))
-    audit.count("r-a", config_of("abcd"))
-    assert audit.agreed == NO_STATE_HASH
+def test_half_of_the_voters_is_not_a_majority(hashes):
+    hashes.record_peer("r-b", (AT, GOOD))
+    hashes.update_agreed("r-a", config_of("abcd"))
+    assert hashes.agreed == NO_STATE_HASH
 
 
-def test_state_hash_of_a_learner_does_not_count_towards_the_majority(audit):
-    audit.record_peer("r-x", (AT, GOOD))
-    audit.record_peer("r-y", (AT, GOOD))
-    audit.count("r-a", FIVE)
-    assert audit.agreed == NO_STATE_HASH
+def test_state_hash_of_a_learner_does_not_count_towards_the_majority(hashes):
+    hashes.record_peer("r-x", (AT, GOOD))
+    hashes.record_peer("r-y", (AT, GOOD))
+    hashes.update_agreed("r-a", FIVE)
+    assert hashes.agreed == NO_STATE_HASH
 
 
-def test_majority_can_agree_on_a_hash_that_differs_from_ours(audit):
+def test_majority_can_agree_on_a_hash_that_differs_from_ours(hashes):
     for name in "bcd":
-        audit.record_peer(f"r-{name}", (AT, BAD))
-    audit.count("r-a", FIVE)
-    assert audit.contradicts(audit.agreed)
+        hashes.record_peer(f"r-{name}", (AT, BAD))
+    hashes.update_agreed("r-a", FIVE)
+    assert hashes.contradicts(hashes.agreed)
 
 
-def test_agreed_state_hash_is_never_replaced_by_an_earlier_one(audit):
-    audit.record(2 * AT, GOOD)
+def test_agreed_state_hash_is_never_replaced_by_an_earlier_one(hashes):
+    hashes.record(2 * AT, GOOD)
     for index in (2 * AT, AT):
         for name in "bcd":
-            audit.record_peer(f"r-{name}", (index, GOOD))
-        audit.count("r-a", FIVE)
-    assert audit.agreed == (2 * AT, GOOD)
+            hashes.record_peer(f"r-{name}", (index, GOOD))
+        hashes.update_agreed("r-a", FIVE)
+    assert hashes.agreed == (2 * AT, GOOD)
 
 
-def test_state_hash_that_cannot_be_compared_does_not_count_as_different(audit):
-    assert not audit.contradicts((2 * AT, BAD))
+def test_state_hash_that_cannot_be_compared_does_not_count_as_different(hashes):
+    assert not hashes.contradicts((2 * AT, BAD))
     for place in range(2, HASHES_MAX + 2):
-        audit.record(place * AT, GOOD)
-    assert not audit.contradicts((AT, BAD))
-    assert audit.contradicts((2 * AT, BAD))
+        hashes.record(place * AT, GOOD)
+    assert not hashes.contradicts((AT, BAD))
+    assert hashes.contradicts((2 * AT, BAD))
 
 
 # In a server.

@@ -12,23 +12,23 @@ ROWS = [["r-a", "a"], ["r-b", "b"], ["r-c", "c"]]
 
 
 @pytest.fixture
-def genesis():
+def bootstrap():
     return ClusterBootstrap("a", "r-a", 3, "tcp://h:1")
 
 
-def test_new_server_repeats_its_request_until_it_has_the_set_of_founding_servers(genesis):
-    assert genesis.due_request(5.0) == RankRequest("a", "tcp://h:1", "r-a", 0, 3)
-    assert genesis.due_request(5.0) is None
-    assert genesis.deadline() == 5.0 + RETRY_INTERVAL
-    assert genesis.due_request(5.0 + RETRY_INTERVAL) is not None
+def test_new_server_repeats_its_request_until_it_has_the_set_of_founding_servers(bootstrap):
+    assert bootstrap.due_request(5.0) == RankRequest("a", "tcp://h:1", "r-a", 0, 3)
+    assert bootstrap.due_request(5.0) is None
+    assert bootstrap.deadline() == 5.0 + RETRY_INTERVAL
+    assert bootstrap.due_request(5.0 + RETRY_INTERVAL) is not None
 
 
-def test_only_the_first_set_of_founding_servers_is_accepted(genesis):
-    genesis.on_answer({"rank": 2, "genesis": ROWS})
-    genesis.on_answer({"rank": 9, "genesis": [["r-a", "a"], ["r-x", "x"]]})
-    assert genesis.config == Config((Voter("r-a", "a"), Voter("r-b", "b"), Voter("r-c", "c")))
-    assert genesis.rank == 2
-    assert genesis.due_request(99.0) is None
+def test_only_the_first_set_of_founding_servers_is_accepted(bootstrap):
+    bootstrap.on_answer({"rank": 2, "genesis": ROWS})
+    bootstrap.on_answer({"rank": 9, "genesis": [["r-a", "a"], ["r-x", "x"]]})
+    assert bootstrap.config == Config((Voter("r-a", "a"), Voter("r-b", "b"), Voter("r-c", "c")))
+    assert bootstrap.rank == 2
+    assert bootstrap.due_request(99.0) is None
 
 
 def test_all_members_compute_the_same_cluster_id():
@@ -40,24 +40,24 @@ def test_all_members_compute_the_same_cluster_id():
     assert len(ids) == 1
 
 
-def test_different_sets_of_founding_servers_have_different_cluster_ids(genesis):
-    genesis.on_answer({"genesis": ROWS})
+def test_different_sets_of_founding_servers_have_different_cluster_ids(bootstrap):
+    bootstrap.on_answer({"genesis": ROWS})
     other = ClusterBootstrap("a", "r-a", 2, "")
     other.on_answer({"genesis": ROWS[:2]})
-    assert genesis.cluster != other.cluster
+    assert bootstrap.cluster != other.cluster
 
 
-def test_server_missing_from_the_set_of_founding_servers_is_excluded_from_the_cluster(genesis):
-    genesis.on_answer({"genesis": ROWS[1:]})
-    assert genesis.is_excluded
-    assert genesis.config is None
-    assert genesis.due_request(99.0) is None
+def test_server_missing_from_the_set_of_founding_servers_is_excluded_from_the_cluster(bootstrap):
+    bootstrap.on_answer({"genesis": ROWS[1:]})
+    assert bootstrap.is_excluded
+    assert bootstrap.config is None
+    assert bootstrap.due_request(99.0) is None
 
 
 @pytest.mark.parametrize("data", [{}, {"genesis": 5}, {"genesis": None}, {"waiting": 2}])
-def test_answer_without_a_set_of_founding_servers_changes_nothing(genesis, data):
-    genesis.on_answer(data)
-    assert (genesis.config, genesis.is_excluded) == (None, False)
+def test_answer_without_a_set_of_founding_servers_changes_nothing(bootstrap, data):
+    bootstrap.on_answer(data)
+    assert (bootstrap.config, bootstrap.is_excluded) == (None, False)
 
 
 # Behind an external reference.

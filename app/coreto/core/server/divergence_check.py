@@ -1,0 +1,63 @@
+"""Halts a server whose tables differ from those of the majority (replication.md §10, N6).
+
+The same log must produce the same state on every server. A follower sends its latest state hash with each reply to an
+APPEND. The coordinator finds the hash of the majority (`StateHashes`), and sends that one with each APPEND.
+
+A server with a different hash has applied an entry wrongly, because of a bug or faulty memory. It halts without
+changing its files. If its state is an unverified snapshot, the mistake may be inherited. Then it does not halt, but
+rebuilds its tables from its log.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from coreto.core.chat.checksums import WrongTablesError
+from coreto.core.consensus.context import Context
+from coreto.core.consensus.replica import Replica
+from coreto.core.consensus.state_hashes import StateHashes
+from coreto.texts import Sentence
+from coreto.wire.peer import IndexedStateHash
+
+
+class DivergenceCheck:
+    """Compares the state hash of one server with the hash that the majority agrees on."""
+
+    def __init__(
+        self, context: Context, replica: Replica, halt: Callable[[Sentence], None], *, is_unverified: bool
+    ) -> None:
+        """`halt`: stops this server. `is_unverified`: see `StoredState`."""
+        self._me = context.identity.replica
+        self._log = context.log
+        self._outbox = context.outbox
+        self._replica = replica
+        self._halt = halt
+        self.hashes = StateHashes(is_unverified=is_unverified)
+
+    def compare(self) -> None:
+        """Give the replica the hashes for its next messages. On the coordinator, first find the agreed hash."""
+        hashes = self.hashes
+        self._replica.state_hash = hashes.latest
+        self._replica.is_unverified = hashes.is_unverified
+        coordinator_state = self._replica.coordinator_state
+        if coordinator_state is not None:
+            hashes.update_agreed(self._me, self._log.config)
+            coordinator_state.agreed_state_hash = hashes.agreed
+            coordinator_state.is_disputed = hashes.is_disputed
+        self.verify(hashes.agreed, is_disputed=hashes.is_disputed)
+
+    def verify(self, agreed: IndexedStateHash, *, is_disputed: bool) -> bool:
+        """Halt and return False if our state contradicts the agreed hash.
+
+        Raise `WrongTablesError` instead if our state is unverified, and either contradicts it or `is_disputed`.
+        """
+        differs = self.hashes.contradicts(agreed)
+        if self.hashes.is_unverified:
+            if self.hashes.confirm(agreed):
+                self._outbox.set_persistent("is_copy", (0,))
+            elif differs or is_disputed:
+                raise WrongTablesError("disputed")
+        elif differs:
+            index, _digest = agreed
+            self._halt(Sentence("state_differs", {"index": index}))
+        return not differs

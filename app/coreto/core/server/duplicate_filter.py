@@ -1,0 +1,47 @@
+"""Drops a request that the network has delivered twice (replication.md §7).
+
+If the first delivery was refused, the client knows that nothing was stored. So the second one must not be stored
+either. A client's own retries are another matter: the chat recognises those when it applies them.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+
+import msgspec
+
+NUMBERS_MAX = 4096
+"""Maximum request numbers that are remembered for each sender."""
+SENDERS_MAX = 256
+"""Maximum senders that are remembered."""
+
+
+class _SenderHistory(msgspec.Struct):
+    numbers: OrderedDict[int, None]
+    """The numbers of the latest requests, oldest first."""
+    highest_forgotten: int = 0
+    """Numbers up to this one are rejected, because we may have seen them."""
+
+
+class DuplicateFilter:
+    """Accepts each request from a broker or a peer only once. A request is identified by its sender and its number."""
+
+    def __init__(self) -> None:
+        self._senders: OrderedDict[str, _SenderHistory] = OrderedDict()
+        """The most recent sender comes last."""
+
+    def admits(self, sender: str, number: int) -> bool:
+        """Return whether this is the first delivery of a request."""
+        history = self._senders.get(sender)
+        if history is None:
+            history = self._senders[sender] = _SenderHistory(OrderedDict())
+            if len(self._senders) > SENDERS_MAX:
+                self._senders.popitem(last=False)
+        self._senders.move_to_end(sender)
+        if number <= history.highest_forgotten or number in history.numbers:
+            return False
+        history.numbers[number] = None
+        if len(history.numbers) > NUMBERS_MAX:
+            oldest, _ = history.numbers.popitem(last=False)
+            history.highest_forgotten = max(history.highest_forgotten, oldest)
+        return True

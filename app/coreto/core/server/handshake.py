@@ -1,0 +1,132 @@
+"""The HELLO handshake: a server that starts proves that its disk is not an old copy (replication.md §3, D6).
+
+Theory of operation. Each time a server starts, it sends every voter a HELLO with the state of its disk. The voter
+compares it with the state that it remembers (`PeerMemory`). If the voter remembers more than the disk has, the server
+that sent the HELLO halts. A server takes part in elections only after a majority of the voters has accepted its HELLO.
+
+A server may have missed a change of the voters, and too many of those that it knows may be down. So a majority of the
+voters in a more up-to-date log counts too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from math import inf
+
+import msgspec
+
+from coreto.core.consensus.context import Context
+from coreto.core.consensus.peer_memory import PeerMemory
+from coreto.core.server.peer_addresses import PeerAddresses
+from coreto.texts import Sentence
+from coreto.wire.log import POSITION_ZERO, Config, Epoch, is_majority
+from coreto.wire.peer import Hello, HelloReply
+
+HELLO_RETRY_INTERVAL = 1.0
+"""Seconds between HELLOs to a voter that does not answer, once a majority has accepted ours."""
+
+
+class HelloHandshake:
+    """Sends our HELLO to all voters and collects their replies. Also answers the HELLOs of other servers."""
+
+    def __init__(
+        self, context: Context, peer_memory: PeerMemory, addresses: PeerAddresses, nonce: int, promised: Epoch
+    ) -> None:
+        """`nonce`: a random number, chosen each time the server starts. `promised`: the epoch on our disk."""
+        self._me = context.identity.replica
+        self._log = context.log
+        self._outbox = context.outbox
+        self._settings = context.settings
+        self._peer_memory = peer_memory
+        self._addresses = addresses
+        self._hello = Hello(
+            promised=promised,
+            last=self._log.last.index,
+            nonce=nonce,
+            name=context.identity.name,
+            address=addresses.own_address,
+        )
+        self._accepted_by = {self._me}
+        self._best_log_end = POSITION_ZERO
+        """The end of the most up-to-date log in any reply."""
+        self._best_log_config: Config | None = None
+        """The voters in that log."""
+        self._next_hello_at = -inf
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether a majority of the voters has accepted our HELLO, in our log or in a more up-to-date one."""
+        if is_majority(self._accepted_by, self._log.config):
+            return True
+        newer_config = self._newer_config
+        return newer_config is not None and is_majority(self._accepted_by, newer_config)
+
+    @property
+    def _newer_config(self) -> Config | None:
+        """The voters in the most up-to-date log that we know of, or None if that log is our own."""
+        return self._best_log_config if self._best_log_end > self._log.last else None
+
+    def deadline(self) -> float:
+        return inf if self._log.voters <= self._accepted_by else self._next_hello_at
+
+    def tick(self, now: float, unresponsive_voters: Callable[[float], Collection[str]]) -> None:
+        """If a HELLO is due, send it to the voters that have not accepted it yet.
+
+        Also send it to the voters that do not answer our other messages, because they may not know our address.
+        """
+        if now < self._next_hello_at:
+            return
+        is_urgent = not self.is_complete and self._me in self._log.voters
+        self._next_hello_at = now + (self._settings.prepare_again if is_urgent else HELLO_RETRY_INTERVAL)
+        for peer in sorted({*self._missing_voters(), *unresponsive_voters(now)}):
+            self._outbox.send(peer, self._hello)
+
+    def change_address(self, address: str) -> None:
+        """Send HELLO with our new address to every voter."""
+        self._hello = msgspec.structs.replace(self._hello, address=address)
+        self._accepted_by = {self._me}
+        self._next_hello_at = -inf
+
+    def on_peer_restarted(self, peer: str) -> None:
+        """Send HELLO again, because the peer may have lost the earlier one."""
+        if peer != self._me:
+            self._accepted_by.discard(peer)
+        self._next_hello_at = -inf
+
+    def send_to_candidate(self, candidate: str) -> None:
+        """Send HELLO to a candidate whom we may not promise yet. Its reply shows whether the voters have changed."""
+        self._outbox.send(candidate, self._hello)
+
+    def on_hello(self, hello: Hello) -> None:
+        """Tell a peer whether we accept its disk. The reply also has the end of our log, our voters and our address."""
+        self._addresses.connect_sender(hello.sender, hello.name, hello.address)
+        reply = msgspec.structs.replace(
+            self._peer_memory.check_hello(hello),
+            last=self._log.last,
+            config=self._log.config,
+            address=self._addresses.own_address,
+        )
+        self._outbox.send(hello.sender, reply)
+
+    def on_reply(self, reply: HelloReply) -> Sentence | None:
+        """Handle a reply to our HELLO. If the peer remembers more than our disk has, return the reason to halt."""
+        self._addresses.record_advertised(reply.sender, reply.address)
+        if reply.nonce != self._hello.nonce:
+            return None  # it answers the HELLO of an earlier incarnation
+        if reply.last > self._best_log_end:
+            self._best_log_end = reply.last
+            self._best_log_config = reply.config
+        if reply.accepted:
+            self._accepted_by.add(reply.sender)
+            return None
+        # If the peer remembers no promise of ours, it only remembers a later incarnation of this server.
+        code = "older_copy" if reply.promised.counter else "older_life"
+        return Sentence(code, {"epoch": reply.promised.counter, "count": reply.match})
+
+    def _missing_voters(self) -> list[str]:
+        """Return the voters that have not accepted our HELLO."""
+        voters = self._log.config.voters
+        newer_config = self._newer_config
+        if newer_config is not None:
+            voters += newer_config.voters
+        return [voter.replica for voter in voters if voter.replica not in self._accepted_by]

@@ -1,0 +1,59 @@
+"""What a server remembers about a request until it has answered it."""
+
+from __future__ import annotations
+
+from enum import Enum
+
+import msgspec
+
+from coreto.core.consensus.outbox import Origin
+from coreto.wire.log import EPOCH_ZERO, Command, Epoch, RequestKey
+from coreto.wire.services import Incoming
+
+
+class RequestState(Enum):
+    """What a pending request waits for."""
+
+    HELD = "held"
+    """A write waits for a coordinator, or for its admission."""
+    PROPOSED = "proposed"
+    """A write waits until its log entry is applied."""
+    FORWARDED = "forwarded"
+    """The request waits for the coordinator's reply."""
+    READING = "reading"
+    """A read waits until our state is recent enough."""
+
+
+class PendingRequest(msgspec.Struct, eq=False):
+    """A request that has not been answered yet."""
+
+    number: int
+    origin: Origin
+    incoming: Incoming
+    key: RequestKey | None
+    """The deduplication key, or None if the request did not come through one of our brokers."""
+    deadline: float
+    """When the sender stops waiting for the reply."""
+    min_index: int
+    """The reply must reflect the log up to this index."""
+    state: RequestState = RequestState.HELD
+    command: Command | None = None
+    """The log entry of a write, once we have proposed it."""
+    forwarded_to: str = ""
+    forwarded_in: Epoch = EPOCH_ZERO
+    """The epoch in which the request was forwarded."""
+    forward_number: int = 0
+    """The number of the latest FORWARD of this request."""
+    refused_by: tuple[str, Epoch] | None = None
+    """The coordinator that refused the request, and the epoch. In this epoch, the request is not sent to this
+    coordinator again."""
+    hold_until: float = 0.0
+    """When to stop waiting for a coordinator, or 0 before the first wait."""
+    may_be_in_log: bool = False
+    """Whether a FORWARD of this write was not answered."""
+    timer_at: float = 0.0
+    """When the timer of the request expires."""
+    read_seq: int = 0
+    """For a linear read or a forbidden write: the number that `SharedLog.start_read_index` returned."""
+    read_epoch: Epoch = EPOCH_ZERO
+    """For a forbidden write: the epoch to which `read_seq` belongs."""

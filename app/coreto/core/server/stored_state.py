@@ -1,0 +1,41 @@
+"""What a server reads from its disk when it starts."""
+
+from __future__ import annotations
+
+import msgspec
+
+from coreto.core.consensus.outbox import ServerIdentity
+from coreto.core.interfaces import Value
+from coreto.wire.log import Config, Epoch
+
+
+class StoredState(msgspec.Struct, frozen=True):
+    """The persistent state of a server, apart from its log and its tables."""
+
+    identity: ServerIdentity
+    initial_config: Config
+    """The voters with which the cluster began."""
+    promised: Epoch
+    """The newest epoch that the server has promised."""
+    commit: int
+    """The entries up to this index are known to be committed."""
+    published: int
+    """The messages up to this index have been published."""
+    checkpoint: int
+    """The tables on disk have the state after the entry at this index."""
+    digest: int
+    """The state hash at `checkpoint`."""
+    rank: int
+    handover_delay: float = 0.0
+    """The waiting time before this server asks for a handover, in seconds, or 0 for the default."""
+    addresses: tuple[str, ...] = ()
+    """Replica id and address of each peer, alternating."""
+    peer_memory: tuple[tuple[str, Value], ...] = ()
+    """The rows of `PeerMemory`."""
+    stream: tuple[int, int] | None = None
+    """The number of the last message that the server has read from the stream, and the log index of the last entry in
+    that message. None if the log is not in a stream."""
+    is_unverified: bool = False
+    """Whether the tables come from a snapshot that the other servers have not confirmed yet (N6)."""
+    rebuilds_to: int = 0
+    """The checkpoint of tables that were discarded. Up to this index the server takes no snapshot."""

@@ -1,0 +1,108 @@
+"""Decides on the coordinator whether a write may enter the log (replication.md §7, "Moderation").
+
+A write is forbidden if a decision of the teacher rules it out, or if it uses a name that belongs to somebody else. A
+forbidden write leaves nothing in the log. So its refusal is a read of our state, and like a linear read it waits until
+that state is known to be current (J2).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+
+from coreto.core.chat.chat import Chat
+from coreto.core.chat.commands import command_for
+from coreto.core.chat.moderation import Moderation
+from coreto.core.chat.receiver_warning import warn_about_receiver
+from coreto.core.consensus.log import ReplicatedLog
+from coreto.core.interfaces import SharedLog
+from coreto.core.server.pending_request import PendingRequest
+from coreto.core.server.teacher_decisions import DECISION_KINDS, TeacherDecisions
+from coreto.wire.log import Command, RequestKey
+from coreto.wire.refusal import RefusalError
+from coreto.wire.services import TEACHER, DirectText, Moderate
+
+
+class WriteAdmission:
+    """Checks writes against the owners of names and the teacher's decisions."""
+
+    def __init__(
+        self,
+        consensus: SharedLog,
+        log: ReplicatedLog,
+        chat: Chat,
+        admitted_writes: Callable[[], Iterable[PendingRequest]],
+    ) -> None:
+        """`admitted_writes`: returns the writes that were admitted and have not been applied yet."""
+        self._consensus = consensus
+        self._log = log
+        self._chat = chat
+        self._admitted_writes = admitted_writes
+        self._moderation = Moderation(chat.tables)
+        self._decisions = TeacherDecisions(consensus, log, chat)
+
+    def admit(self, request: PendingRequest, now: float) -> bool:
+        """Return True if the write may be proposed, and False if it must wait. Raise `RefusalError` to refuse it."""
+        incoming = request.incoming
+        if isinstance(incoming.request, Moderate):
+            if incoming.source != TEACHER:
+                raise RefusalError("teacher_only")
+        elif not self._decisions.are_applied() or not self._check_rules(request, now):
+            return False
+        if incoming.service in DECISION_KINDS:
+            self._decisions.has_queued_decision = True
+        return True
+
+    def on_queue_emptied(self) -> None:
+        """Record that no admitted write waits to be proposed."""
+        self._decisions.has_queued_decision = False
+
+    def on_proposed(self, first_index: int, commands: Sequence[Command]) -> None:
+        """Record the decisions among these commands, which enter the log from `first_index` on."""
+        for index, command in enumerate(commands, first_index):
+            if command.kind in DECISION_KINDS:
+                self._decisions.on_proposed(index)
+
+    def _check_rules(self, request: PendingRequest, now: float) -> bool:
+        """Like `admit`, once all decisions are applied."""
+        incoming = request.incoming
+        try:
+            self._chat.owners.check(incoming)
+            if isinstance(incoming.request, DirectText) and incoming.request.warn:
+                warn_about_receiver(incoming.request, incoming.source, self._chat, self._log)
+            if self._moderation.has_decisions:
+                self._moderation.check(incoming, _write_id(request), now)
+        except RefusalError:
+            command = command_for(incoming, request.key or RequestKey(0, 0, 0), self._chat, self._log)
+            if self._chat.has_outcome(command):
+                return True  # the log answers a retry with the outcome of the earlier attempt
+            if self._may_refuse(request, now):
+                raise
+            return False
+        return True
+
+    def _may_refuse(self, request: PendingRequest, now: float) -> bool:
+        """Whether our state is current, as for a linear read. The first call in an epoch asks a majority.
+
+        Otherwise another coordinator may have opened the class, or an entry that we have not applied may be an earlier
+        attempt of this write.
+        """
+        if not self._consensus.is_established:
+            return False
+        if request.read_epoch != self._consensus.epoch:
+            request.read_epoch = self._consensus.epoch
+            request.min_index = self._log.last.index
+            request.read_seq = self._consensus.start_read_index(now)
+        if self._chat.applied < request.min_index or not self._consensus.is_read_confirmed(request.read_seq):
+            return False
+        write_id = _write_id(request)
+        return all(_write_id(admitted) != write_id for admitted in self._admitted_writes())
+
+
+def _write_id(request: PendingRequest) -> object:
+    """Return a value that is equal for all attempts of one write."""
+    if request.incoming.id:
+        # The id alone is not enough: a client can send any request with it.
+        return request.incoming.id, request.incoming.request
+    if request.key is not None:
+        return request.key.session_id, request.key.seq
+    return request.number
