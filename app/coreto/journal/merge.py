@@ -31,10 +31,10 @@ def merge(journals: Sequence[Sequence[Event]]) -> Sequence[Event]:
     if len(journals) == 1:
         return journals[0]
     ahead = _ahead_of_first(journals)
-    lives = [Counter(map(incarnation_of, events)) for events in journals]
+    event_counts = [Counter(map(incarnation_of, events)) for events in journals]
     richest = {
-        incarnation: max(range(len(journals)), key=lambda number: lives[number][incarnation])
-        for incarnation in set().union(*lives)
+        incarnation: max(range(len(journals)), key=lambda number: event_counts[number][incarnation])
+        for incarnation in set().union(*event_counts)
     }
     moved = (
         msgspec.structs.replace(event, time=event.time - ahead.get(number, 0.0))

@@ -15,7 +15,7 @@ from coreto.journal.wall_clock import wall_time
 
 SLEPT_FROM = 0.1
 """If the wall clock is this many seconds ahead of the monotonic clock, the computer has slept."""
-LIFE_BYTES = 3
+INCARNATION_ID_BYTES = 3
 """Random bytes in the id of a run."""
 
 
@@ -60,7 +60,7 @@ class Recorder:
         self._clock = clock
         self._lamport = lamport
         self._now = now or MachineTime().now
-        self._incarnation = incarnation or secrets.token_hex(LIFE_BYTES)
+        self._incarnation = incarnation or secrets.token_hex(INCARNATION_ID_BYTES)
         self._number = 0
 
     def note(self, event: Event) -> None:

@@ -92,9 +92,9 @@ class Checkers:
     def sent(self, source: Node, message: PeerMessage) -> None:
         if not isinstance(message, Append):
             return
-        life = (message.sender, message.incarnation)
-        if self._established.setdefault(message.epoch, life) != life:
-            self._fail("I1", f"epoch {message.epoch} is used by {life} and {self._established[message.epoch]}")
+        incarnation = (message.sender, message.incarnation)
+        if self._established.setdefault(message.epoch, incarnation) != incarnation:
+            self._fail("I1", f"epoch {message.epoch} is used by {incarnation} and {self._established[message.epoch]}")
         if message.epoch not in self._adopted:
             self._adopted.add(message.epoch)
             self.coordinators += 1

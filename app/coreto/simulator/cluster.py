@@ -576,7 +576,7 @@ class Cluster(ABC):
         """How many data folders each server name has had."""
         self._places: dict[str, Server] = {}
         """The server at each address."""
-        self._lives = self._addresses = 0
+        self._incarnation_count = self._addresses = 0
         self.watchers: list[Callable[[str, bool], None]] = []
         """Called with the name of each role that starts or ends, and whether it runs now."""
 
@@ -643,8 +643,8 @@ class Cluster(ABC):
 
     def random_for_incarnation(self) -> Random:
         """Return the random generator for the next server that starts."""
-        self._lives += 1
-        return self.world.stream(f"life {self._lives}")
+        self._incarnation_count += 1
+        return self.world.stream(f"life {self._incarnation_count}")
 
     def give_address(self, server: Server) -> None:
         """Give a server its address. If servers look up the addresses of their peers (`Profile.looks_up_peers`), each

@@ -292,7 +292,7 @@ class Churn:
         return not erased and not few and not any(server.disk.damaged for server in self._cluster.servers.values())
 
     def _add_server(self) -> bool:
-        if len(self._cluster.servers) >= self._cluster.born + ADDED_MAX:
+        if len(self._cluster.servers) >= self._cluster.initial_size + ADDED_MAX:
             return False
         self._cluster.add_server().start()
         return True

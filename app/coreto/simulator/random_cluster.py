@@ -44,7 +44,7 @@ class SeededCluster(Cluster):
         world = World(seed)
         drawn = profile or draw_profile(world.stream("profile"))
         super().__init__(world, msgspec.structs.replace(drawn, **dict.fromkeys(without, 0.0)), sink)
-        self.born = servers
+        self.initial_size = servers
         """Number of servers at the start."""
         self.subscribers: list[Subscriber] = []
         self.has_proxy = True

@@ -211,7 +211,7 @@ class _OnScreen(_Running):
         super().__init__(config)
         self._describe = describe
         self._monitor = monitor
-        self._life: ServerMessages | None = None
+        self._server_messages: ServerMessages | None = None
 
     def sink(self) -> Sink:
         return _say_notice
@@ -219,15 +219,19 @@ class _OnScreen(_Running):
     def started(self, role: Worker) -> None:
         say(self._describe(role))
         self._recorder = Recorder(role.name, self._everybody)
-        self._life = ServerMessages(role.name, self._ports(role.address)) if isinstance(role, ServerRole) else None
+        self._server_messages = (
+            ServerMessages(role.name, self._ports(role.address)) if isinstance(role, ServerRole) else None
+        )
 
     def _ports(self, address: str) -> list[int]:
         port = int(address.rpartition(":")[2])
         return [port, port + PEER_PORT_STEP] if self._key else [port]
 
     def report_changes(self, role: Worker) -> None:
-        if self._life is not None and isinstance(role, ServerRole):
-            for sentence in self._life.on_status(role.status, time.monotonic(), has_faults=not role.faults.is_empty):
+        if self._server_messages is not None and isinstance(role, ServerRole):
+            for sentence in self._server_messages.on_status(
+                role.status, time.monotonic(), has_faults=not role.faults.is_empty
+            ):
                 _say_with_time(sentence)
         for event in self._monitor.poll(time.monotonic()):
             self._recorder.note(event)

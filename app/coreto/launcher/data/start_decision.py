@@ -189,12 +189,12 @@ def decide_up(
 
 
 def decide_server(
-    contents: FolderContents, name: str, genesis: int
+    contents: FolderContents, name: str, cluster_size: int
 ) -> CreateCluster | ResumeServers | JoinCluster | RefuseStart:
-    """Decide what `coreto server --name NAME --genesis N` does; `genesis` is 0 without that flag."""
+    """Decide what `coreto server --name NAME --genesis N` does; `cluster_size` is 0 without that flag."""
     server = contents.single
     if server is None:
-        return CreateCluster() if genesis else JoinCluster()
+        return CreateCluster() if cluster_size else JoinCluster()
     if isinstance(server, StoreError):
         return RefuseStart(server.advising(Sentence("wipe_joined_server", {"folder": str(contents.path)})))
     if server.bootstrap_record.name != name:
@@ -207,7 +207,7 @@ def decide_server(
             )
         )
     founders = [voter.replica for voter in server.bootstrap_record.initial_config.voters]
-    if genesis and (len(founders) != genesis or server.bootstrap_record.replica not in founders):
+    if cluster_size and (len(founders) != cluster_size or server.bootstrap_record.replica not in founders):
         return RefuseStart(
             _(
                 "The folder {folder} has the data of another cluster, but --genesis starts a new one: leave out "

@@ -118,7 +118,7 @@ class JoinedServerHandle:
 
 class _ReportingServer(msgspec.Struct):
     server: JoinedServerHandle
-    life: str
+    incarnation: str
     connection: bytes
     last_report_at: float = 0.0
 
@@ -206,8 +206,8 @@ class JoinedServers(Worker):
             return
         contact.connection = connection
         contact.last_report_at = now
-        if report.number > self._last_report_numbers.get(report.life, -1):
-            self._last_report_numbers[report.life] = report.number
+        if report.number > self._last_report_numbers.get(report.incarnation, -1):
+            self._last_report_numbers[report.incarnation] = report.number
             if len(self._last_report_numbers) > INCARNATIONS_MAX:
                 self._last_report_numbers.popitem(last=False)
             for line in report.lines:
@@ -223,12 +223,12 @@ class JoinedServers(Worker):
         """Return what we know about the server that sent a report, or None if the report is refused."""
         known_contact = self._contacts.get(report.name)
         if known_contact is not None:
-            return known_contact if known_contact.life == report.life else None
+            return known_contact if known_contact.incarnation == report.incarnation else None
         if report.name in self._reserved_names or len(self._contacts) >= JOINED_MAX:
             return None
         prefix = report.name.encode() + b"\n"
         server = JoinedServerHandle(report.name, lambda command: self.send_command(prefix + command))
-        self._contacts[report.name] = new_contact = _ReportingServer(server, report.life, connection)
+        self._contacts[report.name] = new_contact = _ReportingServer(server, report.incarnation, connection)
         return new_contact
 
     def _on_line(self, server: JoinedServerHandle, line: bytes) -> None:

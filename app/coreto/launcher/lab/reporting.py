@@ -65,7 +65,7 @@ class EventBatch(msgspec.Struct, frozen=True):
     """The events of a server since its previous report."""
 
     name: str
-    life: str
+    incarnation: str = msgspec.field(name="life")
     """Identifies the program that runs the server."""
     number: int
     """Counts the reports of this run; a repeated report has the same number."""

@@ -43,10 +43,10 @@ def take_over(
         raise UnreachableError(
             _("No server answers at {host}: give --take-over the address of a machine whose server runs.", host=host)
         )
-    newcomer = _ask_members(context, live_servers, key)
+    discovery = _ask_members(context, live_servers, key)
     contents = read_contents(folder)
     identities = contents.identities
-    if any(identity.cluster != newcomer.cluster for identity in identities):
+    if any(identity.cluster != discovery.cluster for identity in identities):
         raise FolderError(
             _(
                 "The folder {folder} already contains a cluster and was left unchanged: choose another folder with "
@@ -54,11 +54,11 @@ def take_over(
                 folder=folder.path,
             )
         )
-    former_state = read_lab_state(folder.path, newcomer.cluster)
+    former_state = read_lab_state(folder.path, discovery.cluster)
     if former_state:
         own_claim = former_state.first
     else:
-        own_claim = FirstMachine(newcomer.cluster, "", base_port, CLIENT_RATE, "", (1, ""))
+        own_claim = FirstMachine(discovery.cluster, "", base_port, CLIENT_RATE, "", (1, ""))
     answers = ask_whom_they_follow(context, key, {server.name: server.address for server in live_servers})
     voters = directory.latest.servers if directory.latest else {}
     first_machine, teacher = _next_first_machine(Survey(answers, voters), own_claim, teacher, folder)
@@ -68,7 +68,7 @@ def take_over(
     has_joined = not identities or (former_state is not None and former_state.has_joined)
     write_lab_state(folder.path, LabState(first_machine, has_joined=has_joined, is_teachers=teacher is not None))
     if not identities:
-        _add_learner(folder, contents, newcomer, live_servers, set(directory.servers), base_port)
+        _add_learner(folder, contents, discovery, live_servers, set(directory.servers), base_port)
     return live_servers, teacher is not None
 
 
@@ -84,16 +84,16 @@ def _ask_members(context: Context, live_servers: list[ListedServer], key: Cluste
                 names=", ".join(server.name for server in live_servers),
             )
         )
-    newcomer = ClusterDiscovery(0.0)
+    discovery = ClusterDiscovery(0.0)
     try:
-        newcomer.on_members(ask_direct(context, coordinator.address, "members", key=key).data)
+        discovery.on_members(ask_direct(context, coordinator.address, "members", key=key).data)
     except ClientError:
         raise ExplainedError(
             _("{name} does not accept the code in --join: use the join code of this lab.", name=coordinator.name)
         ) from None
-    if newcomer.initial_config is None:
+    if discovery.initial_config is None:
         raise ExplainedError(str(Sentence("other_version")))
-    return newcomer
+    return discovery
 
 
 def _next_first_machine(
@@ -111,15 +111,15 @@ def _next_first_machine(
 def _add_learner(
     folder: DataFolder,
     contents: FolderContents,
-    newcomer: ClusterDiscovery,
+    discovery: ClusterDiscovery,
     live_servers: list[ListedServer],
     used_names: set[str],
     base_port: int,
 ) -> None:
     """Create a server with a name and a rank that no other has, not even one of the lost machine. A server that was
     wiped in this folder returns under its name instead, and so regains its vote (replication.md M5)."""
-    assert newcomer.initial_config is not None
-    used_names |= {voter.name for voter in newcomer.initial_config.voters} | contents.unusable.keys()
+    assert discovery.initial_config is not None
+    used_names |= {voter.name for voter in discovery.initial_config.voters} | contents.unusable.keys()
     used_ranks = {server.rank for server in live_servers}
     wiped_names = set(contents.blank) - {server.name for server in live_servers}
     wiped_ranks = [int(name[1:]) for name in wiped_names if name[1:].isdigit()]  # the server of rank 2 is `s2`
@@ -128,5 +128,5 @@ def _add_learner(
     rank = next(rank for rank in candidate_ranks if ports.is_free("0.0.0.0", base_port + ports.FIRST_SERVER + rank))
     with opened(folder.server(f"s{rank}")) as store:
         store.store_bootstrap_record(
-            BootstrapRecord(f"s{rank}", secrets.token_hex(16), newcomer.cluster, newcomer.initial_config, rank)
+            BootstrapRecord(f"s{rank}", secrets.token_hex(16), discovery.cluster, discovery.initial_config, rank)
         )
