@@ -39,9 +39,9 @@ def test_quorum_of_the_former_voters_does_not_count_for_the_new_ones():
     b, coordinator_state = establishing()
     later = b.time.now + 2 * TIMEOUT
     coordinator_state.on_append_accepted(ack("a", 0), later)
-    assert coordinator_state.has_quorum(later)
+    assert coordinator_state.check_quorum.has_quorum(later)
     change_voters(b, "abcd")
-    assert not coordinator_state.has_quorum(later)
+    assert not coordinator_state.check_quorum.has_quorum(later)
 
 
 def test_new_voters_hold_nothing_until_they_answer():
@@ -54,7 +54,7 @@ def test_new_voters_hold_nothing_until_they_answer():
 def test_only_voter_is_its_own_quorum():
     a = Server("a", "a", rank=1)
     a.wait(3.0)
-    assert a.node.replica.coordinator_state.has_quorum(a.time.now + 2 * TIMEOUT)
+    assert a.node.replica.coordinator_state.check_quorum.has_quorum(a.time.now + 2 * TIMEOUT)
 
 
 def test_only_new_entries_on_a_voter_are_progress_for_a_noop():
@@ -74,7 +74,7 @@ def test_only_new_entries_on_a_voter_are_progress_for_a_noop():
 def test_slow_voters_count_for_longer_after_a_late_answer():
     b, coordinator_state = establishing()
     b.node.replica._context.timeouts.on_late_reply(b.time.now, b.time.now)
-    assert coordinator_state.recently_active(b.time.now + 1.5 * TIMEOUT) == {replica("a"), replica("c")}
+    assert coordinator_state.check_quorum.recently_active(b.time.now + 1.5 * TIMEOUT) == {replica("a"), replica("c")}
 
 
 def test_follower_is_sent_the_entries_right_after_those_that_it_acknowledged():

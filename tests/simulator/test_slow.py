@@ -70,7 +70,7 @@ def test_failover_after_three_outages_is_as_quick_as_in_a_new_cluster(outage):
             server.resume()
         world.run_until(world.now + 4)
     followers = [server.node for server in servers if server.node.replica.role is Role.FOLLOWER]
-    assert max(node.election.patience for node in followers) < 2
+    assert max(node.election.failure_detector.election_timeout for node in followers) < 2
     next(server for server in servers if server.node not in followers).pause()
     world.run_until(world.now + 2.2)
     assert Role.COORDINATOR in [node.replica.role for node in followers]

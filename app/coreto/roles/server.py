@@ -240,7 +240,7 @@ class ServerRole(Role):
         node.roles = self._addresses.roles
         if self.expects_higher:
             self.expects_higher = False  # a later incarnation, as after a repair, begins alone
-            node.election.expect_higher(time.monotonic())
+            node.election.readiness.expect_higher_rank(time.monotonic())
         node.start(time.monotonic())
         serving = Serving(node, sockets, store, self.disk, self._recorder, self._halt, self._open_stream(node))
         if self._follow_command is not None:

@@ -14,17 +14,19 @@ import msgspec
 from coreto.core.broker.dispatch import Dispatch
 from coreto.core.chat.chat import Chat, Outcome
 from coreto.core.client.inbox import Inbox
-from coreto.core.consensus import candidacy, election, membership, replica, replication
+from coreto.core.consensus import candidacy, check_quorum, election, membership, replica
 from coreto.core.consensus.candidacy import Candidacy
+from coreto.core.consensus.check_quorum import CheckQuorum
 from coreto.core.consensus.election import Election
-from coreto.core.consensus.handover import HandoverSource, HandoverTarget
+from coreto.core.consensus.handover import Handover, HandoverSource, HandoverTarget
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.consensus.membership import Membership
 from coreto.core.consensus.outbox import Outbox
 from coreto.core.consensus.peer_memory import PeerDiskState, PeerMemory
+from coreto.core.consensus.pre_vote_round import RoundState
 from coreto.core.consensus.repair import Repair
 from coreto.core.consensus.replica import Replica, Role
-from coreto.core.consensus.replication import CoordinatorState
+from coreto.core.consensus.replication import CoordinatorState, reached_by_majority
 from coreto.core.consensus.state_hashes import StateHashes
 from coreto.core.server import publisher
 from coreto.core.server.node import Node
@@ -150,18 +152,18 @@ def _compare_lengths(original: Any, memory: PeerMemory, hello: Hello, remembered
 # Elections and epochs.
 
 replace("epoch without id", replica, "Epoch", lambda counter, _replica: Epoch(counter, ""))
-replace("P3 best log", Candidacy, "_largest", lambda self: self._own())
+replace("P3 best log", Candidacy, "_most_up_to_date", lambda self: self._own_promise())
 # Use the candidate's own configuration to count the promises.
 replace("P3 config of the best log", Candidacy, "_config_of", lambda self, promise: self._log.config)
 
 
-@instead("compare by length only", Candidacy, "_largest")
+@instead("compare by length only", Candidacy, "_most_up_to_date")
 def _longest_log(_original: Any, candidate: Any) -> Promise:
-    found: list[Promise] = [candidate._own(), *candidate._promises.values()]
-    return max(found, key=lambda promise: promise.last.index)
+    promises: list[Promise] = [candidate._own_promise(), *candidate._promises.values()]
+    return max(promises, key=lambda promise: promise.last.index)
 
 
-for _module in (candidacy, replication):
+for _module in (candidacy, check_quorum):
     replace(
         "majority of who seems alive", _module, "is_majority", lambda members, config: bool(members and config.voters)
     )
@@ -170,9 +172,9 @@ for _module in (candidacy, replication):
 @instead("E2 pre-vote", Election, "_end_round")
 def _run_without_asking(_original: Any, election: Election, now: float) -> None:
     """Become a candidate after every bully round, even if other servers hear from a coordinator."""
-    election._calling = False
+    election._round.state = RoundState.ENDED
     election.wants_candidacy = True
-    election._next_call = now + election._draw_patience(now)
+    election.failure_detector.restart_timer(now)
 
 
 # Yield to a server of higher rank for as long as that server answers.
@@ -187,7 +189,7 @@ def _timers_by_wall_clock(original: Any, replica: Replica, now: float) -> None:
 
 
 # Ask for a handover as soon as the coordinator has a lower rank.
-replace("H1 stable", HandoverTarget, "wants", lambda self, now: True)
+replace("H1 stable", HandoverTarget, "take_due_request", lambda self, now: True)
 
 
 @instead("H1 higher rank", Replica, "_outranks_coordinator")
@@ -196,11 +198,11 @@ def _ask_whatever_the_rank(_original: Any, replica: Replica) -> bool:
 
 
 # During a handover, accept no commands until the other server has taken over, however long that takes.
-replace("H2 yield", HandoverSource, "tick", lambda self, now: None)
+replace("H2 yield", HandoverSource, "cancel_if_overdue", lambda self, now: "")
 # Do not store on disk how long a log must keep up before a handover.
-replace("H4 on disk", Replica, "_remember_stable", lambda self: None)
+replace("H4 on disk", Handover, "_persist_delay", lambda self: None)
 # Do not increase the required time after a failed handover.
-replace("H4 for askers in vain", HandoverTarget, "failed", lambda self: None)
+replace("H4 for askers in vain", HandoverTarget, "on_candidacy_failed", lambda self: None)
 
 
 # The log and its commit index.
@@ -218,16 +220,16 @@ def _accept_old_epochs(original: Any, replica: Replica, message: Any, now: float
 def _truncate_always(_original: Any, log: ReplicatedLog, batch: Batch, _commit: int) -> int:
     if batch.first <= log.last.index:
         log.truncate(batch.first, 0)
-    log.append_batch(log.part(batch, batch.first))
+    log.append_from(batch, batch.first)
     return batch.last
 
 
 @instead("A4 compare epochs", replica, "adopt_batch")
 def _skip_by_index(_original: Any, log: ReplicatedLog, batch: Batch, _commit: int) -> int:
     """Treat two entries as equal if they have the same index."""
-    at = max(batch.first, log.last.index + 1)
-    if at <= batch.last:
-        log.append_batch(log.part(batch, at))
+    first_new = max(batch.first, log.last.index + 1)
+    if first_new <= batch.last:
+        log.append_from(batch, first_new)
     return batch.last
 
 
@@ -235,10 +237,8 @@ replace("A4 compare epochs", ReplicatedLog, "matches", lambda self, position: po
 
 
 @instead("C1", CoordinatorState, "advance_commit_index")
-def _count_old_epochs(_original: Any, coordinator_state: CoordinatorState) -> None:
-    holds = coordinator_state.match_indexes() | {coordinator_state._me: coordinator_state._log.durable_index}
-    marks = sorted(holds.get(voter.replica, 0) for voter in coordinator_state._log.config.voters)
-    coordinator_state.commit_index = max(coordinator_state.commit_index, marks[(len(marks) - 1) // 2])
+def _count_old_epochs(_original: Any, state: CoordinatorState) -> None:
+    state.commit_index = max(state.commit_index, reached_by_majority(_stored_indexes(state)))
 
 
 replace("C1", CoordinatorState, "is_established", property(lambda self: True))
@@ -252,44 +252,44 @@ replace(
 
 
 @instead("C1 a majority, not all", CoordinatorState, "advance_commit_index")
-def _wait_for_all(_original: Any, coordinator_state: CoordinatorState) -> None:
-    holds = coordinator_state.match_indexes() | {coordinator_state._me: coordinator_state._log.durable_index}
-    _commit_up_to(coordinator_state, min(holds.get(voter.replica, 0) for voter in coordinator_state._log.config.voters))
+def _wait_for_all(_original: Any, state: CoordinatorState) -> None:
+    _commit_up_to(state, min(_stored_indexes(state)))
 
 
 @instead("M1 learners are not counted", CoordinatorState, "advance_commit_index")
-def _count_learners(_original: Any, coordinator_state: CoordinatorState) -> None:
-    marks = sorted([*coordinator_state.match_indexes().values(), coordinator_state._log.durable_index], reverse=True)
-    _commit_up_to(coordinator_state, marks[len(coordinator_state._log.config.voters) // 2])
+def _count_learners(_original: Any, state: CoordinatorState) -> None:
+    highest_first = sorted([*state.match_indexes().values(), state._log.durable_index], reverse=True)
+    _commit_up_to(state, highest_first[len(state._log.config.voters) // 2])
 
 
 @instead("C1 a majority of all voters", Replica, "tick")
 @instead("C1 a majority of all voters", Replica, "persisted")
-def _count_those_who_answer(original: Any, replica: Replica, now: float) -> None:
+def _count_only_active_peers(original: Any, replica: Replica, now: float) -> None:
     original(replica, now)
-    if (coordinator_state := replica.coordinator_state) is not None:
-        marks = sorted(
-            [
-                *map(coordinator_state.match_index, coordinator_state.recently_active(now)),
-                coordinator_state._log.durable_index,
-            ]
-        )
-        _commit_up_to(coordinator_state, marks[(len(marks) - 1) // 2])
-        replica._follow_coordinator_state(now)
+    state = replica.coordinator_state
+    if state is not None:
+        match_indexes = [state.match_index(peer) for peer in state.check_quorum.recently_active(now)]
+        _commit_up_to(state, reached_by_majority([*match_indexes, state._log.durable_index]))
+        replica._update_commit_and_role(now)
 
 
-replace("C1 a majority of all voters", CoordinatorState, "has_quorum", lambda self, now: True)
+replace("C1 a majority of all voters", CheckQuorum, "has_quorum", lambda self, now: True)
 
 
-def _commit_up_to(coordinator_state: CoordinatorState, held: int) -> None:
-    if held >= coordinator_state.noop_index and held > coordinator_state.commit_index:
-        coordinator_state.commit_index = held
+def _stored_indexes(state: CoordinatorState) -> list[int]:
+    """Return the last index on the disk of each voter."""
+    return [state._last_index_on_disk(voter) for voter in state._log.voters]
+
+
+def _commit_up_to(state: CoordinatorState, index: int) -> None:
+    if index >= state.noop_index:
+        state.commit_index = max(state.commit_index, index)
 
 
 # Remain the coordinator without replies from a majority.
-replace("C3 check-quorum", CoordinatorState, "has_quorum", lambda self, now: True)
+replace("C3 check-quorum", CheckQuorum, "has_quorum", lambda self, now: True)
 # Answer a linearizable read from the local state, without asking a majority.
-replace("linear reads by ReadIndex", CoordinatorState, "quorum_acked_seq", property(lambda self: 1 << 60))
+replace("linear reads by ReadIndex", Replica, "is_read_confirmed", lambda self, read_seq: self.is_coordinating)
 # Ignore differences between the states of servers.
 replace("states are compared", StateHashes, "contradicts", lambda self, mark: False)
 
@@ -375,9 +375,8 @@ def _accept_what_is_meant_for_others(original: Any, node: Node, message: Any, no
 
 def _may_change_before_the_noop(members: Membership) -> bool:
     """Change the voters before the noop is committed: the error in Ongaro's thesis of 2014."""
-    return (
-        members._replica.coordinator_state is not None
-        and not members._log.config_after(members._replica.commit_index)[0]
+    return members._replica.coordinator_state is not None and not members._log.has_config_after(
+        members._replica.commit_index
     )
 
 

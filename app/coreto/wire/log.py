@@ -1,8 +1,8 @@
 """The contents of the log: epochs, entries, commands, configurations, and batches of entries.
 
 A batch contains consecutive entries of one epoch in encoded form. These bytes are sent and stored unchanged. `chain` is
-the chain hash of the last entry: h(i) = H(h(i-1), bytes(i)), with CRC-32 as H. This hash does not depend on where
-batches begin and end (replication.md §2).
+the *chain hash* of the batch's last entry: the running CRC-32 of all entries from the start of the log up to that one.
+It does not depend on where batches begin and end, so equal logs have equal hashes (replication.md §2).
 """
 
 from __future__ import annotations
@@ -26,7 +26,10 @@ Decision = Literal[
 
 
 class Epoch(NamedTuple):
-    """The epoch of one coordinator. Epochs are ordered by counter, then by replica id."""
+    """The term of office of one coordinator (Raft's term, Paxos's ballot).
+
+    Epochs are ordered by counter, then by the replica id of the candidate, so no two candidates have the same one.
+    """
 
     counter: int
     replica: str
@@ -195,7 +198,9 @@ class Batch(msgspec.Struct, frozen=True, array_like=True):
     count: int
     epoch: Epoch
     body: bytes
+    """The encoded entries, one after another."""
     chain: int
+    """The chain hash of the last entry."""
 
     @property
     def last(self) -> int:
@@ -213,22 +218,27 @@ class Batch(msgspec.Struct, frozen=True, array_like=True):
 
     def entries(self) -> list[Entry]:
         """Decode and return the entries. Raise `msgspec.DecodeError` if the bytes are damaged."""
-        return _decoder.decode(_ARRAY_HEADER + self.count.to_bytes(4, "big") + self.body)
+        return _decoder.decode(self._as_array())
 
     def encoded_entries(self) -> list[msgspec.Raw]:
         """Return the bytes of each entry. Encoding a decoded entry of an earlier version would give other bytes,
         because it has fewer fields."""
-        return _splitter.decode(_ARRAY_HEADER + self.count.to_bytes(4, "big") + self.body)
+        return _raw_decoder.decode(self._as_array())
 
     def checksum(self) -> int:
         """Return the CRC-32 over everything in this batch."""
         return zlib.crc32(_encoder.encode(self))
 
+    def _as_array(self) -> bytes:
+        """Return the entries as one MessagePack array."""
+        return _ARRAY_HEADER + self.count.to_bytes(4, "big") + self.body
+
 
 _ARRAY_HEADER = b"\xdd"
+"""Begins a MessagePack array whose length follows in four bytes."""
 _encoder = msgspec.msgpack.Encoder()
 _decoder = msgspec.msgpack.Decoder(list[Entry])
-_splitter = msgspec.msgpack.Decoder(list[msgspec.Raw])
+_raw_decoder = msgspec.msgpack.Decoder(list[msgspec.Raw])
 
 
 def make_batch(first: int, epoch: Epoch, entries: Sequence[Entry], chain_before: int) -> Batch:
@@ -244,9 +254,9 @@ def slice_batch(batch: Batch, first: int, last: int, chain_before: int) -> Batch
     """
     if first == batch.first and last == batch.last:
         return batch
-    part = batch.encoded_entries()[first - batch.first : last - batch.first + 1]
-    body = b"".join(part)
-    return Batch(first, len(part), batch.epoch, body, zlib.crc32(body, chain_before))
+    encoded_entries = batch.encoded_entries()[first - batch.first : last - batch.first + 1]
+    body = b"".join(encoded_entries)
+    return Batch(first, len(encoded_entries), batch.epoch, body, zlib.crc32(body, chain_before))
 
 
 def chain_at(batch: Batch, index: int, chain_before: int) -> int:
@@ -254,7 +264,8 @@ def chain_at(batch: Batch, index: int, chain_before: int) -> int:
 
     `chain_before` is the chain hash of the entry before the batch.
     """
-    return zlib.crc32(b"".join(batch.encoded_entries()[: index - batch.first + 1]), chain_before)
+    encoded_entries = batch.encoded_entries()[: index - batch.first + 1]
+    return zlib.crc32(b"".join(encoded_entries), chain_before)
 
 
 def is_intact(batch: Batch, chain_before: int) -> bool:
@@ -263,14 +274,15 @@ def is_intact(batch: Batch, chain_before: int) -> bool:
 
 
 def is_majority(members: set[str], config: Config) -> bool:
-    """Whether `members` contains more than half of the voters: 2·|S ∩ C| > |C| (replication.md §2)."""
-    return 2 * len([voter for voter in config.voters if voter.replica in members]) > len(config.voters)
+    """Whether the replica ids in `members` include more than half of the voters (replication.md §2)."""
+    voters_present = [voter for voter in config.voters if voter.replica in members]
+    return 2 * len(voters_present) > len(config.voters)
 
 
 def may_hold_config(batch: Batch) -> bool:
     """Whether `batch` might contain a `Config`. The batch is not decoded."""
-    return _CONFIG_HEAD in batch.body
+    return _CONFIG_PREFIX in batch.body
 
 
-_CONFIG_HEAD = _encoder.encode(Config(()))[:2]
+_CONFIG_PREFIX = _encoder.encode(Config(()))[:2]
 """The first two bytes of an encoded `Config`."""

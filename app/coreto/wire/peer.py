@@ -1,6 +1,8 @@
 """Messages between Coreto's servers (replication.md §4).
 
-The header of a message (`PeerMessage`) is filled in when the message is sent.
+The header of a message (`PeerMessage`) is filled in when the message is sent. On the wire, in journals and in scripts a
+message is known by its `tag`, and a field by its `name` if it has one. These never change, because servers of different
+releases must understand each other.
 """
 
 from __future__ import annotations
@@ -24,8 +26,11 @@ class PeerMessage(msgspec.Struct, frozen=True, kw_only=True):
     receiver: str = ""
     """Replica id of the receiver; empty if the message is for any replica."""
     incarnation: int = 0
+    """Counts the starts of the sender."""
     clock: int = 0
+    """The sender's Lamport value."""
     timestamp: float = 0.0
+    """The sender's application clock, in Unix seconds."""
 
 
 class Hello(PeerMessage, frozen=True, kw_only=True, tag="hello"):
@@ -34,6 +39,7 @@ class Hello(PeerMessage, frozen=True, kw_only=True, tag="hello"):
 
     promised: Epoch
     last: int
+    """The index of the last entry on the sender's disk."""
     nonce: int
     """A random number, which is new each time the server starts."""
     name: str = ""
@@ -42,8 +48,8 @@ class Hello(PeerMessage, frozen=True, kw_only=True, tag="hello"):
 
 
 class HelloReply(PeerMessage, frozen=True, kw_only=True, tag="hello_answer"):
-    """The reply to HELLO: the latest state of the receiver's disk that the sender remembers. `known` is false if the
-    disk is now in an older state."""
+    """The reply to `Hello`: the latest state of the receiver's disk that the sender remembers. `accepted` is false if
+    the disk is now in an older state."""
 
     nonce: int = msgspec.field(name="life")
     """The nonce of the answered HELLO."""
@@ -70,7 +76,7 @@ class Join(PeerMessage, frozen=True, kw_only=True, tag="join"):
 
 
 class JoinRedirect(PeerMessage, frozen=True, kw_only=True, tag="join_elsewhere"):
-    """A follower's reply to JOIN: the coordinator that the new server should ask."""
+    """A follower's reply to `Join`: the coordinator that the new server should ask."""
 
     replica: str
     name: str
@@ -78,7 +84,7 @@ class JoinRedirect(PeerMessage, frozen=True, kw_only=True, tag="join_elsewhere")
 
 
 class JoinRefused(PeerMessage, frozen=True, kw_only=True, tag="join_refused"):
-    """The coordinator's reply to a JOIN that it refuses; `rule` gives the reason."""
+    """The coordinator's reply to a `Join` that it refuses; `rule` gives the reason."""
 
     rule: str
 
@@ -88,35 +94,39 @@ class Leave(PeerMessage, frozen=True, kw_only=True, tag="leave"):
 
 
 class PreVote(PeerMessage, frozen=True, kw_only=True, tag="call"):
-    """Sent by a voter to ask another voter for its rank, and whether it hears from a coordinator (replication.md
-    §6.1)."""
+    """Sent by a voter that suspects the coordinator: asks for the receiver's rank, and whether its coordinator is
+    alive. This is Raft's pre-vote, and ELECTION in the bully algorithm (replication.md §6.1)."""
 
     round: int
     rank: int
     max_epoch_counter: int = msgspec.field(name="counter_seen")
+    """The greatest epoch counter that the sender has seen."""
 
 
 class PreVoteReply(PeerMessage, frozen=True, kw_only=True, tag="call_answer"):
-    """The reply to CALL: the rank of the sender, and whether the sender hears from a coordinator."""
+    """The reply to `PreVote`, and OK in the bully algorithm. It grants the pre-vote unless `coordinator_is_alive`."""
 
     round: int
     rank: int
     eligible: bool
+    """Whether the sender could become the coordinator."""
     coordinator_is_alive: bool = msgspec.field(name="live_coordinator")
     max_epoch_counter: int = msgspec.field(name="counter_seen")
+    """The greatest epoch counter that the sender has seen."""
     election: str = "OK"
 
 
 class Prepare(PeerMessage, frozen=True, kw_only=True, tag="prepare"):
-    """Sent by a candidate to ask a voter to promise `epoch` (replication.md §6.2)."""
+    """Sent by a candidate to ask a voter to promise `epoch` (Paxos phase 1; replication.md §6.2)."""
 
     epoch: Epoch
     commit: int
     handover: bool = False
+    """Whether the coordinator is handing over to the sender. Then voters promise although it is alive."""
 
 
 class Promise(PeerMessage, frozen=True, kw_only=True, tag="promise"):
-    """The reply to PREPARE: the sender promises `epoch`, and reports the end of its log. `config` is the sender's
+    """The reply to `Prepare`: the sender promises `epoch`, and reports the end of its log. `config` is the sender's
     latest configuration, included if the candidate might not have it."""
 
     epoch: Epoch
@@ -127,7 +137,7 @@ class Promise(PeerMessage, frozen=True, kw_only=True, tag="promise"):
 
 
 class StaleEpoch(PeerMessage, frozen=True, kw_only=True, tag="refuse"):
-    """The reply to a message with an old epoch: the sender has already promised a newer epoch."""
+    """The reply to a message with an old epoch (Paxos's NACK): the sender has already promised a newer epoch."""
 
     promised: Epoch
 
@@ -141,7 +151,7 @@ class Fetch(PeerMessage, frozen=True, kw_only=True, tag="fetch"):
 
 
 class Entries(PeerMessage, frozen=True, kw_only=True, tag="entries"):
-    """The reply to FETCH: a range of the log. `prev` is the position of the entry before the range."""
+    """The reply to `Fetch`: a range of the log. `prev` is the position of the entry before the range."""
 
     epoch: Epoch
     prev: Position
@@ -156,43 +166,45 @@ class RepairRequest(PeerMessage, frozen=True, kw_only=True, tag="mend_ask"):
 
 
 class RepairReply(PeerMessage, frozen=True, kw_only=True, tag="mend_give"):
-    """The reply to MEND_ASK: the entries, and the sender's commit index."""
+    """The reply to `RepairRequest`: the entries, and the sender's commit index."""
 
     batches: tuple[Batch, ...]
     commit: int
 
 
 class Append(PeerMessage, frozen=True, kw_only=True, tag="append"):
-    """The entries after `prev`, and the coordinator's commit index. Without entries, this message is a heartbeat
-    (replication.md §6.3)."""
+    """The entries after `prev`, and the coordinator's commit index (Raft's AppendEntries; replication.md §6.3). Without
+    entries, this message is a heartbeat."""
 
     epoch: Epoch
     prev: Position
     batches: tuple[Batch, ...]
     commit: int
     published: int
+    """The coordinator has published the chat messages up to this log index."""
     seq: int = msgspec.field(name="nonce")
+    """Numbers the APPENDs of one epoch. The reply repeats it."""
     rank: int = 0
     state_hash: IndexedStateHash = msgspec.field(default=(0, 0), name="mark")
-    """The latest mark (log index and state hash) that a majority of the servers agrees on."""
+    """The latest state hash that a majority of the servers agrees on."""
     is_disputed: bool = False
-    """Whether voters have different hashes at a later mark, and no majority decides between them."""
+    """Whether voters have different hashes at a later index, and no majority decides between them."""
 
 
 class AppendAccepted(PeerMessage, frozen=True, kw_only=True, tag="ack"):
-    """The reply to APPEND: the sender has stored the coordinator's log up to entry `match`."""
+    """The reply to `Append`: the sender has stored the coordinator's log up to entry `match`."""
 
     epoch: Epoch
     match: int
     seq: int = msgspec.field(name="nonce")
     state_hash: IndexedStateHash = msgspec.field(default=(0, 0), name="mark")
-    """The sender's latest mark."""
+    """The sender's latest state hash."""
     is_unverified: bool = msgspec.field(default=False, name="is_copy")
     """Whether the sender's state comes from a snapshot that the other servers have not confirmed yet."""
 
 
 class AppendRejected(PeerMessage, frozen=True, kw_only=True, tag="mismatch"):
-    """The reply to APPEND if the sender's entry at `prev` is missing or has a different epoch. The two logs might agree
+    """The reply to `Append` if the sender's entry at `prev` is missing or has a different epoch. The two logs might agree
     up to `hint`."""
 
     epoch: Epoch
@@ -210,7 +222,7 @@ class SnapshotRequest(PeerMessage, frozen=True, kw_only=True, tag="snapshot_ask"
 
 
 class SnapshotSent(PeerMessage, frozen=True, kw_only=True, tag="snapshot_sent"):
-    """The reply to a repeated SNAPSHOT_ASK. It travels behind the part, so if it arrives first, the part was lost."""
+    """The reply to a repeated `SnapshotRequest`. It travels behind the part, so if it arrives first, the part was lost."""
 
     transfer: TransferId
     number: int
@@ -218,7 +230,7 @@ class SnapshotSent(PeerMessage, frozen=True, kw_only=True, tag="snapshot_sent"):
 
 
 class SnapshotPart(PeerMessage, frozen=True, kw_only=True, tag="snapshot_part"):
-    """The reply to SNAPSHOT_ASK: a page of rows, or some of its bytes."""
+    """The reply to `SnapshotRequest`: a page of rows, or some of its bytes."""
 
     transfer: TransferId
     number: int
@@ -231,7 +243,7 @@ class SnapshotPart(PeerMessage, frozen=True, kw_only=True, tag="snapshot_part"):
 
 
 class SnapshotRefused(PeerMessage, frozen=True, kw_only=True, tag="snapshot_refused"):
-    """The reply to SNAPSHOT_ASK if the sender has forgotten this transfer, or has no room for another."""
+    """The reply to `SnapshotRequest` if the sender has forgotten this transfer, or has no room for another."""
 
     transfer: TransferId
 
@@ -262,7 +274,7 @@ class Forward(PeerMessage, frozen=True, kw_only=True, tag="forward"):
 
 
 class ForwardReply(PeerMessage, frozen=True, kw_only=True, tag="result"):
-    """The reply to FORWARD: the outcome (`code`), and the reply for the client."""
+    """The reply to `Forward`: the outcome (`code`), and the reply for the client."""
 
     number: int
     code: str
@@ -279,7 +291,7 @@ class ClockRequest(PeerMessage, frozen=True, kw_only=True, tag="clock_ask"):
 
 
 class ClockReply(PeerMessage, frozen=True, kw_only=True, tag="clock_tell"):
-    """The reply to CLOCK_ASK: the sender's application clock in Unix seconds."""
+    """The reply to `ClockRequest`: the sender's application clock in Unix seconds."""
 
     epoch: Epoch
     round: int
@@ -332,5 +344,7 @@ AnyPeerMessage = (
 
 _codec: TaggedCodec[AnyPeerMessage] = TaggedCodec(AnyPeerMessage)
 
-write_peer, read_peer = _codec.write, _codec.read
-"""`write_peer` encodes a message between servers. `read_peer` parses one, or returns None if that fails."""
+write_peer = _codec.write
+"""Encodes a message between servers."""
+read_peer = _codec.read
+"""Parses a message between servers, or returns None if that fails."""

@@ -6,7 +6,7 @@ Sources: Garcia-Molina 1982, Raft thesis §9.6, Omni-Paxos §2.
 import msgspec
 import pytest
 
-from coreto.core.consensus.election import HIGHER_RANK_WAIT
+from coreto.core.consensus.readiness import HIGHER_RANK_WAIT
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import COUNTER_AHEAD_MAX, DEFAULTS
 from coreto.wire.log import POSITION_ZERO, Epoch
@@ -81,7 +81,7 @@ def test_election_round_with_missing_answers_ends_at_its_time_limit(b):
 @pytest.mark.parametrize("from_c", [[], [{"rank": 0, "eligible": False}]], ids=["silent", "without a rank"])
 def test_server_waits_for_an_expected_higher_rank_but_not_for_ever(b, from_c):
     """E8."""
-    b.node.election.expect_higher(b.time.now)
+    b.node.election.readiness.expect_higher_rank(b.time.now)
     b.hear(answer("a"), *(answer("c", **fields) for fields in from_c))
     b.wait(HIGHER_RANK_WAIT - 0.1)
     assert b.said(Prepare) == []
@@ -90,13 +90,13 @@ def test_server_waits_for_an_expected_higher_rank_but_not_for_ever(b, from_c):
 
 
 def test_server_does_not_wait_for_an_expected_server_that_cannot_coordinate(b):
-    b.node.election.expect_higher(b.time.now)
+    b.node.election.readiness.expect_higher_rank(b.time.now)
     b.hear(answer("a"), answer("c", rank=3, eligible=False))
     assert b.plays(Role.CANDIDATE)
 
 
 def test_second_election_does_not_wait_for_the_expected_server(b):
-    b.node.election.expect_higher(b.time.now)
+    b.node.election.readiness.expect_higher_rank(b.time.now)
     b.hear(heartbeat())
     b.node.on_disconnected("r-c", b.time.now)
     b.turn()

@@ -22,123 +22,123 @@ VOTERS = ("a", "b", "c")
 STABLE = DEFAULTS.stable
 
 
-# The asker alone.
+# The target alone.
 
 
 @pytest.fixture
-def asker():
+def target():
     """Its log has kept up since second 0."""
     made = HandoverTarget(DEFAULTS, 0.0)
-    made.heard(0.0, equal=True)
+    made.on_append(0.0, is_caught_up=True)
     return made
 
 
-def test_server_of_higher_rank_requests_a_handover_after_its_log_has_kept_up_long_enough(asker):
-    assert not asker.wants(STABLE - 0.1)
-    assert asker.wants(STABLE)
+def test_server_of_higher_rank_requests_a_handover_after_its_log_has_kept_up_long_enough(target):
+    assert not target.take_due_request(STABLE - 0.1)
+    assert target.take_due_request(STABLE)
 
 
-def test_handover_request_is_repeated_after_a_wait(asker):
-    assert asker.wants(STABLE)
-    assert not asker.wants(STABLE + REQUEST_INTERVAL / 2)
-    assert asker.wants(STABLE + REQUEST_INTERVAL)
+def test_handover_request_is_repeated_after_a_wait(target):
+    assert target.take_due_request(STABLE)
+    assert not target.take_due_request(STABLE + REQUEST_INTERVAL / 2)
+    assert target.take_due_request(STABLE + REQUEST_INTERVAL)
 
 
-def test_falling_behind_restarts_the_wait_before_a_handover(asker):
-    asker.heard(5.0, equal=False)
-    asker.heard(6.0, equal=True)
-    assert not asker.wants(STABLE + 5.0)
-    assert asker.wants(STABLE + 6.0)
+def test_falling_behind_restarts_the_wait_before_a_handover(target):
+    target.on_append(5.0, is_caught_up=False)
+    target.on_append(6.0, is_caught_up=True)
+    assert not target.take_due_request(STABLE + 5.0)
+    assert target.take_due_request(STABLE + 6.0)
 
 
-def test_change_of_coordinator_restarts_the_wait_before_a_handover(asker):
-    asker.follow()
-    assert not asker.wants(STABLE)
-    assert asker.deadline() == float("inf")
+def test_change_of_coordinator_restarts_the_wait_before_a_handover(target):
+    target.on_new_coordinator()
+    assert not target.take_due_request(STABLE)
+    assert target.deadline() == float("inf")
 
 
 def test_server_with_preemption_turned_off_does_not_request_a_handover():
-    asker = HandoverTarget(Settings(preempt=False), 0.0)
-    asker.heard(0.0, equal=True)
-    assert not asker.wants(1000.0)
-    assert asker.deadline() == float("inf")
+    target = HandoverTarget(Settings(preempt=False), 0.0)
+    target.on_append(0.0, is_caught_up=True)
+    assert not target.take_due_request(1000.0)
+    assert target.deadline() == float("inf")
 
 
-def test_each_short_tenure_doubles_the_wait_before_a_handover_up_to_a_limit(asker):
+def test_each_short_time_as_coordinator_doubles_the_wait_before_a_handover_up_to_a_limit(target):
     """H4."""
-    required = [asker.stable]
+    required = [target.delay]
     for _ in range(6):
-        asker.established(0.0)
-        required.append(asker.stable)
+        target.on_elected(0.0)
+        required.append(target.delay)
     assert required[:3] == [STABLE, 2 * STABLE, 4 * STABLE]
     assert required[-1] == DELAY_MAX
 
 
-def test_long_tenure_resets_the_wait_before_a_handover_only_once(asker):
-    asker.established(0.0)
-    assert not asker.has_lasted(DELAY_RESET_AFTER - 0.1)
-    assert asker.has_lasted(DELAY_RESET_AFTER)
-    assert asker.stable == STABLE
-    assert not asker.has_lasted(DELAY_RESET_AFTER + 1.0)
+def test_long_time_as_coordinator_resets_the_wait_before_a_handover_only_once(target):
+    target.on_elected(0.0)
+    assert not target.reset_delay_if_due(DELAY_RESET_AFTER - 0.1)
+    assert target.reset_delay_if_due(DELAY_RESET_AFTER)
+    assert target.delay == STABLE
+    assert not target.reset_delay_if_due(DELAY_RESET_AFTER + 1.0)
 
 
-def test_failed_handover_doubles_the_wait_before_the_next_handover(asker):
-    asker.failed()
-    assert asker.stable == 2 * STABLE
+def test_failed_handover_doubles_the_wait_before_the_next_handover(target):
+    target.on_candidacy_failed()
+    assert target.delay == 2 * STABLE
 
 
 def test_stored_wait_before_a_handover_is_used_after_a_restart():
-    assert HandoverTarget(DEFAULTS, 80.0).stable == 80.0
-    assert HandoverTarget(DEFAULTS, 0.0).stable == STABLE
+    assert HandoverTarget(DEFAULTS, 80.0).delay == 80.0
+    assert HandoverTarget(DEFAULTS, 0.0).delay == STABLE
 
 
 # The coordinator alone.
 
 
 @pytest.fixture
-def giver():
+def source():
     """It has coordinated since second 0, long enough at second 100."""
     return HandoverSource(DEFAULTS, 0.0)
 
 
-def test_coordinator_refuses_a_handover_right_after_its_election(giver):
+def test_coordinator_refuses_a_handover_right_after_its_election(source):
     """H2."""
-    giver.start_if_allowed("r-c", 0, DEFAULTS.min_tenure - 0.1)
-    assert giver.successor == ""
-    giver.start_if_allowed("r-c", 0, DEFAULTS.min_tenure)
-    assert giver.successor == "r-c"
+    source.start_if_allowed("r-c", 0, DEFAULTS.min_tenure - 0.1)
+    assert source.successor == ""
+    source.start_if_allowed("r-c", 0, DEFAULTS.min_tenure)
+    assert source.successor == "r-c"
 
 
-def test_handover_to_a_server_that_lacks_many_entries_is_refused(giver):
-    giver.start_if_allowed("r-c", LAG_MAX + 1, 100.0)
-    assert giver.successor == ""
-    giver.start_if_allowed("r-c", LAG_MAX, 100.0)
-    assert giver.successor == "r-c"
+def test_handover_to_a_server_that_lacks_many_entries_is_refused(source):
+    source.start_if_allowed("r-c", LAG_MAX + 1, 100.0)
+    assert source.successor == ""
+    source.start_if_allowed("r-c", LAG_MAX, 100.0)
+    assert source.successor == "r-c"
 
 
-def test_only_one_handover_is_accepted_at_a_time(giver):
-    giver.start_if_allowed("r-c", 0, 100.0)
-    giver.start_if_allowed("r-d", 0, 100.0)
-    assert giver.successor == "r-c"
+def test_only_one_handover_is_accepted_at_a_time(source):
+    source.start_if_allowed("r-c", 0, 100.0)
+    source.start_if_allowed("r-d", 0, 100.0)
+    assert source.successor == "r-c"
 
 
-def test_next_coordinator_is_told_to_take_over_only_when_it_has_the_whole_log(giver):
-    giver.start_if_allowed("r-c", 2, 100.0)
-    assert [giver.is_due(match, 7) for match in (5, 7, 7)] == [False, True, False]
+def test_next_coordinator_is_told_to_take_over_only_when_it_has_the_whole_log(source):
+    source.start_if_allowed("r-c", 2, 100.0)
+    assert [source.take_due_timeout_now(match, 7) for match in (5, 7, 7)] == [False, True, False]
 
 
-def test_second_handover_to_a_server_is_refused_for_a_while_if_the_first_one_failed(giver):
+def test_second_handover_to_a_server_is_refused_for_a_while_if_the_first_one_failed(source):
     """H2, and scenario S34: commands are accepted again."""
-    giver.start_if_allowed("r-c", 0, 100.0)
-    giver.tick(100.0 + DEFAULTS.yield_time)
-    assert giver.successor == ""
-    giver.start_if_allowed("r-c", 0, 102.0)
-    assert giver.successor == ""
-    giver.start_if_allowed("r-d", 0, 102.0)
-    assert giver.successor == "r-d", "others may ask"
-    giver.tick(200.0)
-    giver.start_if_allowed("r-c", 0, 200.0)
-    assert giver.successor == "r-c"
+    source.start_if_allowed("r-c", 0, 100.0)
+    source.cancel_if_overdue(100.0 + DEFAULTS.yield_time)
+    assert source.successor == ""
+    source.start_if_allowed("r-c", 0, 102.0)
+    assert source.successor == ""
+    source.start_if_allowed("r-d", 0, 102.0)
+    assert source.successor == "r-d", "others may ask"
+    source.cancel_if_overdue(200.0)
+    source.start_if_allowed("r-c", 0, 200.0)
+    assert source.successor == "r-c"
 
 
 # In servers.

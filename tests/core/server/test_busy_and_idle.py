@@ -118,7 +118,7 @@ def test_idle_follower_wakes_only_for_heartbeats_and_still_reports_to_the_broker
 
 def test_idle_follower_suspects_a_silent_coordinator_in_time(idle):
     """It must not take its own sleep for a suspension (E6)."""
-    heard, patience = idle.time.now, idle.node.election.patience
+    heard, patience = idle.time.now, idle.node.election.failure_detector.election_timeout
     while not idle.node.election.is_pre_voting and idle.time.now < heard + 2 * patience:
         idle.time.now = idle.node.deadline()
         idle.turn()

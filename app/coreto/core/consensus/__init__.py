@@ -1,1 +1,11 @@
-"""The replicated log: epochs, elections, commit, membership, repair."""
+"""The replicated log: elections, replication, membership and repair (replication.md).
+
+Coreto's protocol is Raft's replication, with a bully election and the first phase of Paxos in place of Raft's vote. A
+*coordinator* is Raft's leader, and an *epoch* is its term. Read the modules in this order:
+
+    failure_detector   a follower suspects a coordinator that has become silent
+    election           a pre-vote decides which server runs for coordinator: the one of highest rank
+    candidacy          that server collects promises, and adopts the most up-to-date log
+    replication        as coordinator, it sends entries to the followers, and commits those that a majority has stored
+    replica            moves a server between these roles, and has the rules of a voter and of a follower
+"""

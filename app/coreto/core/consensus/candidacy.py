@@ -1,179 +1,173 @@
-"""One attempt to become coordinator: collects promises and adopts the best log (replication.md §6.2).
+"""One attempt to become coordinator: collects promises, and adopts the best log (replication.md §6.2).
 
-Theory of operation. The candidate asks the voters to promise its epoch. Each promise contains the epoch and the index
-of the last entry in the voter's log. Every committed entry is on the disks of a majority, and two majorities share at
-least one server. So the best log among a majority of promises has every committed entry. The candidate fetches its
-missing entries from that log (Paxos phase 1; VR Revisited §4.2; Zab phases 1 and 2). Unlike in Raft, the highest rank
-can win even with an old log.
+Theory of operation. The candidate sends `Prepare` to the voters, and each replies with a `Promise`: it will reject all
+older epochs from now on. A promise also has the epoch and the index of the last entry in the voter's log.
 
-The majority is counted in the configuration of the best log, because the candidate's own may be old. The server with
-the best log, the *lender*, sends entries only while it still promises our epoch. Its log cannot change during that
-time.
+Every committed entry is on the disks of a majority, and two majorities share at least one server. So the most
+up-to-date log among a majority of promises, the *best log*, has every committed entry. The candidate fetches the
+entries that it lacks from that log (Paxos phase 1; VR Revisited §4.2; Zab phases 1 and 2). So, unlike in Raft, the
+highest rank can win even with an old log.
+
+The majority is counted among the voters that the best log names, because the candidate's own configuration may be old.
+A voter sends entries only while our epoch is the newest that it has promised, so its log cannot change meanwhile.
 """
 
 from __future__ import annotations
 
 from coreto.core.consensus.context import Context
-from coreto.core.consensus.log import ReplicatedLog, TruncationError
-from coreto.wire.log import Batch, Config, Epoch, Position, is_majority
+from coreto.core.consensus.log import TruncationError, adopt_batch
+from coreto.wire.log import Config, Epoch, Position, is_majority
 from coreto.wire.peer import Entries, Fetch, Prepare, Promise
 
 
 class Candidacy:
     """Tries to make this server the coordinator of `epoch`."""
 
-    def __init__(self, context: Context, epoch: Epoch, now: float, commit: int, *, handover: bool) -> None:
+    def __init__(self, context: Context, epoch: Epoch, now: float, commit_index: int, *, handover: bool) -> None:
         self._me = context.identity.replica
-        self.epoch = epoch
         self._log = context.log
         self._outbox = context.outbox
-        factor = context.timeouts.factor(now)
-        self._ask_again = context.settings.prepare_again * factor
-        self._patience = context.settings.quorum_timeout * factor
-        self._commit = commit
-        self.handover = handover
+        backoff_factor = context.timeouts.factor(now)
+        self._retry_interval = context.settings.prepare_again * backoff_factor
+        self._progress_timeout = context.settings.quorum_timeout * backoff_factor
+
+        self.epoch = epoch
+        self.is_handover = handover
         """Whether a coordinator is handing over to us."""
-        self.expires = now + self._patience
+        self.expires = now + self._progress_timeout
         """When to give up if there is no progress."""
+        self.retry_at = now + self._retry_interval
+        """When to repeat the requests that have no reply."""
+        self.has_failed = False
+        """Whether the best log turned out to differ from what its promise said."""
+        self._commit_index = commit_index
         self._promises: dict[str, Promise] = {}
-        self._lender: Promise | None = None
-        self._equal_upto = commit
-        self._asked_at = now
-        self.gave_up = False
-        """Whether the best log has changed since its server promised our epoch."""
-        self._ask(now)
+        """The promises of the other servers, by replica id."""
+        self._fetching_from: Promise | None = None
+        """The promise of the voter whose log we copy, once we have begun."""
+        self._match_index = commit_index
+        """Our log equals the best log up to this index."""
+        self._send_prepares(now)
 
     @property
     def is_complete(self) -> bool:
         """Whether a majority has promised our epoch, and our log equals the best of their logs."""
-        best = self._best()
-        return best is not None and (best.sender == self._me or self._log.last == best.last)
+        best = self._best_promise()
+        return best is not None and self._has_log_of(best)
 
     @property
     def config(self) -> Config:
         """The configuration of the best log so far. A majority of its voters must promise our epoch."""
-        return self._config_of(self._lender or self._largest())
+        return self._config_of(self._fetching_from or self._most_up_to_date())
 
     @property
-    def promisers(self) -> list[str]:
-        """Replica ids of the servers that promised our epoch, including this server."""
+    def promised_by(self) -> list[str]:
+        """Replica ids of the servers that have promised our epoch, including this server."""
         return [self._me, *self._promises]
 
-    def next_ask(self) -> float:
-        """Return the time at which PREPARE (or FETCH) is due again."""
-        return self._asked_at + self._ask_again
-
     def tick(self, now: float) -> None:
-        """Repeat the unanswered requests if they are due (P6)."""
-        if now >= self.next_ask():
-            self._ask(now)
+        """Repeat the requests that have no reply (P6)."""
+        if now < self.retry_at:
+            return
+        if self._fetching_from is None:
+            self._send_prepares(now)
+        else:
+            self._send_fetch(self._fetching_from, now)
 
-    def on_promise(self, message: Promise, now: float) -> None:
+    # Step 1: collect promises.
+
+    def _send_prepares(self, now: float) -> None:
+        """Ask for the missing promises: from the voters in our own log, and from those in the best log so far."""
+        self.retry_at = now + self._retry_interval
+        voters = {voter.replica for voter in (*self._log.config.voters, *self.config.voters)}
+        prepare = Prepare(epoch=self.epoch, commit=self._commit_index, handover=self.is_handover)
+        for voter in sorted(voters.difference(self.promised_by)):
+            self._outbox.send_after_persist(voter, prepare)
+
+    def on_promise(self, promise: Promise, now: float) -> None:
         """Count a promise. Once there is a majority, fetch the entries that we lack."""
-        if message.epoch != self.epoch or message.sender in self._promises:
+        if promise.epoch != self.epoch or promise.sender in self._promises:
             return
-        self._promises[message.sender] = message
-        best = self._best()
+        self._promises[promise.sender] = promise
+        best = self._best_promise()
         if best is None:
-            self._ask_missing(now)
-        elif self._lender is None and best.sender != self._me and self._log.last != best.last:
-            if best.last.index < self._commit:  # an older copy of a disk has taken part (D6)
-                raise TruncationError(best.last.index + 1, self._commit)
-            self._lender = best
-            self._equal_upto = self._shared_with(best.last)
-            self._fetch(now)
+            self._send_prepares(now)
+        elif self._fetching_from is None and not self._has_log_of(best):
+            self._start_fetching(best, now)
 
-    def on_entries(self, message: Entries, now: float) -> None:
-        """Adopt the next entries of the best log."""
-        lender = self._lender
-        if message.epoch != self.epoch or lender is None or message.sender != lender.sender:
-            return
-        if message.prev.index != self._equal_upto:
-            return
-        if not message.batches or not self._log.matches(message.prev):
-            self.gave_up = True
-            return
-        for batch in message.batches:
-            self._equal_upto = adopt_batch(self._log, batch, self._commit)
-        self.expires = now + self._patience
-        if self._equal_upto < lender.last.index:
-            self._fetch(now)
-        elif self._log.last != lender.last:
-            self.gave_up = True
+    def _best_promise(self) -> Promise | None:
+        """Return the promise with the best log, or None until a majority has promised (P3)."""
+        if self._fetching_from is not None:
+            return self._fetching_from
+        best = self._most_up_to_date()
+        if is_majority(set(self.promised_by), self._config_of(best)):
+            return best
+        return None
 
-    # Counting.
-
-    def _own(self) -> Promise:
-        index, config = self._log.config_after(self._commit)
-        return Promise(
-            sender=self._me, epoch=self.epoch, last=self._log.last, commit=self._commit, config=config,
-            config_index=index,
-        )  # fmt: skip
-
-    def _best(self) -> Promise | None:
-        if self._lender is not None:
-            return self._lender
-        best = self._largest()
-        return best if is_majority({*self._promises, self._me}, self._config_of(best)) else None
-
-    def _largest(self) -> Promise:
-        best = self._own()
+    def _most_up_to_date(self) -> Promise:
+        """Return the promise with the most up-to-date log so far (Raft §5.4.1)."""
+        best = self._own_promise()
         for promise in self._promises.values():
-            if promise.last > best.last:
+            if promise.last > best.last:  # compares the last entries: by epoch, then by index
                 best = promise
         return best
 
+    def _own_promise(self) -> Promise:
+        config_index, config = self._log.config_after(self._commit_index)
+        return Promise(
+            sender=self._me,
+            epoch=self.epoch,
+            last=self._log.last,
+            commit=self._commit_index,
+            config=config,
+            config_index=config_index,
+        )
+
     def _config_of(self, promise: Promise) -> Config:
-        return promise.config or self._log.config_at(self._commit)
+        """Return the voters in the log of a promise. It names them only if they changed after our commit index."""
+        return promise.config or self._log.config_at(self._commit_index)
 
-    # Asking.
+    def _has_log_of(self, promise: Promise) -> bool:
+        return promise.sender == self._me or promise.last == self._log.last
 
-    def _ask(self, now: float) -> None:
-        self._asked_at = now
-        if self._lender is not None:
-            self._fetch(now)
-        else:
-            self._ask_missing(now)
+    # Step 2: adopt the best log.
 
-    def _ask_missing(self, now: float) -> None:
-        self._asked_at = now
-        asked = {voter.replica for config in self._configs() for voter in config.voters}
-        for peer in sorted(asked - {self._me, *self._promises}):
-            self._outbox.send_after_persist(
-                peer, Prepare(epoch=self.epoch, commit=self._commit, handover=self.handover)
-            )
+    def _start_fetching(self, best: Promise, now: float) -> None:
+        if best.last.index < self._commit_index:  # only possible if a voter runs on an old copy of its disk (D6)
+            raise TruncationError(best.last.index + 1, self._commit_index)
+        self._fetching_from = best
+        self._match_index = self._common_prefix_end(best.last)
+        self._send_fetch(best, now)
 
-    def _configs(self) -> list[Config]:
-        return [self._log.config, self._config_of(self._largest())]
+    def _send_fetch(self, best: Promise, now: float) -> None:
+        self.retry_at = now + self._retry_interval
+        self._outbox.send(best.sender, Fetch(epoch=self.epoch, after=self._match_index, upto=best.last.index))
 
-    def _fetch(self, now: float) -> None:
-        lender = self._lender
-        assert lender is not None
-        self._asked_at = now
-        self._outbox.send(lender.sender, Fetch(epoch=self.epoch, after=self._equal_upto, upto=lender.last.index))
+    def on_entries(self, message: Entries, now: float) -> None:
+        """Adopt the next entries of the best log, and fetch more until we have all of it (P4)."""
+        best = self._fetching_from
+        if best is None or message.sender != best.sender or message.epoch != self.epoch:
+            return
+        if message.prev.index != self._match_index:
+            return  # the reply to an earlier FETCH
+        if not message.batches or not self._log.matches(message.prev):
+            self.has_failed = True
+            return
+        for batch in message.batches:
+            self._match_index = adopt_batch(self._log, batch, self._commit_index)
+        self.expires = now + self._progress_timeout
+        if self._match_index < best.last.index:
+            self._send_fetch(best, now)
+        elif self._log.last != best.last:
+            self.has_failed = True
 
-    def _shared_with(self, theirs: Position) -> int:
-        """Return the index up to which our log is known to equal the best log.
+    def _common_prefix_end(self, other_last: Position) -> int:
+        """Return the index up to which our log is known to equal the log that ends at `other_last`.
 
-        If the last entries of two logs have the same epoch, the logs are equal up to the end of the shorter one (log
-        matching). All logs are equal up to the commit index.
+        All logs are equal up to the commit index. If the last entries of two logs have the same epoch, the logs are
+        also equal up to the end of the shorter one (Raft's Log Matching Property).
         """
-        if self._log.last.epoch != theirs.epoch:
-            return self._commit
-        return max(self._commit, min(self._log.last.index, theirs.index))
-
-
-def adopt_batch(log: ReplicatedLog, batch: Batch, commit: int) -> int:
-    """Put `batch` into `log` (A4) and return the batch's last index.
-
-    Skip entries that the log already contains, and truncate the log at the first entry that differs.
-    """
-    at = batch.first
-    while at <= min(batch.last, log.last.index) and log.position_at(at).epoch == batch.epoch:
-        at += 1
-    if at > batch.last:
-        return batch.last  # a delayed message must not shorten the log
-    if at <= log.last.index:
-        log.truncate(at, commit)
-    log.append_batch(log.part(batch, at))
-    return batch.last
+        if self._log.last.epoch != other_last.epoch:
+            return self._commit_index
+        end_of_shorter_log = min(self._log.last.index, other_last.index)
+        return max(self._commit_index, end_of_shorter_log)

@@ -27,7 +27,7 @@ class Environment(msgspec.Struct, frozen=True, eq=False):
     looks_up_peers: bool = False
     """Whether to ask the reference for the addresses of peers."""
     is_streamed: bool = False
-    """Whether the log is in a stream (`consensus/stream`)."""
+    """Whether the log is in a stream (see `core.consensus.stream`)."""
     is_local: bool = False
     """Whether only this computer can reach the server, so that no link to a peer is slow."""
 

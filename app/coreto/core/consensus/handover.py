@@ -1,132 +1,213 @@
-"""Hands the role of coordinator over to a server of higher rank that has returned (replication.md §6.5).
+"""Hands the role of coordinator over to a server of higher rank (replication.md §6.5).
 
-Theory of operation. A returning server of higher rank starts as a follower. Once its log has kept up with the
-coordinator for the *waiting time* (`stable`), it asks to take over. If the coordinator agrees, it accepts no new
-commands, waits until the returning server has the coordinator's whole log on disk, and sends HANDOVER_NOW. The
-returning server becomes a candidate, and voters promise its epoch although they still hear from a coordinator. If the
-returning server crashes, the coordinator continues after `yield_time`.
+Theory of operation. This is Raft's leadership transfer (thesis §3.10), except that the *target* asks for it. A server
+of higher rank that returns starts as a follower. Once its log has kept up with the coordinator for the *handover
+delay*, it sends `HandoverRequest`. If the coordinator (the *source*) agrees, it accepts no new commands, waits until
+the target has its whole log on disk, and sends `TimeoutNow`. The target becomes a candidate, and the voters promise its
+epoch although their coordinator is alive. If the target crashes, the coordinator continues after `yield_time`.
 
-A server that keeps crashing must not cause one election after another (H4). So its waiting time doubles each time the
-server becomes coordinator, and each time it finds no majority after a handover. The waiting time returns to its default
-when the server has been the coordinator for `DELAY_RESET_AFTER` seconds.
+A server that keeps crashing must not cause one election after another (H4). So its delay doubles each time it becomes
+coordinator, and each time it finds no majority after a handover. The delay returns to its default, the setting
+`stable`, when the server has been the coordinator for `DELAY_RESET_AFTER` seconds.
+
+`HandoverTarget` and `HandoverSource` have the rules of the two sides. `Handover` sends their messages.
 """
 
 from __future__ import annotations
 
+from math import inf
+
+from coreto.core.consensus.context import Context
+from coreto.core.consensus.replication import CoordinatorState
+from coreto.core.consensus.reports import Reports
 from coreto.core.settings import Settings
+from coreto.wire.log import Epoch
+from coreto.wire.peer import HandoverRequest, TimeoutNow
 
 LAG_MAX = 64
-"""Maximum entries that the returning server may be behind."""
+"""Maximum entries that the target may be behind."""
 REQUEST_INTERVAL = 1.0
 """Seconds between two requests from the same server."""
 DELAY_RESET_AFTER = 60.0
-"""A server that was the coordinator for less than this many seconds must wait longer before it asks to take over
-again."""
+"""After this many seconds as coordinator, a server's handover delay returns to its default."""
 DELAY_MAX = 300.0
-"""Maximum waiting time before a server asks for a handover, in seconds."""
+"""Maximum handover delay, in seconds."""
 
 
 class HandoverTarget:
-    """The returning server's side of a handover."""
+    """Decides when a follower of higher rank asks to take over (H1, H4)."""
 
-    def __init__(self, settings: Settings, stable: float) -> None:
-        """`stable`: seconds to wait before we ask for a handover, as loaded from disk, or 0 for the default."""
-        self._settings = settings
-        self.stable = max(stable, settings.stable)
+    def __init__(self, settings: Settings, stored_delay: float) -> None:
+        """`stored_delay`: the handover delay that was loaded from disk, or 0 for the default."""
+        self._is_enabled = settings.preempt
+        self.default_delay = settings.stable
+        self.delay = max(stored_delay, self.default_delay)
         """Seconds for which our log must keep up with the coordinator before we ask to take over."""
-        self._equal_since = float("inf")
-        self._waits = False
-        self._ask_at = 0.0
-        self._established_at = float("-inf")
+        self._caught_up_since = inf
+        """Since when our log has had all committed entries; infinity while it lacks some."""
+        self._has_begun_to_wait = False
+        self._next_request_at = 0.0
+        self._elected_at = -inf
 
-    def follow(self) -> None:
-        """Stop the timer for a handover, because we follow a new coordinator."""
-        self._equal_since = float("inf")
-        self._waits = False
+    def on_new_coordinator(self) -> None:
+        self._caught_up_since = inf
+        self._has_begun_to_wait = False
+
+    def on_append(self, now: float, *, is_caught_up: bool) -> None:
+        """Start the delay when our log has all committed entries, and cancel it when the log falls behind."""
+        if not is_caught_up:
+            self._caught_up_since = inf
+        elif self._caught_up_since == inf:
+            self._caught_up_since = now
 
     def begins_to_wait(self) -> bool:
-        """Whether we begin to wait for a handover now, because our log has caught up with the coordinator's. True only
-        once for each coordinator."""
-        begins = not self._waits and self._equal_since < float("inf")
-        self._waits |= begins
-        return begins
-
-    def heard(self, now: float, *, equal: bool) -> None:
-        """Start the timer for a handover if our log has all committed entries (`equal`); otherwise stop the timer. A
-        running timer is not restarted."""
-        if not equal:
-            self._equal_since = float("inf")
-        elif self._equal_since == float("inf"):
-            self._equal_since = now
-
-    def wants(self, now: float) -> bool:
-        """Whether to ask for a handover now. This does not compare the ranks: the caller must do that first."""
-        if not self._settings.preempt or now < self._equal_since + self.stable or now < self._ask_at:
+        """Whether the delay is running. True only once for each coordinator, so that it is reported once."""
+        if not self._is_enabled or self._has_begun_to_wait or self._caught_up_since == inf:
             return False
-        self._ask_at = now + REQUEST_INTERVAL
+        self._has_begun_to_wait = True
         return True
 
     def deadline(self) -> float:
-        """Return the earliest time at which `wants` can return True."""
-        return max(self._equal_since + self.stable, self._ask_at) if self._settings.preempt else float("inf")
+        """Return the time at which the next request is due."""
+        if not self._is_enabled:
+            return inf
+        return max(self._caught_up_since + self.delay, self._next_request_at)
 
-    def established(self, now: float) -> None:
-        """We became the coordinator. Double the time that we wait before we ask to take over again, so that an unstable
-        server does not cause one election after another."""
-        self._established_at = now
-        self._require_more()
-
-    def failed(self) -> None:
-        """No majority accepted us as the coordinator. Double the time that we wait before we ask again."""
-        self._require_more()
-
-    def has_lasted(self, now: float) -> bool:
-        """Reset the waiting time before a handover if we have been the coordinator for long enough; return whether it
-        was reset."""
-        if now < self._established_at + DELAY_RESET_AFTER or self.stable == self._settings.stable:
+    def take_due_request(self, now: float) -> bool:
+        """Return whether to send a request now; if so, schedule the next one. The caller compares the ranks."""
+        if now < self.deadline():
             return False
-        self.stable = self._settings.stable
+        self._next_request_at = now + REQUEST_INTERVAL
         return True
 
-    def _require_more(self) -> None:
-        self.stable = min(self.stable * 2, DELAY_MAX)
+    def on_elected(self, now: float) -> None:
+        """Double the delay already now, because a server that crashes has no chance to do it later."""
+        self._elected_at = now
+        self._double_delay()
+
+    def on_candidacy_failed(self) -> None:
+        """Double the delay, because no majority has accepted us after a handover."""
+        self._double_delay()
+
+    def reset_delay_if_due(self, now: float) -> bool:
+        """Reset the delay if we have been the coordinator for long enough; return whether it has changed."""
+        if now < self._elected_at + DELAY_RESET_AFTER or self.delay == self.default_delay:
+            return False
+        self.delay = self.default_delay
+        return True
+
+    def _double_delay(self) -> None:
+        self.delay = min(self.delay * 2, DELAY_MAX)
 
 
 class HandoverSource:
-    """The coordinator's side of a handover."""
+    """Decides whether and when the coordinator hands over (H2)."""
 
-    def __init__(self, settings: Settings, since: float) -> None:
+    def __init__(self, settings: Settings, elected_at: float) -> None:
         self._settings = settings
-        self._since = since
+        self._elected_at = elected_at
         self.successor = ""
         """Replica id of the server that is to take over, or an empty string if no handover is under way."""
-        self._is_sent = False
-        self._until = 0.0
-        self._back_off: dict[str, float] = {}
+        self._timeout_now_sent = False
+        self._deadline = 0.0
+        self._refused_until: dict[str, float] = {}
+        """For each server that has failed to take over, the time until which we refuse its requests."""
 
-    def start_if_allowed(self, successor: str, behind: int, now: float) -> bool:
-        """Start a handover if the rules allow it (H2); return whether it started."""
-        young = now < self._since + self._settings.min_tenure
-        if self.successor or young or behind > LAG_MAX or now < self._back_off.get(successor, 0.0):
+    def start_if_allowed(self, successor: str, missing_entries: int, now: float) -> bool:
+        """Start a handover if the rules allow it; return whether it started."""
+        is_newly_elected = now < self._elected_at + self._settings.min_tenure
+        has_just_failed = now < self._refused_until.get(successor, 0.0)
+        if self.successor or is_newly_elected or has_just_failed or missing_entries > LAG_MAX:
             return False
         self.successor = successor
-        self._is_sent = False
-        self._until = now + self._settings.yield_time
+        self._timeout_now_sent = False
+        self._deadline = now + self._settings.yield_time
         return True
 
-    def is_due(self, match: int, last: int) -> bool:
-        """Whether the returning server has our whole log on disk, so that HANDOVER_NOW can be sent. True only once for
-        each handover."""
-        if not self.successor or self._is_sent or match < last:
+    def take_due_timeout_now(self, match_index: int, last_index: int) -> bool:
+        """Return whether to send `TimeoutNow`: once for each handover, when the successor has our whole log on disk."""
+        if not self.successor or self._timeout_now_sent or match_index < last_index:
             return False
-        self._is_sent = True
+        self._timeout_now_sent = True
         return True
 
-    def tick(self, now: float) -> str:
-        """Cancel a handover that took too long. Return the replica id of the server that asked for it, or an empty
-        string if none was cancelled."""
-        if not self.successor or now < self._until:
+    def cancel_if_overdue(self, now: float) -> str:
+        """Cancel a handover that takes too long. Return the replica id of its successor, or else an empty string."""
+        if not self.successor or now < self._deadline:
             return ""
-        successor, self.successor = self.successor, ""
-        self._back_off[successor] = now + self._settings.stable
+        successor = self.successor
+        self.successor = ""
+        self._refused_until[successor] = now + self._settings.stable
         return successor
+
+
+class Handover:
+    """One server's part in handovers: sends the messages, reports each step, and keeps the delay on disk."""
+
+    def __init__(self, context: Context, stored_delay: float) -> None:
+        self._me = context.identity.replica
+        self._settings = context.settings
+        self._log = context.log
+        self._outbox = context.outbox
+        self._reports = Reports(context)
+        self.target = HandoverTarget(context.settings, stored_delay)
+        self._source: HandoverSource | None = None
+        """Set while we are the coordinator."""
+
+    # As a follower of higher rank than the coordinator.
+
+    def report_wait_once(self, epoch: Epoch) -> None:
+        if self.target.begins_to_wait():
+            step = "waits_longer" if self.target.delay > self.target.default_delay else "waits"
+            self._reports.handover(self._me, epoch, step, self.target.delay)
+
+    def request_if_due(self, coordinator: str, epoch: Epoch, now: float) -> None:
+        if self.target.take_due_request(now):
+            self._reports.handover(self._me, epoch, "asked")
+            self._outbox.send(coordinator, HandoverRequest(epoch=epoch, last=self._log.last))
+
+    def on_candidacy_failed(self) -> None:
+        self.target.on_candidacy_failed()
+        self._persist_delay()
+
+    # As the coordinator.
+
+    @property
+    def is_under_way(self) -> bool:
+        """Whether we have agreed to hand over, and wait for the successor."""
+        return self._source is not None and bool(self._source.successor)
+
+    def on_elected(self, now: float) -> None:
+        self.target.on_elected(now)
+        self._persist_delay()
+        self._source = HandoverSource(self._settings, now)
+
+    def on_step_down(self) -> None:
+        self._source = None
+
+    def on_request(self, request: HandoverRequest, coordinator_state: CoordinatorState, now: float) -> None:
+        if self._source is None or not coordinator_state.is_voter(request.sender):
+            return
+        missing_entries = self._log.last.index - coordinator_state.match_index(request.sender)
+        if self._source.start_if_allowed(request.sender, missing_entries, now):
+            self._reports.handover(request.sender, request.epoch, "agreed")
+
+    def send_timeout_now_if_due(self, coordinator_state: CoordinatorState) -> None:
+        if self._source is None or not self._source.successor:
+            return
+        successor = self._source.successor
+        if self._source.take_due_timeout_now(coordinator_state.match_index(successor), self._log.last.index):
+            self._reports.handover(successor, coordinator_state.epoch, "told")
+            self._outbox.send(successor, TimeoutNow(epoch=coordinator_state.epoch))
+
+    def tick_as_coordinator(self, epoch: Epoch, now: float) -> None:
+        if self._source is None:
+            return
+        failed_successor = self._source.cancel_if_overdue(now)
+        if failed_successor:
+            self._reports.handover(failed_successor, epoch, "in_vain")
+        if self.target.reset_delay_if_due(now):
+            self._persist_delay()
+
+    def _persist_delay(self) -> None:
+        self._outbox.set_persistent("stable", (self.target.delay,))

@@ -109,7 +109,10 @@ class Joiner:
         """Whether we are not a voter, or may have been removed while we were down."""
         is_voter = self._me in self._log.voters
         return (
-            not is_voter or self._follows_unknown_coordinator or self._election.was_rejected or self._election.cut_off
+            not is_voter
+            or self._follows_unknown_coordinator
+            or self._election.was_rejected
+            or self._election.readiness.is_cut_off
         )
 
     @property

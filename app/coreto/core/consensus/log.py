@@ -1,13 +1,15 @@
 """The log of a server: the entries on disk, and those that are still being written.
 
-Appending and truncating take effect immediately, and the disk follows later (replication.md D2). Memory has all entries
-that are not on disk yet, and some more for fast reads.
+Entries are numbered from 1, and kept in batches (see `wire.log`). Appending and truncating take effect immediately, and
+the disk follows later (replication.md D2). The newest batches are kept in memory, in the *window*: all that are not on
+disk yet, and some more for fast reads. Older batches are read from disk.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from coreto.core.interfaces import LogView
 from coreto.core.settings import DEFAULTS, Settings
@@ -25,6 +27,9 @@ from coreto.wire.log import (
     slice_batch,
 )
 
+WINDOW_SLACK = 1.25
+"""The window is trimmed only when it is this many times as large as its limits, so that this is done rarely."""
+
 
 class TruncationError(RuntimeError):
     """Raised if a message would remove committed entries."""
@@ -35,105 +40,110 @@ class TruncationError(RuntimeError):
         self.commit = commit
 
 
+class _ConfigEntry(NamedTuple):
+    log_index: int
+    config: Config
+
+
+class _PendingWrite(NamedTuple):
+    """A disk write that has not finished. When it has, the log is on disk up to `last_index`."""
+
+    number: int
+    last_index: int
+
+
 class ReplicatedLog:
     """The log of a server: appends, reads and removes entries."""
 
-    def __init__(self, view: LogView, initial_config: Config, settings: Settings = DEFAULTS) -> None:
-        self._view = view
-        self.initial_config = initial_config
+    def __init__(self, stored_log: LogView, initial_config: Config, settings: Settings = DEFAULTS) -> None:
+        self._stored_log = stored_log
         self._settings = settings
-        self._configs = view.configs()
+
+        self.initial_config = initial_config
+        """The voters with which the cluster was formed."""
         self.config = initial_config
         """The current configuration: the latest in the log, committed or not."""
-        self.voters = frozenset(voter.replica for voter in initial_config.voters)
+        self.voters = _replica_ids(initial_config)
         """Replica ids of the current voters."""
-        self._follow_configs()
-        last = view.last_batch()
-        self.last: Position = last.position if last else POSITION_ZERO
-        self.chain = last.chain if last else 0
+        self._config_entries = [_ConfigEntry(index, config) for index, config in stored_log.configs()]
+        self._use_latest_config()
+
+        last_batch = stored_log.last_batch()
+        self.last: Position = last_batch.position if last_batch else POSITION_ZERO
+        """Epoch and index of the last entry."""
+        self.chain = last_batch.chain if last_batch else 0
+        """The chain hash of the last entry: a running CRC-32 of the whole log."""
         self.durable_index = self.last.index
         """This log is on disk up to this index."""
+
         self._window: list[Batch] = []
-        self._size = 0
-        """Total bytes of the batches in `_window`."""
-        self._firsts: list[int] = []
-        self._writes: list[int | Batch] = []
-        self._in_flight: list[tuple[int, int]] = []
+        self._window_starts: list[int] = []
+        """The first index of each batch in the window, for a binary search."""
+        self._window_bytes = 0
+        self._unwritten_changes: list[int | Batch] = []
+        """The changes for the next disk write: a batch to append, or the index from which to truncate."""
+        self._pending_writes: list[_PendingWrite] = []
 
     # Writing.
 
     def append(self, epoch: Epoch, entries: Sequence[Entry]) -> Batch:
+        """Append new entries as one batch, and return it."""
         batch = make_batch(self.last.index + 1, epoch, entries, self.chain)
-        self._push(batch)
-        self._note_configs(batch.first, entries)
+        self._add_batch(batch)
+        self._record_configs(batch.first, entries)
         return batch
 
     def append_batch(self, batch: Batch) -> None:
         """Append a received batch that begins right after the last entry."""
         assert batch.first == self.last.index + 1, (batch.first, self.last)
-        self._push(batch)
-        if may_hold_config(batch):
-            self._note_configs(batch.first, batch.entries())
+        self._add_batch(batch)
+        if may_hold_config(batch):  # hot path: other batches are not decoded
+            self._record_configs(batch.first, batch.entries())
 
-    def truncate(self, index: int, commit: int) -> None:
+    def append_from(self, batch: Batch, first: int) -> None:
+        """Append the entries of a received batch from the index `first` on, which must follow our last entry."""
+        self.append_batch(slice_batch(batch, first, batch.last, self.chain))
+
+    def truncate(self, index: int, commit_index: int) -> None:
         """Remove the entries from `index` on; raise `TruncationError` if one of them is committed."""
-        if index <= commit:
-            raise TruncationError(index, commit)
-        before = index - 1
-        self.last, self.chain = self.position_at(before), self.chain_at(before)
-        self.durable_index = min(self.durable_index, before)
-        # The disk writes under way no longer make the removed entries durable (S25).
-        self._in_flight = [(number, min(last, before)) for number, last in self._in_flight]
-        self._writes.append(index)
-        self._cut_window(index)
-        self._configs = [(at, config) for at, config in self._configs if at < index]
-        self._follow_configs()
+        if index <= commit_index:
+            raise TruncationError(index, commit_index)
+        last_kept = index - 1
+        chain = self.chain_at(last_kept)  # both are read from the log as it is before the change
+        self.last = self.position_at(last_kept)
+        self.chain = chain
+        self.durable_index = min(self.durable_index, last_kept)
+        # The disk writes under way must not make the entries that will replace the removed ones count as durable (S25).
+        self._pending_writes = [
+            _PendingWrite(write.number, min(write.last_index, last_kept)) for write in self._pending_writes
+        ]
+        self._unwritten_changes.append(index)
+        self._truncate_window(last_kept)
+        self._config_entries = [entry for entry in self._config_entries if entry.log_index <= last_kept]
+        self._use_latest_config()
 
-    def part(self, batch: Batch, first: int) -> Batch:
-        """Return the entries of `batch` from index `first` on. `first` must be the next index of this log."""
-        return slice_batch(batch, first, batch.last, self.chain)
-
-    def take_writes(self, number: int) -> tuple[int | Batch, ...]:
-        """Return the changes for disk write `number`, in order."""
-        writes, self._writes = tuple(self._writes), []
-        if writes:
-            self._in_flight.append((number, self.last.index))
-        return writes
-
-    def persisted(self, number: int) -> None:
-        """Record that all disk writes up to `number` are done."""
-        while self._in_flight and self._in_flight[0][0] <= number:
-            self.durable_index = self._in_flight.pop(0)[1]
-        self._trim_window()
+    # The disk.
 
     @property
     def has_writes(self) -> bool:
         """Whether `take_writes` would return anything."""
-        return bool(self._writes)
+        return bool(self._unwritten_changes)
 
-    # Reading.
+    def take_writes(self, write_number: int) -> tuple[int | Batch, ...]:
+        """Return the changes for the next disk write, in order: batches to append, and indexes to truncate from."""
+        changes = tuple(self._unwritten_changes)
+        self._unwritten_changes = []
+        if changes:
+            self._pending_writes.append(_PendingWrite(write_number, self.last.index))
+        return changes
 
-    def name_of(self, replica: str) -> str:
-        """Return the name of a voter, or the replica id of any other server."""
-        named = {voter.replica: voter.name for voter in (*self.initial_config.voters, *self.config.voters)}
-        return named.get(replica, replica)
+    def persisted(self, write_number: int) -> None:
+        """Record that all disk writes up to `write_number` are done."""
+        while self._pending_writes and self._pending_writes[0].number <= write_number:
+            self.durable_index = self._pending_writes.pop(0).last_index
+        self._trim_window()
 
-    def was_voter(self, replica: str) -> bool:
-        """Whether any configuration in this log contains this replica."""
-        configs = [self.initial_config, *(config for _, config in self._configs)]
-        return any(voter.replica == replica for config in configs for voter in config.voters)
-
-    def config_at(self, index: int) -> Config:
-        """Return the configuration that applied at `index`."""
-        found = [config for at, config in self._configs if at <= index]
-        return found[-1] if found else self.initial_config
-
-    def config_after(self, index: int) -> tuple[int, Config | None]:
-        """Find the latest configuration after `index`. Return its log index and the configuration, or (0, None) if
-        there is none."""
-        if self._configs and self._configs[-1][0] > index:
-            return self._configs[-1]
-        return 0, None
+    # Reading entries.
 
     def position_at(self, index: int) -> Position:
         """Return the epoch and the index of the entry at `index`. Index 0 stands for the start of the log, before the
@@ -143,22 +153,25 @@ class ReplicatedLog:
         batch = self._batch_at(index)
         return Position(batch.epoch if batch else EPOCH_ZERO, index)
 
+    def matches(self, position: Position) -> bool:
+        """Whether the log contains an entry with this epoch and this index (Raft's consistency check)."""
+        return position.index <= self.last.index and self.position_at(position.index) == position
+
     def batch_start(self, index: int) -> int:
+        """Return the first index of the batch that contains `index`."""
         batch = self._batch_at(index)
         return batch.first if batch else 1
 
     def chain_at(self, index: int) -> int:
-        """Return the chain hash h(index), which covers the log up to this index."""
+        """Return the chain hash that covers the log up to this index."""
         if index == self.last.index:
             return self.chain
         batch = self._batch_at(index)
         if batch is None:
             return 0
-        return batch.chain if index == batch.last else chain_at(batch, index, self.chain_at(batch.first - 1))
-
-    def matches(self, position: Position) -> bool:
-        """Whether the log contains an entry with this epoch and this index."""
-        return position.index <= self.last.index and self.position_at(position.index) == position
+        if index == batch.last:
+            return batch.chain
+        return chain_at(batch, index, chain_before=self.chain_at(batch.first - 1))
 
     def entry(self, index: int) -> Entry | None:
         batch = self._batch_at(index)
@@ -170,86 +183,139 @@ class ReplicatedLog:
         return dict(enumerate(batch.entries(), batch.first)) if batch else {}
 
     def entries(self, first: int, last: int) -> Iterator[tuple[int, Entry]]:
-        at = first
-        while at <= last:
-            batch = self._batch_at(at)
-            assert batch is not None, at
-            yield from enumerate(batch.entries()[at - batch.first : last + 1 - batch.first], at)
-            at = batch.first + batch.count
+        """Yield the entries from index `first` to index `last`, each with its index."""
+        index = first
+        while index <= last:
+            batch = self._batch_at(index)
+            assert batch is not None, index
+            entries_in_range = batch.entries()[index - batch.first : last + 1 - batch.first]
+            yield from enumerate(entries_in_range, index)
+            index = batch.first + batch.count
 
     def read_range(self, after: int, upto: int) -> tuple[Batch, ...]:
-        """Return the entries after index `after`, up to index `upto`. Stop earlier if they reach `batch_bytes`
-        bytes."""
+        """Return the entries after index `after`, up to index `upto`, still encoded. Stop earlier if they reach
+        `batch_bytes` bytes."""
         batches: list[Batch] = []
-        size, at = 0, after + 1
-        while at <= upto and size < self._settings.batch_bytes:
-            batch = self._part(at, upto)
+        total_bytes = 0
+        index = after + 1
+        while index <= upto and total_bytes < self._settings.batch_bytes:
+            batch = self._batch_from(index, upto)
             batches.append(batch)
-            size += len(batch.body)
-            at = batch.last + 1
+            total_bytes += len(batch.body)
+            index = batch.last + 1
         return tuple(batches)
 
-    def _part(self, first: int, upto: int) -> Batch:
+    def _batch_from(self, first: int, upto: int) -> Batch:
+        """Return the batch that contains the index `first`, without its entries before `first` and after `upto`."""
         batch = self._batch_at(first)
         assert batch is not None, first
         if first == batch.first and upto >= batch.last:
             return batch
         return slice_batch(batch, first, min(upto, batch.last), self.chain_at(first - 1))
 
-    # The window.
-
     def _batch_at(self, index: int) -> Batch | None:
-        if self._firsts and index >= self._firsts[0]:
-            batch = self._window[bisect_right(self._firsts, index) - 1]
+        """Return the batch that contains `index`, from the window or else from disk."""
+        if self._window_starts and index >= self._window_starts[0]:
+            batch = self._window[bisect_right(self._window_starts, index) - 1]
             return batch if index <= batch.last else None
         if not 0 < index <= self.durable_index:
             return None
-        stored = self._view.batch_at(index)
-        if stored is not None and stored.last > self.durable_index:
+        stored = self._stored_log.batch_at(index)
+        if stored is not None and stored.last > self.durable_index:  # the disk still has entries that we truncated
             return slice_batch(stored, stored.first, self.durable_index, self.chain_at(stored.first - 1))
         return stored
 
-    def _push(self, batch: Batch) -> None:
-        self._window.append(batch)
-        self._size += len(batch.body)
-        self._firsts.append(batch.first)
-        self._writes.append(batch)
-        self.last, self.chain = batch.position, batch.chain
+    # Configurations: the entries that change the voters.
 
-    def _cut_window(self, index: int) -> None:
-        keep = bisect_right(self._firsts, index - 1)
-        cut = self._window[keep - 1] if keep else None
-        del self._window[keep:], self._firsts[keep:]
-        if cut is not None and cut.last >= index:
-            before = self._before(keep - 1)
-            self._window[-1] = slice_batch(cut, cut.first, index - 1, before)
-        self._size = sum(len(batch.body) for batch in self._window)
+    def name_of(self, replica: str) -> str:
+        """Return the name of a voter, or the replica id of any other server."""
+        names = {voter.replica: voter.name for voter in (*self.initial_config.voters, *self.config.voters)}
+        return names.get(replica, replica)
 
-    def _before(self, place: int) -> int:
-        if place:
-            return self._window[place - 1].chain
-        return self.chain_at(self._firsts[0] - 1)
+    def was_voter(self, replica: str) -> bool:
+        """Whether any configuration in this log contains this replica."""
+        configs = [self.initial_config, *(entry.config for entry in self._config_entries)]
+        return any(replica in _replica_ids(config) for config in configs)
 
-    def _trim_window(self) -> None:
-        """Remove old batches from memory if there are too many or if they are too large."""
-        most, most_bytes = self._settings.window_batches, self._settings.window_bytes
-        if len(self._window) <= most * 5 // 4 and self._size <= most_bytes * 5 // 4:
-            return
-        disk_holds = bisect_right(self._firsts, self.durable_index) - 1
-        drop = 0
-        while drop < disk_holds and (len(self._window) - drop > most or self._size > most_bytes):
-            self._size -= len(self._window[drop].body)
-            drop += 1
-        del self._window[:drop], self._firsts[:drop]
+    def config_at(self, index: int) -> Config:
+        """Return the configuration that applied at `index`."""
+        for entry in reversed(self._config_entries):
+            if entry.log_index <= index:
+                return entry.config
+        return self.initial_config
 
-    def _note_configs(self, first: int, entries: Sequence[Entry]) -> None:
-        for index, entry in enumerate(entries, first):
+    def has_config_after(self, index: int) -> bool:
+        """Whether an entry after `index` changes the voters."""
+        return bool(self._config_entries) and self._config_entries[-1].log_index > index
+
+    def config_after(self, index: int) -> tuple[int, Config | None]:
+        """Return the latest configuration with its log index if that is after `index`, or else (0, None)."""
+        return self._config_entries[-1] if self.has_config_after(index) else (0, None)
+
+    def _record_configs(self, first_index: int, entries: Sequence[Entry]) -> None:
+        for index, entry in enumerate(entries, first_index):
             if isinstance(entry.body, Config):
-                self._configs.append((index, entry.body))
-        self._follow_configs()
+                self._config_entries.append(_ConfigEntry(index, entry.body))
+        self._use_latest_config()
 
-    def _follow_configs(self) -> None:
-        config = self._configs[-1][1] if self._configs else self.initial_config
+    def _use_latest_config(self) -> None:
+        config = self._config_entries[-1].config if self._config_entries else self.initial_config
         if config is not self.config:
             self.config = config
-            self.voters = frozenset(voter.replica for voter in config.voters)
+            self.voters = _replica_ids(config)
+
+    # The window.
+
+    def _add_batch(self, batch: Batch) -> None:
+        self._window.append(batch)
+        self._window_starts.append(batch.first)
+        self._window_bytes += len(batch.body)
+        self._unwritten_changes.append(batch)
+        self.last = batch.position
+        self.chain = batch.chain
+
+    def _truncate_window(self, last_kept: int) -> None:
+        """Remove the entries after the index `last_kept` from memory."""
+        batches_kept = bisect_right(self._window_starts, last_kept)
+        del self._window[batches_kept:]
+        del self._window_starts[batches_kept:]
+        if self._window and self._window[-1].last > last_kept:
+            batch = self._window[-1]
+            self._window[-1] = slice_batch(batch, batch.first, last_kept, self.chain_at(batch.first - 1))
+        self._window_bytes = sum(len(batch.body) for batch in self._window)
+
+    def _trim_window(self) -> None:
+        """Remove the oldest batches from memory if there are too many, or if they are too large."""
+        batches_max = self._settings.window_batches
+        bytes_max = self._settings.window_bytes
+        if len(self._window) <= batches_max * WINDOW_SLACK and self._window_bytes <= bytes_max * WINDOW_SLACK:
+            return
+        removable_count = bisect_right(self._window_starts, self.durable_index) - 1  # these are on disk
+        removed_count = 0
+        for batch in self._window[: max(0, removable_count)]:
+            if len(self._window) - removed_count <= batches_max and self._window_bytes <= bytes_max:
+                break
+            self._window_bytes -= len(batch.body)
+            removed_count += 1
+        del self._window[:removed_count]
+        del self._window_starts[:removed_count]
+
+
+def adopt_batch(log: ReplicatedLog, batch: Batch, commit_index: int) -> int:
+    """Put a batch from another server into `log` (A4), and return the batch's last index.
+
+    Skip the entries that the log already contains, and truncate the log at the first entry that differs.
+    """
+    index = batch.first
+    while index <= min(batch.last, log.last.index) and log.position_at(index).epoch == batch.epoch:
+        index += 1
+    if index > batch.last:
+        return batch.last  # nothing new; a delayed message must not shorten the log
+    if index <= log.last.index:
+        log.truncate(index, commit_index)
+    log.append_from(batch, index)
+    return batch.last
+
+
+def _replica_ids(config: Config) -> frozenset[str]:
+    return frozenset(voter.replica for voter in config.voters)

@@ -347,7 +347,9 @@ class Membership:
         namesakes = [
             replica for replica, learner in self.learners.items() if learner.name == name and replica in active
         ]
-        return max(namesakes, key=lambda replica: (coordinator_state.last_reply_at(replica), replica), default="")
+        return max(
+            namesakes, key=lambda replica: (coordinator_state.check_quorum.last_reply_at(replica), replica), default=""
+        )
 
     def _has_caught_up(self, replica: str) -> bool:
         """Whether the learner has nearly the whole log on disk."""
@@ -364,7 +366,7 @@ class Membership:
         coordinator_state = self._replica.coordinator_state
         assert coordinator_state is not None
         for voter in self._log.config.voters:
-            if now > coordinator_state.last_reply_at(voter.replica) + REPLACE_AFTER:
+            if now > coordinator_state.check_quorum.last_reply_at(voter.replica) + REPLACE_AFTER:
                 return voter.replica
         return ""
 
@@ -377,7 +379,7 @@ class Membership:
 
     def _report_missing(self, coordinator_state: CoordinatorState, now: float) -> None:
         """Report each voter that has not answered for `MISSING_AFTER`, once."""
-        answering = coordinator_state.active_within(MISSING_AFTER, now) | {self._identity.replica}
+        answering = coordinator_state.check_quorum.active_within(MISSING_AFTER, now) | {self._identity.replica}
         voters = self._log.config.voters
         missing_voters = [voter for voter in voters if voter.replica not in answering]
         for voter in missing_voters:
@@ -406,7 +408,7 @@ class Membership:
         for voter in self._log.config.voters:
             if voter.name == message.name and voter.replica != message.sender:
                 is_our_name = voter.replica == self._identity.replica
-                return is_our_name or grace_end < coordinator_state.last_reply_at(voter.replica) < inf
+                return is_our_name or grace_end < coordinator_state.check_quorum.last_reply_at(voter.replica) < inf
         for replica, learner in self.learners.items():
             joined_earlier = self._first_join_at[replica] < first_join_at
             if learner.name == message.name and joined_earlier and learner.last_join_at > grace_end:
@@ -415,7 +417,7 @@ class Membership:
 
     def _active_peers(self, now: float) -> set[str]:
         coordinator_state = self._replica.coordinator_state
-        return coordinator_state.recently_active(now) if coordinator_state else set()
+        return coordinator_state.check_quorum.recently_active(now) if coordinator_state else set()
 
     def _answering_peers(self, now: float) -> set[str]:
         """Return the active peers that have really answered us.

@@ -1,6 +1,10 @@
 """Collects all messages and other effects of a server, and gives each message its Lamport value.
 
-A message that depends on a change waits until that change is on disk (replication.md D1).
+The state machines do no input or output. They put *effects* into the outbox, and the driver takes and performs them
+(see `core.effects`). A message is stored as a function that creates it, so that it gets its Lamport value and its time
+at the moment when it leaves.
+
+A message that depends on a change, such as a promise, waits until that change is on disk (replication.md D1).
 """
 
 from __future__ import annotations
@@ -8,7 +12,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -71,7 +75,17 @@ class DirectOrigin(msgspec.Struct, frozen=True):
 Origin = BrokerOrigin | PeerOrigin | DirectOrigin
 
 
-_Answer = tuple[BrokerOrigin, Incoming, dict[str, Any] | bytes, str, int]
+_ReplyData = dict[str, Any] | bytes
+"""The data of a reply, or a complete reply that another server has encoded."""
+_BrokerAnswer = tuple[BrokerOrigin, Incoming, _ReplyData, str, int]
+"""The arguments of `Outbox.answer`. Hot path: a plain tuple is created faster than a NamedTuple."""
+
+
+class _HeldMessages(NamedTuple):
+    """Messages that may leave when a disk write has finished."""
+
+    write_number: int
+    messages: list[EffectMaker]
 
 
 class ServerIdentity(msgspec.Struct, frozen=True):
@@ -90,13 +104,17 @@ class Outbox:
         self._identity = identity
         self._lamport = lamport
         self._clock = clock
-        self._now: list[EffectMaker | Effect] = []
-        self._later: list[EffectMaker] = []
-        self._held: deque[tuple[int, list[EffectMaker]]] = deque()
-        self._answers: dict[str, list[_Answer]] = {}
-        self._meta: dict[str, Value] = {}
-        self._number = 0
-        self._done = 0
+        self._ready: list[EffectMaker | Effect] = []
+        """The effects that `take` returns next."""
+        self._awaiting_write: list[EffectMaker] = []
+        """Messages that depend on changes whose disk write has not begun."""
+        self._held: deque[_HeldMessages] = deque()
+        """Messages that depend on a disk write that is under way."""
+        self._broker_answers: dict[str, list[_BrokerAnswer]] = {}
+        """The answers for each broker, which are sent together."""
+        self._persistent_values: dict[str, Value] = {}
+        self._last_write_started = 0
+        self._last_write_finished = 0
         self.peer_names: dict[str, str] = {}
         """The name of each server that we have connected to, by replica id."""
         self.cause: PeerMessage | None = None
@@ -107,163 +125,166 @@ class Outbox:
     # Effects that do not wait for the disk.
 
     def send(self, to: str, message: PeerMessage) -> None:
-        self._now.append(partial(self._stamp, to, message))
+        """Send a message to the server with the replica id `to`."""
+        self._ready.append(partial(self._make_peer_message, to, message))
 
     def send_broker(self, message: BackendMessage) -> None:
-        self._now.append(
-            lambda now: SendBroker(
-                msgspec.structs.replace(message, clock=self._lamport.send(), timestamp=self._clock.read(now))
-            )
-        )
+        def make_effect(now: float) -> Effect:
+            stamped = msgspec.structs.replace(message, clock=self._lamport.send(), timestamp=self._clock.read(now))
+            return SendBroker(stamped)
 
-    def answer(
-        self, origin: Origin, incoming: Incoming, data: dict[str, Any] | bytes, code: str = "ok", index: int = 0
-    ) -> None:
-        """Answer a request with `data`. If `data` is bytes, it is a complete reply from another server, and is sent
-        unchanged."""
+        self._ready.append(make_effect)
+
+    def answer(self, origin: Origin, incoming: Incoming, data: _ReplyData, code: str = "ok", index: int = 0) -> None:
+        """Answer a client's request, on the way by which it came. `index` is the log index that the answer reflects."""
         if incoming.wants_entrances and isinstance(data, dict):
             data = data | self.list_endpoints()
         if isinstance(origin, BrokerOrigin):
-            self._answers.setdefault(origin.broker, []).append((origin, incoming, data, code, index))
+            answers = self._broker_answers.setdefault(origin.broker, [])
+            answers.append((origin, incoming, data, code, index))
         elif isinstance(origin, DirectOrigin):
-            self._now.append(lambda now: ReplyTo(origin.route, self._write(incoming, data, self._clock.read(now))))
+            self._ready.append(partial(self._make_direct_reply, origin, incoming, data))
         else:
-            self._now.append(lambda now: self._result(origin, incoming, data, code, index, now))
+            self._ready.append(partial(self._make_forward_reply, origin, incoming, data, code, index))
 
-    def publish(self, item: Publication) -> None:
+    def flush_answers(self) -> None:
+        """Send each broker the answers that have been collected for it."""
+        for broker, answers in self._broker_answers.items():
+            self._ready.append(partial(self._make_broker_frames, broker, answers))
+        self._broker_answers = {}
+
+    def publish(self, publication: Publication) -> None:
         """Publish a message, with the Lamport value and time of its log entry."""
         self._lamport.send()
-        self._now.append(lambda _now: Publish(*write_publication(item)))
+        self._ready.append(lambda _now: Publish(*write_publication(publication)))
 
     def announce(self, name: str, rank: int, epoch: int) -> None:
         """Announce a coordinator on the topic `servers`."""
-        cluster = self._identity.cluster
-        self._now.append(
-            lambda now: Publish(
-                *write_announcement(name, rank, epoch, self._lamport.send(), self._clock.read(now), cluster)
-            )
-        )
+
+        def make_effect(now: float) -> Effect:
+            lamport = self._lamport.send()
+            topic, body = write_announcement(name, rank, epoch, lamport, self._clock.read(now), self._identity.cluster)
+            return Publish(topic, body)
+
+        self._ready.append(make_effect)
 
     def ask_reference(self, request: Request) -> None:
-        self._now.append(lambda now: AskReference(request, self._lamport.send(), self._clock.read(now)))
+        self._ready.append(lambda now: AskReference(request, self._lamport.send(), self._clock.read(now)))
 
     def ask_server(self, address: str, number: int, request: Request) -> None:
         """Send a request of the course protocol to an external server."""
-        self._now.append(lambda now: AskServer(address, number, request, self._lamport.send(), self._clock.read(now)))
+        self._ready.append(lambda now: AskServer(address, number, request, self._lamport.send(), self._clock.read(now)))
 
     def report(self, event: Event) -> None:
         cause = peer_message_id(self.cause) if self.cause is not None else ""
-        self._now.append(Report(msgspec.structs.replace(event, cause=cause)))
+        self._ready.append(Report(msgspec.structs.replace(event, cause=cause)))
 
     def emit(self, effect: Effect) -> None:
         """Add an effect that needs no Lamport value, such as a new connection."""
         if isinstance(effect, Connect) and effect.name and len(self.peer_names) < PEER_NAMES_MAX:
             self.peer_names[effect.replica] = effect.name
-        self._now.append(effect)
+        self._ready.append(effect)
 
     # Effects that wait for the disk.
 
     def send_after_persist(self, to: str, message: PeerMessage) -> None:
         """Send a message when all changes made so far are on disk."""
-        self._later.append(partial(self._stamp, to, message))
+        self._awaiting_write.append(partial(self._make_peer_message, to, message))
 
     def set_persistent(self, key: str, value: Value) -> None:
         """Store a value of the server's persistent state with the next disk write."""
-        self._meta[key] = value
+        self._persistent_values[key] = value
 
     @property
     def next_write_number(self) -> int:
-        """The number of the next disk write."""
-        return self._number + 1
+        return self._last_write_started + 1
 
     @property
     def awaits_disk(self) -> bool:
         """Whether a message waits for the next disk write."""
-        return bool(self._later)
+        return bool(self._awaiting_write)
 
     @property
     def has_persistent_values(self) -> bool:
-        """Whether `remember` has stored a value for the next disk write."""
-        return bool(self._meta)
+        """Whether `set_persistent` has stored a value for the next disk write."""
+        return bool(self._persistent_values)
 
     def persist(self, persist: Persist) -> None:
-        """Add the next disk write to the effects, including the values from `remember`."""
+        """Add the next disk write to the effects, including the values from `set_persistent`."""
         assert persist.number == self.next_write_number, persist.number
-        self._number = persist.number
-        meta = tuple(self._meta.items())
-        self._meta = {}
-        self._now.append(msgspec.structs.replace(persist, meta=persist.meta + meta))
-
-    def flush_answers(self) -> None:
-        for broker, answers in self._answers.items():
-            self._now.append(self._make_answers(broker, answers))
-        self._answers = {}
+        self._last_write_started = persist.number
+        values = tuple(self._persistent_values.items())
+        self._persistent_values = {}
+        self._ready.append(msgspec.structs.replace(persist, meta=persist.meta + values))
 
     def end_iteration(self, *, has_unwritten_changes: bool) -> None:
-        """End a loop iteration. The waiting messages are sent when all changes are on disk.
+        """End an iteration of the server's loop: decide for which disk write the waiting messages are held.
 
-        `has_unwritten_changes`: whether some changes are not part of a disk write yet.
+        `has_unwritten_changes`: whether some changes are not part of a disk write yet. Then the messages wait on.
         """
         self.flush_answers()
-        if not self._later or has_unwritten_changes:
+        if not self._awaiting_write or has_unwritten_changes:
             return
-        if self._number > self._done:
-            self._held.append((self._number, self._later))
+        if self._last_write_started > self._last_write_finished:
+            self._held.append(_HeldMessages(self._last_write_started, self._awaiting_write))
         else:
-            self._now.extend(self._later)
-        self._later = []
+            self._ready.extend(self._awaiting_write)
+        self._awaiting_write = []
 
-    def persisted(self, number: int) -> None:
-        """Send the messages that waited for disk write `number`."""
-        self._done = number
-        while self._held and self._held[0][0] <= number:
-            self._now.extend(self._held.popleft()[1])
+    def persisted(self, write_number: int) -> None:
+        """Send the messages that waited for this disk write."""
+        self._last_write_finished = write_number
+        while self._held and self._held[0].write_number <= write_number:
+            self._ready.extend(self._held.popleft().messages)
+
+    # Handing the effects to the driver.
 
     @property
     def is_empty(self) -> bool:
         """Whether `take` would return nothing."""
-        return not self._now
+        return not self._ready
 
     def take(self, now: float) -> Iterator[Effect]:
         """Remove all effects, and yield them in order. Each message gets its Lamport value when it is yielded."""
-        leaving, self._now = self._now, []
-        return make_effects(leaving, now)
+        effects = self._ready
+        self._ready = []
+        return make_effects(effects, now)
 
-    # Stamps.
-
-    def _stamp(self, to: str, message: PeerMessage, now: float) -> Effect:
-        who = self._identity
+    def _make_peer_message(self, to: str, message: PeerMessage, now: float) -> Effect:
+        """Fill in the header of a message to another server."""
+        identity = self._identity
         stamped = msgspec.structs.replace(
             message,
-            cluster=who.cluster,
-            sender=who.replica,
+            cluster=identity.cluster,
+            sender=identity.replica,
             receiver="" if isinstance(message, _FOR_ANY_REPLICA) else to,
-            incarnation=who.incarnation,
+            incarnation=identity.incarnation,
             clock=self._lamport.send(),
             timestamp=self._clock.read(now),
         )
         return SendPeer(to, stamped)
 
-    def _result(
-        self, origin: PeerOrigin, incoming: Incoming, data: dict[str, Any] | bytes, code: str, index: int, now: float
-    ) -> Effect:
-        body = self._write(incoming, data, self._clock.read(now))
-        return self._stamp(origin.peer, ForwardReply(number=origin.number, code=code, index=index, body=body), now)
+    def _make_direct_reply(self, origin: DirectOrigin, incoming: Incoming, data: _ReplyData, now: float) -> Effect:
+        return ReplyTo(origin.route, self._encode_reply(incoming, data, self._clock.read(now)))
 
-    def _write(self, incoming: Incoming, data: dict[str, Any] | bytes, time: float) -> bytes:
+    def _make_forward_reply(
+        self, origin: PeerOrigin, incoming: Incoming, data: _ReplyData, code: str, index: int, now: float
+    ) -> Effect:
+        body = self._encode_reply(incoming, data, self._clock.read(now))
+        reply = ForwardReply(number=origin.number, code=code, index=index, body=body)
+        return self._make_peer_message(origin.peer, reply, now)
+
+    def _make_broker_frames(self, broker: str, answers: list[_BrokerAnswer], now: float) -> Iterator[Effect]:
+        timestamp = self._clock.read(now)
+        items = [
+            AnswerItem(origin.number, code, index, self._encode_reply(incoming, data, timestamp), origin.copy)
+            for origin, incoming, data, code, index in answers
+        ]
+        for frame_items in in_frames(items, lambda item: len(item.body)):
+            lamport = self._lamport.send()
+            yield SendBroker(Answers(broker=broker, items=tuple(frame_items), clock=lamport, timestamp=timestamp))
+
+    def _encode_reply(self, incoming: Incoming, data: _ReplyData, timestamp: float) -> bytes:
         if isinstance(data, bytes):
             return data
-        return write(incoming.shape, incoming.service, data, self._lamport.send(), time)
-
-    def _make_answers(self, broker: str, answers: list[_Answer]) -> EffectMaker:
-        def frames(now: float) -> Iterator[Effect]:
-            time = self._clock.read(now)
-            items = [
-                AnswerItem(origin.number, code, index, self._write(incoming, data, time), origin.copy)
-                for origin, incoming, data, code, index in answers
-            ]
-            for part in in_frames(items, lambda item: len(item.body)):
-                clock = self._lamport.send()
-                yield SendBroker(Answers(broker=broker, items=tuple(part), clock=clock, timestamp=time))
-
-        return frames
+        return write(incoming.shape, incoming.service, data, self._lamport.send(), timestamp)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from coreto.core.consensus.context import Context
 from coreto.journal.election_events import (
@@ -23,93 +23,116 @@ from coreto.wire.peer import Prepare
 
 
 class Reports:
-    """Creates the events of one server."""
+    """Creates the events of one server. The arguments identify servers by replica id, and the events by name."""
 
     def __init__(self, context: Context) -> None:
         self._name = context.identity.name
         self._log = context.log
         self._outbox = context.outbox
-        self._acknowledged = EPOCH_ZERO
-        """The latest epoch for which `acknowledged` reported a write."""
-        self._waiting: FirstAcknowledged | None = None
         self.is_detailed = False
         """Whether to report every applied entry."""
         self.is_watched = False
         """Whether somebody may be watching. If so, a busy follower does not put off applying entries."""
-        self._first = 0
-        self._entries: list[AppliedEntry] = []
+        self._acknowledged_epoch = EPOCH_ZERO
+        """The latest epoch for which `acknowledged` reported a write."""
+        self._first_acknowledged: FirstAcknowledged | None = None
+        self._applied_entries: list[AppliedEntry] = []
+        self._first_applied_index = 0
 
-    def _report(self, kind: type[Event], **fields: object) -> None:
-        make: Callable[..., Event] = kind
-        self._outbox.report(make(role="server", name=self._name, **fields))
+    # Elections.
 
     def suspected(self, replica: str, reason: str, seconds: float = 0.0) -> None:
         self._report(Suspected, suspect=self._log.name_of(replica), reason=reason, seconds=seconds)
 
-    def pre_vote_started(self, number: int, reason: str) -> None:
-        self._report(CallStarted, round=number, reason=reason)
+    def pre_vote_started(self, round_number: int, reason: str) -> None:
+        self._report(CallStarted, round=round_number, reason=reason)
 
     def pre_vote_ended(
-        self, number: int, outcome: str, answered: list[str], denied: list[str], higher: list[str]
+        self, round_number: int, outcome: str, *, replied: list[str], rejected: list[str], higher_ranks: list[str]
     ) -> None:
-        """Report the end of our election round. Voters are identified by replica id."""
-        voters = {"answered": answered, "denied": denied, "higher": higher}
-        named = {sort: tuple(map(self._log.name_of, replicas)) for sort, replicas in voters.items()}
-        self._report(CallEnded, round=number, outcome=outcome, **named)
+        self._report(
+            CallEnded,
+            round=round_number,
+            outcome=outcome,
+            answered=self._names_of(replied),
+            denied=self._names_of(rejected),
+            higher=self._names_of(higher_ranks),
+        )
 
-    def promised(self, message: Prepare) -> None:
-        self._report(Promised, **self._asked(message), handover=message.handover)
+    def promised(self, prepare: Prepare) -> None:
+        self._report(Promised, **self._candidate_fields(prepare), handover=prepare.handover)
 
-    def promise_refused(self, message: Prepare, reason: str) -> None:
-        self._report(PromiseRefused, **self._asked(message), reason=reason)
-
-    def _asked(self, message: Prepare) -> dict[str, object]:
-        counter, replica = message.epoch
-        return {"candidate": self._log.name_of(message.sender), "epoch": counter, "epoch_id": replica}
+    def promise_refused(self, prepare: Prepare, reason: str) -> None:
+        self._report(PromiseRefused, **self._candidate_fields(prepare), reason=reason)
 
     def role_changed(
-        self, state: str, epoch: Epoch, reason: str, *, coordinator: str = "", backers: list[str], index: int = 0
+        self,
+        role: str,
+        epoch: Epoch,
+        reason: str,
+        *,
+        coordinator: str = "",
+        promised_by: Sequence[str] = (),
+        index: int = 0,
     ) -> None:
-        """Report that our state changed. Other servers are identified by replica id."""
-        names: dict[str, object] = {
-            "coordinator": self._log.name_of(coordinator),
-            "backers": tuple(map(self._log.name_of, backers)),
-        }
-        names |= {"epoch": epoch.counter, "epoch_id": epoch.replica}
-        self._report(RoleChanged, state=state, reason=reason, index=index, **names)
+        """Report our new role. `index` is that of our noop, if we have one."""
+        self._report(
+            RoleChanged,
+            state=role,
+            reason=reason,
+            index=index,
+            coordinator=self._log.name_of(coordinator),
+            backers=self._names_of(promised_by),
+            epoch=epoch.counter,
+            epoch_id=epoch.replica,
+        )
 
     def announced(self, rank: int, epoch: int) -> None:
         self._report(Announced, rank=rank, epoch=epoch)
 
-    def handover(self, asker: str, epoch: Epoch, step: str, seconds: float = 0.0) -> None:
-        """Report that a handover to `asker` has reached this `step`."""
-        asked_by = self._log.name_of(asker)
-        self._report(HandoverChanged, asker=asked_by, epoch=epoch.counter, step=step, seconds=seconds)
+    def handover(self, target: str, epoch: Epoch, step: str, seconds: float = 0.0) -> None:
+        """Report that a handover to `target` has reached this `step`."""
+        self._report(HandoverChanged, asker=self._log.name_of(target), epoch=epoch.counter, step=step, seconds=seconds)
+
+    # Log entries. These events wait for `flush`.
 
     def acknowledged(self, epoch: Epoch, index: int) -> None:
-        """Report the first write that we acknowledge in an epoch."""
-        if epoch != self._acknowledged:
-            self._acknowledged = epoch
-            self._waiting = FirstAcknowledged(role="server", name=self._name, epoch=epoch.counter, index=index)
-
-    # In detail.
+        """Report a write that we acknowledge, if it is the first in this epoch."""
+        if epoch != self._acknowledged_epoch:
+            self._acknowledged_epoch = epoch
+            self._first_acknowledged = FirstAcknowledged(
+                role="server", name=self._name, epoch=epoch.counter, index=index
+            )
 
     def applied(self, index: int, digest: int, entry: Entry) -> None:
         """Report that an entry was applied; `digest` is the hash of the resulting state."""
-        if not self._entries:
-            self._first = index
+        if not self._applied_entries:
+            self._first_applied_index = index
         body = entry.body
-        kind, topic = (body.kind, body.target) if isinstance(body, Command) else (_kind(entry), "")
-        self._entries.append(AppliedEntry(digest, entry.lamport, kind, topic))
+        if isinstance(body, Command):
+            applied_entry = AppliedEntry(digest, entry.lamport, body.kind, body.target)
+        else:
+            applied_entry = AppliedEntry(digest, entry.lamport, "noop" if isinstance(body, Noop) else "config", "")
+        self._applied_entries.append(applied_entry)
 
     def flush(self) -> None:
-        if self._waiting is not None:
-            self._outbox.report(self._waiting)
-            self._waiting = None
-        if self._entries:
-            entries, self._entries = tuple(self._entries), []
-            self._outbox.report(Applied(role="server", name=self._name, first=self._first, entries=entries))
+        """Send the events about the entries that were applied since the last call."""
+        if self._first_acknowledged is not None:
+            self._outbox.report(self._first_acknowledged)
+            self._first_acknowledged = None
+        if self._applied_entries:
+            entries = tuple(self._applied_entries)
+            self._applied_entries = []
+            self._outbox.report(
+                Applied(role="server", name=self._name, first=self._first_applied_index, entries=entries)
+            )
 
+    def _report(self, event_type: Callable[..., Event], **fields: object) -> None:
+        self._outbox.report(event_type(role="server", name=self._name, **fields))
 
-def _kind(entry: Entry) -> str:
-    return "noop" if isinstance(entry.body, Noop) else "config"
+    def _names_of(self, replicas: Sequence[str]) -> tuple[str, ...]:
+        return tuple(self._log.name_of(replica) for replica in replicas)
+
+    def _candidate_fields(self, prepare: Prepare) -> dict[str, object]:
+        epoch = prepare.epoch
+        return {"candidate": self._log.name_of(prepare.sender), "epoch": epoch.counter, "epoch_id": epoch.replica}

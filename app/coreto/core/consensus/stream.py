@@ -32,8 +32,10 @@ import msgspec
 
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.election import Election
+from coreto.core.consensus.progress import Progress
 from coreto.core.consensus.replica import Replica, Role
-from coreto.core.consensus.replication import CoordinatorState, Progress
+from coreto.core.consensus.replication import CoordinatorState
+from coreto.core.consensus.send_schedule import SendSchedule
 from coreto.core.effects import AppendStream, Report
 from coreto.journal.events import StreamTrouble
 from coreto.texts import Sentence
@@ -67,23 +69,33 @@ class Bookmark(NamedTuple):
 class StreamError(RuntimeError):
     """Raised if a message in the stream does not continue our log after the last committed entry."""
 
-    def __init__(self, place: int) -> None:
-        super().__init__(f"message {place} does not continue the log")
-        self.stream_seq = place
+    def __init__(self, stream_seq: int) -> None:
+        super().__init__(f"message {stream_seq} does not continue the log")
+        self.stream_seq = stream_seq
+
+
+class HeartbeatSchedule(SendSchedule):
+    """Sends the peers only heartbeats, because they read the entries from the stream."""
+
+    def due_at(self, peer: str, progress: Progress) -> float:
+        return progress.sent_at + self._settings.heartbeat
 
 
 class StreamCoordinatorState(CoordinatorState):
     """Appends the entries of one epoch to the stream; peers get only heartbeats."""
 
-    def __init__(self, context: Context, epoch: Epoch, now: float, commit: int) -> None:
-        super().__init__(context, epoch, now, commit)
+    schedule_type = HeartbeatSchedule
+
+    def __init__(self, context: Context, epoch: Epoch, now: float, commit_index: int) -> None:
+        super().__init__(context, epoch, now, commit_index)
         self.stream_seq = 0
         """The number of the last message that this server has read."""
         self.is_behind = False
         """Whether this server must not append: it cannot read the stream, or a voter has read further."""
-        self._asked_after = -1
+        self._appending_after = -1
         """The number of the message after which we last tried to append our entries."""
-        self._asked_since = self._asked_at = -inf
+        self._first_attempt_at = -inf
+        self._last_attempt_at = -inf
         """The times of our first and our latest attempt to append entries after that message."""
 
     def advance_commit_index(self) -> None:
@@ -91,45 +103,44 @@ class StreamCoordinatorState(CoordinatorState):
 
     def is_stalled(self, now: float) -> bool:
         """Whether our entries should have been in the stream by now."""
-        return self._is_waiting and now >= self._asked_since + STREAM_TIMEOUT
+        return self._awaits_stream and now >= self._first_attempt_at + STREAM_TIMEOUT
 
     def extend_timers(self, gap: float) -> None:
         super().extend_timers(gap)
-        self._asked_since += gap
+        self._first_attempt_at += gap
 
     def flush(self, now: float) -> None:
         """Send heartbeats, and append the entries that are not in the stream yet."""
         super().flush(now)
-        if self.stream_seq != self._asked_after:
-            self._asked_since, self._asked_at = now, -inf
-        if self._log.last.index > self.commit_index and now >= self._asked_at + APPEND_RETRY_INTERVAL:
-            self._asked_after, self._asked_at = self.stream_seq, now
+        if self.stream_seq != self._appending_after:  # the stream has grown, so the next attempt is a first one
+            self._first_attempt_at = now
+            self._last_attempt_at = -inf
+        if self._log.last.index > self.commit_index and now >= self._last_attempt_at + APPEND_RETRY_INTERVAL:
+            self._appending_after = self.stream_seq
+            self._last_attempt_at = now
             if not self.is_behind:
                 self._outbox.emit(AppendStream(self.stream_seq, self._next_message()))
 
     def next_send_at(self) -> float:
-        """Return the time at which `flush` must be called next."""
-        return min(super().next_send_at(), self._asked_at + APPEND_RETRY_INTERVAL if self._is_waiting else inf)
+        retry_at = self._last_attempt_at + APPEND_RETRY_INTERVAL if self._awaits_stream else inf
+        return min(super().next_send_at(), retry_at)
 
     @property
-    def _is_waiting(self) -> bool:
+    def _awaits_stream(self) -> bool:
         """Whether entries are on their way to the stream."""
-        return self._log.last.index > self.commit_index and self.stream_seq == self._asked_after
+        return self._log.last.index > self.commit_index and self.stream_seq == self._appending_after
 
     def _next_message(self) -> tuple[Batch, ...]:
+        """Return as many of the uncommitted entries as fit into one message of the stream."""
         batches = self._log.read_range(self.commit_index, self._log.last.index)
         if sum(len(batch.body) for batch in batches) > MESSAGE_BYTES_MAX:
             batches = self._log.read_range(self.commit_index, self.commit_index + ENTRIES_THAT_ALWAYS_FIT)
         return batches
 
-    def _due(self, peer: str, progress: Progress) -> float:
-        """Return the time at which the next heartbeat to a peer is due."""
-        return progress.sent_at + self._settings.heartbeat
-
-    def _next_entries(self, progress: Progress) -> tuple[Batch, ...]:
+    def _entries_to_send(self, progress: Progress) -> tuple[Batch, ...]:
         """Return no entries, because the peer reads them from the stream. A heartbeat only checks how far the peer has
         read."""
-        progress.next = max(progress.next, progress.sent_commit + 1)
+        progress.next_index = max(progress.next_index, progress.sent_commit_index + 1)
         return ()
 
 
@@ -140,18 +151,18 @@ class StreamReplica(Replica):
     coordinator_state_type = StreamCoordinatorState
 
     def __init__(
-        self, context: Context, election: Election, promised: Epoch, stable: float, read: tuple[int, int]
+        self, context: Context, election: Election, promised: Epoch, handover_delay: float, last_read: tuple[int, int]
     ) -> None:
-        """`read`: the number of the last message that this server has read, and the log index of the last entry in that
-        message."""
-        self.stream_seq, index = read
-        self._others_read = 0
-        """The last entry that a voter had read when it promised our epoch."""
+        """`last_read`: the number of the last message that this server has read, and the log index of the last entry in
+        that message."""
+        self.stream_seq, commit_index = last_read
+        self._voters_commit_index = 0
+        """The last entry that any voter had read when it promised our epoch."""
         self._is_unreadable = False
-        if context.log.last.index > index:
-            context.log.truncate(index + 1, index)
-        super().__init__(context, election, promised, index, stable)
-        self._remember_place()
+        if context.log.last.index > commit_index:
+            context.log.truncate(commit_index + 1, commit_index)
+        super().__init__(context, election, promised, commit_index, handover_delay)
+        self._persist_read_position()
 
     @property
     def accepts_commands(self) -> bool:
@@ -173,7 +184,7 @@ class StreamReplica(Replica):
         if self._is_unreadable:
             self._election.stop_pre_voting()
             return
-        self._others_read = 0
+        self._voters_commit_index = 0
         super().become_candidate(now, handover=handover)
 
     def become_follower(self, now: float, reason: str) -> None:
@@ -190,65 +201,64 @@ class StreamReplica(Replica):
     def flush(self, now: float) -> None:
         if isinstance(self.coordinator_state, StreamCoordinatorState):
             self.coordinator_state.stream_seq = self.stream_seq
-            self.coordinator_state.is_behind = self.commit_index < self._others_read or self._is_unreadable
+            self.coordinator_state.is_behind = self.commit_index < self._voters_commit_index or self._is_unreadable
         super().flush(now)
 
     def on_promise(self, message: Promise, now: float) -> None:
         """Count a promise for our candidacy. We read the sender's entries from the stream, not from the sender."""
         if message.epoch == self.promised:
-            self._others_read = max(self._others_read, message.commit)
+            self._voters_commit_index = max(self._voters_commit_index, message.commit)
         super().on_promise(msgspec.structs.replace(message, last=POSITION_ZERO), now)
 
-    def on_stream_problem(self, trouble: Sentence | None, now: float) -> None:
+    def on_stream_problem(self, problem: Sentence | None, now: float) -> None:
         """Report a problem with the stream that is not in `FATAL_PROBLEMS`, or with None that the problem is over."""
         was_unreadable = self._is_unreadable
-        self._is_unreadable = trouble is not None and trouble.code in READ_PROBLEMS
-        if (
-            was_unreadable
-            and not self._is_unreadable
-            and self.role is Role.FOLLOWER
-            and not self.has_live_coordinator(now)
-        ):
-            self._election.forget_coordinator(now, at_once=True)
-        why, name = trouble or Sentence(""), self._context.identity.name
-        self._outbox.emit(Report(StreamTrouble(role="server", name=name, reason=why.code, fields=why.fields)))
+        self._is_unreadable = problem is not None and problem.code in READ_PROBLEMS
+        is_readable_again = was_unreadable and not self._is_unreadable
+        if is_readable_again and self.role is Role.FOLLOWER and not self.has_live_coordinator(now):
+            self._failure_detector.forget_coordinator(now, at_once=True)
+        reason = problem or Sentence("")
+        name = self._context.identity.name
+        self._outbox.emit(Report(StreamTrouble(role="server", name=name, reason=reason.code, fields=reason.fields)))
 
-    def on_stream_message(self, place: int, batches: Sequence[Batch], now: float) -> None:
+    def on_stream_message(self, stream_seq: int, batches: Sequence[Batch], now: float) -> None:
         """Handle the next message in the stream. Raise `StreamError` if the message does not continue our log after the
         last committed entry."""
-        if place <= self.stream_seq:
+        if stream_seq <= self.stream_seq:
             return
         if not batches:
-            raise StreamError(place)
-        is_ours = True
+            raise StreamError(stream_seq)
+        is_our_message = True
         for batch in batches:
             if batch.first != self.commit_index + 1 or not is_intact(batch, self.log.chain_at(self.commit_index)):
-                raise StreamError(place)
-            is_ours &= self._adopt(batch)
+                raise StreamError(stream_seq)
+            if not self._contains(batch):
+                self._adopt(batch)
+                is_our_message = False
             self.commit_index = batch.last
-        self.stream_seq = place
-        self._remember_place()
+        self.stream_seq = stream_seq
+        self._persist_read_position()
         self._lamport.receive(batches[-1].last_lamport)
-        newest = batches[-1].epoch
-        self._election.max_epoch_counter = max(self._election.max_epoch_counter, newest.counter)
+        newest_epoch = batches[-1].epoch
+        self._election.max_epoch_counter = max(self._election.max_epoch_counter, newest_epoch.counter)
         if self.coordinator_state is None:
             return
-        if is_ours:
+        if is_our_message:
             self.coordinator_state.commit_index = self.commit_index
-            self._follow_coordinator_state(now)
-        elif self.role is Role.ESTABLISHING and newest < self.coordinator_state.epoch:
+            self._update_commit_and_role(now)
+        elif self.role is Role.ESTABLISHING and newest_epoch < self.coordinator_state.epoch:
             self._become_establishing(now)  # the last entries of our predecessor: our noop goes behind them
         else:
             self.become_follower(now, "newer_coordinator")
 
-    def _adopt(self, batch: Batch) -> bool:
-        """Put a batch into our log; return whether the log had it already."""
-        if self.log.last.index >= batch.last and self.log.chain_at(batch.last) == batch.chain:
-            return True
+    def _contains(self, batch: Batch) -> bool:
+        return self.log.last.index >= batch.last and self.log.chain_at(batch.last) == batch.chain
+
+    def _adopt(self, batch: Batch) -> None:
+        """Put a batch into our log, in stream_seq of any uncommitted entries."""
         if self.log.last.index >= batch.first:
             self.log.truncate(batch.first, self.commit_index)
         self.log.append_batch(batch)
-        return False
 
-    def _remember_place(self) -> None:
+    def _persist_read_position(self) -> None:
         self._outbox.set_persistent("stream", (self.stream_seq, self.commit_index))

@@ -191,7 +191,9 @@ class AdminRequests:
         copies = coordinator_state.voter_lags(now).items()
         return {
             "copies": [[self._log.name_of(peer), behind, silent] for peer, (behind, silent) in copies],
-            "silences": [now - coordinator_state.last_reply_at(peer) for peer in coordinator_state.match_indexes()],
+            "silences": [
+                now - coordinator_state.check_quorum.last_reply_at(peer) for peer in coordinator_state.match_indexes()
+            ],
         }
 
     # Kinds of requests.

@@ -173,7 +173,7 @@ class Node:
         self._applier.apply_committed(now, has_entries=self.is_applying, is_busy=False)
         self._addresses.connect_voters()
         self._handshake.tick(now, self.replica.unresponsive_voters)
-        self.election.begin(now)
+        self.election.readiness.start_hello_timer(now)
         self._join_elections(now)
 
     def wake(self, now: float, wall: float | None = None) -> None:
@@ -287,7 +287,7 @@ class Node:
         if peer == self.replica.coordinator and not self.replica.is_coordinating:
             self.replica.coordinator = ""
             self.replica.reports.suspected(peer, "link_broken")
-            self.election.forget_coordinator(now, at_once=True)
+            self.election.failure_detector.forget_coordinator(now, at_once=True)
 
     def change_address(self, address: str) -> None:
         """Send our new address to the reference and to every server."""
@@ -343,7 +343,7 @@ class Node:
         if self._pause.skips(now):
             return
         self.replica.tick(now)
-        if not self.election.introduced:  # a change of the voters may have completed our majority
+        if not self.election.readiness.hello_accepted:  # a change of the voters may have completed our majority
             self._join_elections(now)
         self.election.tick(now)
         self._start_wanted_candidacy(now)

@@ -104,12 +104,12 @@ class StateReports:
         replica, election = self._replica, self._election
         if replica.candidacy is not None:
             return "promises", replica.candidacy.expires
-        if replica.is_coordinating or not replica.is_voter or not election.introduced:
+        if replica.is_coordinating or not replica.is_voter or not election.readiness.hello_accepted:
             return "", 0.0
         if election.is_pre_voting:
             return "pre_vote", election.deadline()
-        if election.heard_coordinator:
-            return "heartbeat", election.patience
+        if election.failure_detector.coordinator:
+            return "heartbeat", election.failure_detector.election_timeout
         if math.isfinite(election.deadline()):
             return "election", election.deadline()
         return "", 0.0

@@ -259,7 +259,7 @@ class PuzzleStage(Stage):
             node.replica.role.value != "follower"
             and not (
                 node.replica.coordinator_state
-                and node.replica.coordinator_state.active_within(CALM_SECONDS / 2, self.world.now)
+                and node.replica.coordinator_state.check_quorum.active_within(CALM_SECONDS / 2, self.world.now)
             )
             for node in nodes.values()
         )

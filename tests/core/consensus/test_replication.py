@@ -41,9 +41,9 @@ def test_answer_counts_towards_the_quorum_as_soon_as_it_arrives(b):
     """C3: a new answer must replace the cached result, even at the same moment."""
     coordinator_state = b.node.replica.coordinator_state
     b.time.now += b.settings.quorum_timeout
-    assert not coordinator_state.has_quorum(b.time.now)
+    assert not coordinator_state.check_quorum.has_quorum(b.time.now)
     coordinator_state.on_append_accepted(ack("a", 2), b.time.now)
-    assert coordinator_state.has_quorum(b.time.now)
+    assert coordinator_state.check_quorum.has_quorum(b.time.now)
 
 
 @pytest.mark.parametrize(("voters", "answers"), [(3, 1), (5, 2), (7, 3)])

@@ -193,7 +193,7 @@ def test_fewer_batches_are_kept_in_memory_if_they_are_large(disk):
         log.append(epoch(1), [entry(body) for body in bodies])
         save(log, disk, number)
     assert sum(len(batch.body) for batch in log._window) <= DEFAULTS.window_bytes * 5 / 4
-    assert log._size == sum(len(batch.body) for batch in log._window)
+    assert log._window_bytes == sum(len(batch.body) for batch in log._window)
     assert len(list(log.entries(1, log.last.index))) == 100 * at_once, "the disk has the others"
     log.truncate(log.last.index - at_once - 3, 0)
-    assert log._size == sum(len(batch.body) for batch in log._window)
+    assert log._window_bytes == sum(len(batch.body) for batch in log._window)

@@ -1,0 +1,92 @@
+"""Suspects that the coordinator has failed when its heartbeats stop (replication.md §6.1).
+
+Theory of operation. The coordinator sends every follower an APPEND several times a second, and each one counts as a
+heartbeat. A follower that receives none for its *election timeout* suspects the coordinator, and starts an election.
+The suspicion may be wrong, because a slow or cut-off coordinator looks the same as a dead one.
+
+The timeout is random, so that the followers rarely start at the same moment (Raft §5.2). It is shorter for servers of
+higher rank, so that the server that will win usually starts first.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from math import inf
+
+from coreto.core.consensus.context import Context
+from coreto.core.interfaces import Random
+
+
+class FailureDetector:
+    """Watches the heartbeats of the coordinator, and keeps the election timer."""
+
+    def __init__(self, context: Context, random: Random, count_higher_ranks: Callable[[], int]) -> None:
+        """`count_higher_ranks` returns the number of voters whose rank is higher than ours."""
+        self._settings = context.settings
+        self._backoff = context.timeouts
+        self._random = random
+        self._count_higher_ranks = count_higher_ranks
+        self.coordinator = ""
+        """Replica id of the coordinator. Empty if we know none, or suspect that it has failed."""
+        self.last_heartbeat_at = -inf
+        self.election_timeout = 0.0
+        """Seconds without a heartbeat after which we suspect the coordinator."""
+        self.election_deadline = inf
+        """When the election timer expires; infinity while it is stopped."""
+        self._timers_extended = False
+
+    def coordinator_is_alive(self, now: float) -> bool:
+        """Whether a heartbeat has arrived recently.
+
+        This turns false before the shortest election timeout ends. So when the first follower suspects a dead
+        coordinator, the others agree.
+        """
+        return now - self.last_heartbeat_at < self._settings.suspect_min
+
+    def on_heartbeat(self, coordinator: str, now: float) -> None:
+        """Restart the election timer. The first heartbeat after a silence also chooses a new timeout."""
+        if not self.coordinator_is_alive(now):
+            self.choose_new_timeout(now)
+        self.coordinator = coordinator
+        self.last_heartbeat_at = now
+        self.election_deadline = now + self.election_timeout
+        self._timers_extended = False
+
+    def suspect_coordinator(self) -> None:
+        """Stop trusting the coordinator until its next heartbeat."""
+        self.coordinator = ""
+
+    def forget_coordinator(self, now: float, *, at_once: bool) -> None:
+        """Discard the coordinator's heartbeats so far. With `at_once`, the election timer expires now (E5)."""
+        self.coordinator = ""
+        self.last_heartbeat_at = -inf
+        if at_once:
+            self.election_deadline = now
+        else:
+            self.restart_timer(now)
+
+    def restart_timer(self, now: float) -> None:
+        """Let the election timer expire after a random time."""
+        self.election_deadline = now + self._random_timeout(now)
+
+    def stop_timer(self) -> None:
+        self.election_deadline = inf
+
+    def choose_new_timeout(self, now: float) -> None:
+        """Choose the timeout that applies from the next heartbeat on."""
+        self.election_timeout = self._random_timeout(now)
+
+    def extend_timers(self, gap: float) -> None:
+        """Do not count the `gap` seconds for which this process was suspended as silence of the coordinator (E6).
+
+        This works once between two heartbeats. Otherwise a server that is suspended often would never suspect anybody.
+        """
+        if not self._timers_extended:
+            self._timers_extended = True
+            self.last_heartbeat_at += gap
+            self.election_deadline += gap
+
+    def _random_timeout(self, now: float) -> float:
+        random_part = self._random.uniform(self._settings.suspect_low, self._settings.suspect_high)
+        rank_delay = self._settings.suspect_place * self._count_higher_ranks()
+        return (random_part + rank_delay) * self._backoff.factor(now)

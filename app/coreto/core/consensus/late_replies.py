@@ -1,0 +1,74 @@
+"""Finds out whether a pre-vote timed out only because its voters are slow (replication.md §6.1, E7).
+
+Two kinds of reply show that, and make `TimeoutBackoff` lengthen the timeouts:
+
+- a reply to an earlier round, while we still try to reach a majority;
+- a reply from the coordinator that we suspected, to the round that this suspicion started.
+
+A new heartbeat from the suspected coordinator shows nothing, because the same happens when a partition heals. But a
+partition would have lost our pre-vote.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import NamedTuple
+
+from coreto.core.consensus.context import Context
+from coreto.core.consensus.failure_detector import FailureDetector
+from coreto.core.consensus.pre_vote_round import PreVoteRound, RoundState
+from coreto.wire.peer import PreVoteReply
+
+ROUNDS_KEPT = 32
+"""Number of rounds whose deadline is remembered, to know how late a reply is."""
+
+
+class Suspicion(NamedTuple):
+    """A coordinator that we suspect, and the round of the pre-vote that its silence started."""
+
+    coordinator: str
+    round: int
+    since: float
+
+
+class LateReplyDetector:
+    """Tells `TimeoutBackoff` about late replies to our pre-votes."""
+
+    def __init__(self, context: Context, failure_detector: FailureDetector) -> None:
+        self._round_duration = context.settings.call_round
+        self._backoff = context.timeouts
+        self._failure_detector = failure_detector
+        self.suspicion: Suspicion | None = None
+        """Kept until the suspected server replies, or another one coordinates."""
+        self._round_deadlines: deque[float] = deque(maxlen=ROUNDS_KEPT)
+
+    def on_round_started(self, deadline: float) -> None:
+        self._round_deadlines.append(deadline)
+
+    def on_heartbeat(self, coordinator: str, now: float, *, may_pre_vote: bool) -> None:
+        if self.suspicion is None:
+            return
+        if coordinator != self.suspicion.coordinator:
+            self.suspicion = None
+        elif not may_pre_vote:  # a learner sends no pre-vote, so the heartbeat is its only evidence
+            self._on_false_suspicion(self.suspicion, now)
+
+    def on_reply(self, reply: PreVoteReply, current_round: PreVoteRound, now: float) -> None:
+        suspicion = self.suspicion
+        if suspicion is not None and reply.sender == suspicion.coordinator and reply.round == suspicion.round:
+            is_late = now > suspicion.since + self._round_duration
+            if reply.coordinator_is_alive or is_late:
+                self._on_false_suspicion(suspicion, now)
+        elif reply.round < current_round.number and current_round.state is not RoundState.ENDED:
+            rounds_ago = current_round.number - reply.round
+            self._backoff.on_late_reply(self._deadline_of(rounds_ago), now)
+
+    def _on_false_suspicion(self, suspicion: Suspicion, now: float) -> None:
+        self.suspicion = None
+        self._backoff.on_late_reply(suspicion.since, now)
+        self._failure_detector.choose_new_timeout(now)
+
+    def _deadline_of(self, rounds_ago: int) -> float:
+        """Return the deadline of an earlier round, or that of the oldest round that we remember."""
+        newest = len(self._round_deadlines) - 1
+        return self._round_deadlines[max(0, newest - rounds_ago)]

@@ -1,0 +1,26 @@
+"""What the coordinator knows about the log of one follower (see `replication`)."""
+
+from __future__ import annotations
+
+from collections import deque
+from math import inf
+
+
+class Progress:
+    """The state of the replication to one peer; `nextIndex` and `matchIndex` are those of Raft's Figure 2."""
+
+    def __init__(self, next_index: int) -> None:
+        self.next_index = next_index
+        """The index of the next entry to send."""
+        self.match_index = 0
+        """The peer has our log on disk up to this index."""
+        self.acked_seq = 0
+        """The `seq` of the newest APPEND that the peer has replied to, or 0 before its first reply."""
+        self.in_flight: deque[int] = deque()
+        """The `seq` of each APPEND with entries that has no reply yet."""
+        self.sent_at = -inf
+        """When the latest APPEND was sent. A new peer gets the first one immediately."""
+        self.sent_commit_index = 0
+        """The commit index in the latest APPEND."""
+        self.is_catching_up = False
+        """Whether the peer lacked more entries than the latest APPEND could carry."""
