@@ -22,7 +22,7 @@ TIMEOUT = DEFAULTS.quorum_timeout
 
 
 def establishing(voters="abc"):
-    """Return b after a promise of a, while nobody has acknowledged its noop, and its tenure."""
+    """Return b after a promise of a, while nobody has acknowledged its noop, and its coordinator state."""
     b = Server("b", voters)
     stand(b, "a", "c")
     b.hear(promise(b, "a"))
@@ -31,7 +31,7 @@ def establishing(voters="abc"):
 
 
 def change_voters(server, names):
-    """Append a configuration; the tenure has not yet sent anything to the new voters."""
+    """Append a configuration; the coordinator has not yet sent anything to the new voters."""
     server.node.log.append(server.node.replica.promised, [entry(config_of(names))])
 
 

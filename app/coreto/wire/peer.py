@@ -173,8 +173,8 @@ class RepairReply(PeerMessage, frozen=True, kw_only=True, tag="mend_give"):
 
 
 class Append(PeerMessage, frozen=True, kw_only=True, tag="append"):
-    """The entries after `prev`, and the coordinator's commit index (Raft's AppendEntries; replication.md §6.3). Without
-    entries, this message is a heartbeat."""
+    """The entries after `prev`, and the coordinator's commit index (Raft's AppendEntries; replication.md §6.3).
+    Without entries, this message is a heartbeat."""
 
     epoch: Epoch
     prev: Position
@@ -204,8 +204,8 @@ class AppendAccepted(PeerMessage, frozen=True, kw_only=True, tag="ack"):
 
 
 class AppendRejected(PeerMessage, frozen=True, kw_only=True, tag="mismatch"):
-    """The reply to `Append` if the sender's entry at `prev` is missing or has a different epoch. The two logs might agree
-    up to `hint`."""
+    """The reply to `Append` if the sender's entry at `prev` is missing or has a different epoch. The two logs might
+    agree up to `hint`."""
 
     epoch: Epoch
     hint: int
@@ -222,7 +222,7 @@ class SnapshotRequest(PeerMessage, frozen=True, kw_only=True, tag="snapshot_ask"
 
 
 class SnapshotSent(PeerMessage, frozen=True, kw_only=True, tag="snapshot_sent"):
-    """The reply to a repeated `SnapshotRequest`. It travels behind the part, so if it arrives first, the part was lost."""
+    """The reply to a repeated `SnapshotRequest`. It follows the part, so if it arrives first, the part was lost."""
 
     transfer: TransferId
     number: int

@@ -1,4 +1,4 @@
-"""The tenure of a coordinator: counting acknowledgements, and stepping down (replication.md §6.4; Raft §5.4.2, thesis
+"""A coordinator in its epoch: counting acknowledgements, and stepping down (replication.md §6.4; Raft §5.4.2, thesis
 §6.2)."""
 
 import pytest
@@ -159,7 +159,7 @@ def test_commit_needs_more_than_half_of_the_voters(voters, helpers):
     assert b.node.replica.commit_index == 2
 
 
-# The end of a tenure.
+# Stepping down.
 
 
 def test_coordinator_without_a_majority_steps_down(b):
@@ -176,7 +176,7 @@ def test_coordinator_with_one_of_two_followers_stays_coordinator(b):
     assert b.plays(Role.COORDINATOR)
 
 
-def test_refusal_with_a_newer_epoch_ends_the_tenure(b):
+def test_refusal_with_a_newer_epoch_makes_the_coordinator_step_down(b):
     """C4."""
     b.hear(from_peer("a", StaleEpoch(promised=epoch(9, "c"))))
     assert b.plays(Role.FOLLOWER)

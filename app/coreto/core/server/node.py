@@ -552,7 +552,7 @@ class Node:
 
     def _on_pre_vote(self, message: PreVote, now: float) -> None:
         self.election.on_pre_vote(
-            message, now, live=self.replica.has_live_coordinator(now), eligible=self.replica.is_eligible
+            message, now, coordinator_is_alive=self.replica.has_live_coordinator(now), eligible=self.replica.is_eligible
         )
 
     def _on_prepare(self, message: Prepare, now: float) -> None:
