@@ -63,7 +63,7 @@ def inside(session, chat, tmp_path, monkeypatch):
     chat.rooms["turma-b"] = []
     chat.creators = dict.fromkeys(chat.rooms, "ana")
     monkeypatch.setattr("coreto.prompt.commands.cluster.MEASURE_SECONDS", 0.0)
-    session.become("ana")
+    session.set_user("ana")
     session.enter("geral", 1)
     session.refresh()
     session.refresh_names()

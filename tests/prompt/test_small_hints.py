@@ -30,7 +30,7 @@ def test_second_coordinator_with_the_same_number_is_explained_once(number, count
     ]
     notices = Notices()
     for before, now in itertools.pairwise(views):
-        notices.compare(before, now, known=True)
+        notices.compare(before, now, is_reported=True)
     assert " ".join(notices.take_news()).count(SAME) == count
 
 
@@ -65,8 +65,8 @@ def test_lesson_says_which_commands_it_types():
         ScenarioPlayer("coordinator-killed"),
         ClusterView(coordinator="s3", voters=dict.fromkeys(("s1", "s2", "s3"), "alive")),
     )
-    lesson.go_on(cluster)
-    step = lesson.go_on(cluster)
+    lesson.next_part(cluster)
+    step = lesson.next_part(cluster)
     assert (step.commands, step.sentences[0]) == (("/kill s3",), "The scenario now types this for you: /kill s3")
 
 

@@ -39,15 +39,15 @@ def window(cluster, stack, folder):
     places = {"broker": cluster.broker, "proxy": cluster.proxy, "reference": cluster.reference}
     session = ChatSession(stack.enter_context(closing(NetworkChat(**places))))
     session.memory = stack.enter_context(closing(FileMemory(folder))) if folder else None
-    session.home = ""
+    session.start_channel = ""
     return session, render(execute(session, "/login ana"))[0]
 
 
 def unread(session):
     """Exchange what was read, and return what this window has not."""
     session.take_received()
-    session.share()
-    return {item.place: item.count for item in session.places.unread() if item.place != session.place}
+    session.sync_read_positions()
+    return {item.place: item.count for item in session.unread_counts.unread() if item.place != session.open_conversation}
 
 
 def test_missed_messages_are_reported_in_every_client_until_one_client_has_read_them(town, connect, tmp_path):

@@ -12,7 +12,7 @@ from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.cluster import Cluster
 from coreto.net.owner_secret import OwnerSecret
 from coreto.output.json_data import data_of
-from coreto.prompt.errors import ChatError, NobodyError
+from coreto.prompt.errors import ChatError, NotLoggedInError
 from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
@@ -43,7 +43,7 @@ class Command:
             session.attach(control)
             try:
                 results = [execute(session, line) for line in self._lines if not self._is_cancelled]
-            except NobodyError:
+            except NotLoggedInError:
                 raise RefusedError(_('This command needs a user: add user="NAME".')) from None
             except ChatError as error:
                 raise RefusedError(str(error), error.code) from None

@@ -1,4 +1,4 @@
 """The prompt for chatting and for controlling the cluster."""
 
-GO_ON = -1
+RESTART_CLUSTER = -1
 """Returned instead of an exit status if the user restarts a stopped cluster with /up."""

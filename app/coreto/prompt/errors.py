@@ -11,7 +11,7 @@ class ChatError(ExplainedError):
     """Raised if a command is refused before it is sent to the cluster."""
 
 
-class NobodyError(ChatError):
+class NotLoggedInError(ChatError):
     """Raised if a command needs a login, but nobody is logged in."""
 
 

@@ -18,7 +18,7 @@ from coreto.client.membership import Members
 from coreto.client.name_codes import Codes
 
 
-class Marked(Protocol):
+class MessageFlags(Protocol):
     """What the servers say about a stored message."""
 
     @property
@@ -30,7 +30,7 @@ class Marked(Protocol):
         """Whether it is a direct message to a protected name."""
 
 
-class Received(Marked, Protocol):
+class ReceivedMessage(MessageFlags, Protocol):
     """A message that arrived through a subscription."""
 
     @property
@@ -71,7 +71,7 @@ class Received(Marked, Protocol):
         """Whether the servers are known to have stored the message."""
 
 
-class HistoryRow(Marked, Protocol):
+class HistoryRow(MessageFlags, Protocol):
     """A stored message."""
 
     @property
@@ -99,7 +99,7 @@ class HistoryRow(Marked, Protocol):
         """The Lamport value of the message."""
 
 
-class Found(HistoryRow, Protocol):
+class SearchHit(HistoryRow, Protocol):
     """A stored message that a search has found."""
 
     @property
@@ -111,7 +111,7 @@ class Found(HistoryRow, Protocol):
         """Whether this is a direct message."""
 
 
-class Remembered(msgspec.Struct, frozen=True, omit_defaults=True):
+class SavedUser(msgspec.Struct, frozen=True, omit_defaults=True):
     """What this computer stores about a user."""
 
     user: str
@@ -136,10 +136,10 @@ class Memory(Protocol):
         Users who are logged in at another prompt do not count.
         """
 
-    def recall(self, user: str) -> Remembered | None:
+    def recall(self, user: str) -> SavedUser | None:
         """Mark a user as logged in at this prompt. Return the user's stored state, or None if there is none."""
 
-    def keep(self, person: Remembered) -> None:
+    def keep(self, saved_user: SavedUser) -> None:
         """Store a user's state, and remember that this user was the last one to use the prompt."""
 
     def code_of(self, user: str, cluster: str = "") -> str:
@@ -150,7 +150,7 @@ class Memory(Protocol):
         """Store the code of a name. An empty string deletes it."""
 
 
-class PlaceKeeper(Protocol):
+class ConversationStore(Protocol):
     """Reads and changes the conversations of a user on the servers. Every request may raise `ClientError`."""
 
     def places(self, user: str, *, after: int = 0, ignored: Sequence[str] = ()) -> PlacesState:
@@ -167,7 +167,7 @@ class PlaceKeeper(Protocol):
         """
 
 
-class Chat(PlaceKeeper, Protocol):
+class ChatConnection(ConversationStore, Protocol):
     """The requests that one user can send to the cluster; each of them may raise `ClientError`."""
 
     address: str
@@ -247,7 +247,7 @@ class Chat(PlaceKeeper, Protocol):
         places: Sequence[str] = (),
         limit: int = 50,
         progress: Callable[[float], None] | None = None,
-    ) -> Sequence[Found]:
+    ) -> Sequence[SearchHit]:
         """Return the newest messages in these conversations that contain all words of `text`, in order."""
 
     def status(self) -> Mapping[str, Any]:
@@ -297,7 +297,7 @@ class Chat(PlaceKeeper, Protocol):
         too."""
 
     @property
-    def background(self) -> PlaceKeeper:
+    def background(self) -> ConversationStore:
         """A separate connection, so that another thread can send requests at the same time."""
 
     def cancel_background(self) -> None:
@@ -321,7 +321,7 @@ class Chat(PlaceKeeper, Protocol):
     def unfollow(self, topic: str) -> None:
         """Cancel the subscription to a channel or to a user's direct messages."""
 
-    def arrivals(self) -> Sequence[Received | ChannelChange]:
+    def arrivals(self) -> Sequence[ReceivedMessage | ChannelChange]:
         """Return the messages and the changes of subscribed channels that arrived since the last call. A subscription
         follows a renamed channel."""
 
@@ -332,7 +332,7 @@ class Chat(PlaceKeeper, Protocol):
         """Release sockets and threads."""
 
 
-class Known(msgspec.Struct, frozen=True):
+class KnownNames(msgspec.Struct, frozen=True):
     """Names for completion, the most recent ones first."""
 
     users: tuple[str, ...] = ()

@@ -11,8 +11,8 @@ from coreto.client.chat import NetworkChat
 from coreto.client.errors import ClientError
 from coreto.launcher.admin.control_client import ControlClient, RemoteJournalClient
 from coreto.output.control_characters import DUMB_TERMINALS, visible, write_lines
-from coreto.prompt import GO_ON
-from coreto.prompt.interfaces import Chat, Memory
+from coreto.prompt import RESTART_CLUSTER
+from coreto.prompt.interfaces import ChatConnection, Memory
 from coreto.prompt.screen.line_mode import LineMode
 from coreto.prompt.screen.screen_reader import prefers_plain
 from coreto.prompt.session import ChatSession
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 def run_prompt(
-    chat: Chat,
+    chat: ChatConnection,
     *,
     stdin: TextIO,
     stdout: TextIO,
@@ -40,7 +40,7 @@ def run_prompt(
     is_plain: bool = False,
     as_data: bool = False,
     control: ControlClient | None = None,
-    far_journal: RemoteJournalClient | None = None,
+    remote_journal: RemoteJournalClient | None = None,
     is_host: bool = False,
 ) -> int:
     """Run the prompt until the user leaves. Then close `chat` and return the exit status.
@@ -51,45 +51,45 @@ def run_prompt(
     If `user` is None, log in the last user or ask for a name; in a script, log nobody in. If `channel` is None, open
     the latest conversation; in a script, open none. `is_host`: whether the cluster stops when this prompt is closed.
     """
-    person = script is None and stdin.isatty() and stdout.isatty()
+    is_person = script is None and stdin.isatty() and stdout.isatty()
     is_plain = is_plain or as_data or os.environ.get("TERM", "").lower() in DUMB_TERMINALS
     with closing(chat):
         plain_file = history_file.with_name("plain") if history_file else None
-        is_plain = is_plain or (person and prefers_plain(plain_file, history_file, stdin, stderr))
+        is_plain = is_plain or (is_person and prefers_plain(plain_file, history_file, stdin, stderr))
         # Loading prompt-toolkit takes time, and line mode does not need it.
-        ends = _open_terminal(stdin, stdout) if person and not is_plain else None
-        session = ChatSession(chat, interactive=ends is not None)
-        session.is_host, session.plain_file, session.far_journal = is_host, plain_file, far_journal
-        if person and not as_data:
+        terminal = _open_terminal(stdin, stdout) if is_person and not is_plain else None
+        session = ChatSession(chat, interactive=terminal is not None)
+        session.is_host, session.plain_file, session.remote_journal = is_host, plain_file, remote_journal
+        if is_person and not as_data:
             if isinstance(chat, NetworkChat):
                 chat.serve_person()
-            session.names.is_with_person = True
-            session.memory, session.home = memory, channel or ""
+            session.name_dialogue.is_with_person = True
+            session.memory, session.start_channel = memory, channel or ""
             user, channel = user or (memory.latest() if memory else ""), None
         session.asks_name = not user
         first_commands = [*([f'/login "{user}"'] if user else []), *([f"/join {channel}"] if channel else [])]
         if control is not None:
             with suppress(ClientError):  # a command that needs it will say so
                 session.attach(control)
-        if ends is not None:
-            status = _run_terminal(session, ends, welcome, first_commands, history_file, no_color=no_color)
+        if terminal is not None:
+            status = _run_terminal(session, terminal, welcome, first_commands, history_file, no_color=no_color)
             if status is not None:
                 return status
             session.interactive, session.is_watched, welcome, first_commands = False, False, [], []
-        question = [_("Your name?")] if person and session.asks_name and not as_data else []
-        write_lines(stderr, map(visible, [*welcome, *question]))
-        lines = LineMode(session, stdout, stderr, as_data=as_data, is_spoken=person and not as_data)
+        name_question = [_("Your name?")] if is_person and session.asks_name and not as_data else []
+        write_lines(stderr, map(visible, [*welcome, *name_question]))
+        line_mode = LineMode(session, stdout, stderr, as_data=as_data, is_spoken=is_person and not as_data)
         for command in first_commands:
-            lines.submit(command)
-        status = lines.run(stdin if script is None else script, live=person)
-        if script is None and not person and not lines.has_read:
+            line_mode.submit(command)
+        status = line_mode.run(stdin if script is None else script, live=is_person)
+        if script is None and not is_person and not line_mode.has_read:
             write_lines(stderr, [if_empty])
-        return GO_ON if lines.left is not None and lines.left.follow == "up" else status
+        return RESTART_CLUSTER if line_mode.leave_result is not None and line_mode.leave_result.follow == "up" else status
 
 
 def _run_terminal(
     session: ChatSession,
-    ends: tuple[Input, Output],
+    terminal: tuple[Input, Output],
     welcome: list[str],
     first_commands: list[str],
     history_file: Path | None,
@@ -100,13 +100,13 @@ def _run_terminal(
     from coreto.prompt.screen.terminal import TerminalPrompt
 
     prompt = TerminalPrompt(
-        session, terminal_input=ends[0], terminal_output=ends[1], history_file=history_file, no_color=no_color
+        session, terminal_input=terminal[0], terminal_output=terminal[1], history_file=history_file, no_color=no_color
     )
     status = prompt.run(welcome, first_commands)
-    follow = prompt.left.follow if prompt.left is not None else ""
-    if follow == "plain":
+    next_step = prompt.leave_result.follow if prompt.leave_result is not None else ""
+    if next_step == "plain":
         return None
-    return GO_ON if follow == "up" else status
+    return RESTART_CLUSTER if next_step == "up" else status
 
 
 def _open_terminal(stdin: TextIO, stdout: TextIO) -> tuple[Input, Output] | None:
@@ -116,11 +116,11 @@ def _open_terminal(stdin: TextIO, stdout: TextIO) -> tuple[Input, Output] | None
     from prompt_toolkit.output.vt100 import Vt100_Output
 
     try:
-        ends = create_input(stdin), create_output(stdout)
+        terminal = create_input(stdin), create_output(stdout)
     except Exception:  # each kind of terminal has its own errors; whole lines can be written to all of them
         return None
-    if isinstance(ends[1], Vt100_Output):
+    if isinstance(terminal[1], Vt100_Output):
         # A terminal might report the position of its cursor after more text was written. Drawing at that old position
         # would scroll the first lines away.
-        ends[1].enable_cpr = False
-    return ends
+        terminal[1].enable_cpr = False
+    return terminal

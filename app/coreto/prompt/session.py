@@ -23,19 +23,19 @@ from coreto.output.results import ChatMessage
 from coreto.prompt.chat.active_users import ActiveUsers
 from coreto.prompt.chat.incoming_messages import Arrivals
 from coreto.prompt.chat.own_messages import OwnMessages
-from coreto.prompt.chat.read_position_sync import Sharing
-from coreto.prompt.chat.unread_counts import Places
+from coreto.prompt.chat.read_position_sync import ReadPositionSync
+from coreto.prompt.chat.unread_counts import UnreadCounts
 from coreto.prompt.cluster.notices import Notices
 from coreto.prompt.cluster.state import ClusterView, cut_off_in, may_have_cut_off, unreachable_view, view_of
-from coreto.prompt.errors import ChatError, NobodyError
-from coreto.prompt.interfaces import Chat, HistoryRow, Known, Memory, Remembered
+from coreto.prompt.errors import ChatError, NotLoggedInError
+from coreto.prompt.interfaces import ChatConnection, HistoryRow, KnownNames, Memory, SavedUser
 from coreto.prompt.names.dialogue import NameDialogue
 from coreto.texts import _
 
 if TYPE_CHECKING:
     from coreto.prompt.cluster.scenario_player import ScenarioPlayer
 
-SEEN_MAX = 200
+SHOWN_MESSAGES_MAX = 200
 """Maximum shown messages that /why and /diagram can find."""
 NAMES_KEPT = 1_000
 """Maximum names kept for completion."""
@@ -52,21 +52,21 @@ class ChatSession:
     `interactive`: whether messages are shown as they arrive, including the user's own.
     """
 
-    def __init__(self, chat: Chat, *, interactive: bool = False) -> None:
+    def __init__(self, chat: ChatConnection, *, interactive: bool = False) -> None:
         self.chat = chat
         self.interactive = interactive
         self.is_watched = interactive
         """Whether `refresh` is called regularly."""
         self.control: ControlClient | None = None
         """The connection for injecting faults; None if the cluster's supervisor cannot be reached."""
-        self.far_journal: RemoteJournalClient | None = None
+        self.remote_journal: RemoteJournalClient | None = None
         """The journal of a cluster on another computer; None if its address is unknown."""
         self.user = ""
         self.own_names: set[str] = set()
         """The names with which somebody has logged in at this prompt."""
-        self.place = ""
+        self.open_conversation = ""
         """The open conversation, to which text without a slash is sent: a channel, or a user with @ in front."""
-        self.known = Known()
+        self.known_names = KnownNames()
         self.view = DisplayOptions(all=not interactive)
         self.cluster = ClusterView()
         self.on_progress: Callable[[str], None] = lambda _doing: None
@@ -74,20 +74,20 @@ class ChatSession:
         self._progress = ""
         self.memory: Memory | None = None
         """What this computer stores about users; None if it stores nothing."""
-        self.home: str | None = None
+        self.start_channel: str | None = None
         """The channel to open after a login, or an empty string for the user's latest conversation. None in a
         script."""
         self.asks_name = False
         """Whether the prompt asks for a name. If it does, a line without a slash logs in with this name."""
-        self.names = NameDialogue()
-        self.places = Places()
-        self.sharing = Sharing(self.places)
-        self.people = ActiveUsers()
+        self.name_dialogue = NameDialogue()
+        self.unread_counts = UnreadCounts()
+        self.read_sync = ReadPositionSync(self.unread_counts)
+        self.active_users = ActiveUsers()
         self.notices = Notices()
-        self.own = OwnMessages()
-        self._look = ClusterStatus({}, None, None)
+        self.own_messages = OwnMessages()
+        self._last_status = ClusterStatus({}, None, None)
         """The state of the cluster at the last check."""
-        self._doubted: set[str] = set()
+        self._formerly_cut_off: set[str] = set()
         """The servers that were cut off at the check before the last one."""
         self.last_sent: ChatMessage | None = None
         self.plain_file: Path | None = None
@@ -96,16 +96,16 @@ class ChatSession:
         """Whether the cluster stops when this prompt is closed."""
         self.is_abandoned = False
         """Whether the `coreto up` that ran the cluster was closed."""
-        self._looking = threading.Lock()
+        self._poll_lock = threading.Lock()
         self.lesson: ScenarioPlayer | None = None
         """The scenario of /learn that is in progress."""
-        self.question = ""
+        self.pending_command = ""
         """The command that is executed if the user answers yes."""
         self.postponed_login = ""
         """The user whose login has failed because the cluster could not store it."""
-        self.typed: deque[str] = deque()
+        self.queued_commands: deque[str] = deque()
         """Commands that the prompt executes for the user after the current one."""
-        self.seen: deque[ChatMessage] = deque(maxlen=SEEN_MAX)
+        self.shown_messages: deque[ChatMessage] = deque(maxlen=SHOWN_MESSAGES_MAX)
         """The latest messages that were shown."""
         self.ignored: tuple[str, ...] = ()
         """Users whose messages are neither shown nor counted."""
@@ -114,7 +114,7 @@ class ChatSession:
     @property
     def journal(self) -> JournalClient | None:
         """The connection for reading the journal of the cluster."""
-        return self.control or self.far_journal
+        return self.control or self.remote_journal
 
     def need_journal(self) -> JournalClient:
         """Return the connection for reading the journal; raise `ChatError` if this prompt has none."""
@@ -144,24 +144,24 @@ class ChatSession:
         return self._progress
 
     @progress.setter
-    def progress(self, doing: str) -> None:
-        self._progress = doing
-        self.on_progress(doing)
+    def progress(self, text: str) -> None:
+        self._progress = text
+        self.on_progress(text)
 
     def attach(self, control: ControlClient) -> None:
         """Set the connection for injecting faults. Raise `ClientError` if the cluster's supervisor does not answer."""
         self.control = control
-        self._know_roles(control.in_force())
+        self._remember_roles(control.in_force())
 
-    def _know_roles(self, faults: FaultsInForce) -> None:
-        self.known = msgspec.structs.replace(self.known, roles=tuple(role.name for role in faults.roles))
+    def _remember_roles(self, faults: FaultsInForce) -> None:
+        self.known_names = msgspec.structs.replace(self.known_names, roles=tuple(role.name for role in faults.roles))
 
     # The user and the open conversation.
 
     def require_user(self) -> str:
-        """Return the logged-in user; raise `NobodyError` if there is none."""
+        """Return the logged-in user; raise `NotLoggedInError` if there is none."""
         if not self.user:
-            raise NobodyError(_("You are not logged in: type /login and your name first."))
+            raise NotLoggedInError(_("You are not logged in: type /login and your name first."))
         return self.user
 
     def take_postponed_login(self) -> str:
@@ -171,22 +171,22 @@ class ChatSession:
         user, self.postponed_login = self.postponed_login, ""
         return f'/login "{user}"'
 
-    def require_place(self) -> str:
+    def require_conversation(self) -> str:
         """Return the open conversation; raise `ChatError` if there is none."""
-        if not self.place:
+        if not self.open_conversation:
             raise ChatError(
                 _("You are not in a channel. Open a channel or a direct chat, for example /join geral or /join @bia.")
             )
-        return self.place
+        return self.open_conversation
 
-    def become(self, user: str, *, after: int | None = None) -> None:
+    def set_user(self, user: str, *, after: int | None = None) -> None:
         """Set the user of this prompt, and receive their new direct messages.
 
         If `after` is given, also receive the stored direct messages that follow message `after`.
         """
         if self.user and self.user != user:
             self.chat.unfollow(self.user)
-            self._leave_conversations()
+            self._leave_direct_chats()
         self.chat.follow(user, direct=True, after=after)
         self.user = user
         self.own_names.add(user)
@@ -194,124 +194,124 @@ class ChatSession:
 
     def forget_user(self) -> None:
         """Log out, and leave all conversations."""
-        self.stop_sharing()
-        self.store(logged_out=True)
+        self.stop_syncing()
+        self.save_user(logged_out=True)
         self.chat.unfollow(self.user)
-        for place in self.known.joined:
-            self.leave(place)
-        self.places.clear()
+        for conversation in self.known_names.joined:
+            self.leave(conversation)
+        self.unread_counts.clear()
         self.user = ""
 
-    def enter(self, place: str, limit: int) -> Sequence[HistoryRow]:
+    def enter(self, conversation: str, limit: int) -> Sequence[HistoryRow]:
         """Subscribe to a channel or direct chat, open it, and return its latest messages."""
-        self.arrivals.entering = place
+        self.arrivals.entering = conversation
         try:
-            rows = self._enter(place, limit)
-            self._move_to(place)
-            self.places.seen(place, max((row.index for row in rows), default=0))
+            rows = self._subscribe_and_read(conversation, limit)
+            self._switch_to(conversation)
+            self.unread_counts.on_shown(conversation, max((row.index for row in rows), default=0))
             return rows
         finally:
             self.arrivals.entering = ""
 
-    def rejoin(self, place: str, seq: int) -> None:
+    def rejoin(self, conversation: str, seq: int) -> None:
         """Join a conversation again. If it is a channel, also receive the messages that follow message `seq`."""
-        if not place.startswith("@"):
-            self.arrivals.begin(place, seq=seq)
-            self.chat.follow(place, after=seq)
-        self.known = msgspec.structs.replace(self.known, joined=_in_front(self.known.joined, [place]))
+        if not conversation.startswith("@"):
+            self.arrivals.begin(conversation, seq=seq)
+            self.chat.follow(conversation, after=seq)
+        self.known_names = msgspec.structs.replace(self.known_names, joined=_in_front(self.known_names.joined, [conversation]))
 
     def without_ignored(self, rows: Sequence[HistoryRow]) -> Sequence[HistoryRow]:
         """Return a history without the messages from ignored users."""
         return [row for row in rows if row.user not in self.ignored] if self.ignored else rows
 
-    def store(self, *, logged_out: bool = False) -> None:
+    def save_user(self, *, logged_out: bool = False) -> None:
         """Save the user's name and the list of ignored users in a local file."""
         if self.memory is not None and self.user:
-            self.memory.keep(Remembered(self.user, self.ignored, logged_out))
+            self.memory.keep(SavedUser(self.user, self.ignored, logged_out))
 
-    def share(self) -> None:
+    def sync_read_positions(self) -> None:
         """Synchronize the list of joined conversations and the read positions with the servers.
 
         Call this regularly, from a separate thread.
         """
-        before = self.sharing.name_refusal
-        self.sharing.synchronize(self.chat.background, self.place, self.known.joined, self.ignored)
-        if self.sharing.name_refusal not in ("", before):  # no direct messages arrive either
-            self.notices.add(self.sharing.name_refusal)
+        former_refusal = self.read_sync.name_refusal
+        self.read_sync.synchronize(self.chat.background, self.open_conversation, self.known_names.joined, self.ignored)
+        if self.read_sync.name_refusal not in ("", former_refusal):  # no direct messages arrive either
+            self.notices.add(self.read_sync.name_refusal)
         with suppress(ClientError):  # the next call tries again
-            self._look_for_answer()
+            self._check_name_request()
 
-    def _look_for_answer(self) -> None:
+    def _check_name_request(self) -> None:
         """Log in if the teacher has granted this prompt's request for a name."""
-        if (waiting := self.names.waiting) is None:
+        if (request := self.name_dialogue.name_request) is None:
             return
-        if self.chat.has_code(waiting.user, waiting.code):
-            self.names.waiting = None
-            self.chat.codes.keep(waiting.user, waiting.code)
-            self.postponed_login = waiting.user
+        if self.chat.has_code(request.user, request.code):
+            self.name_dialogue.name_request = None
+            self.chat.codes.keep(request.user, request.code)
+            self.postponed_login = request.user
             if self.user:
-                self.notices.add(_("The teacher has agreed: type /login {user}.", user=waiting.user))
-        elif time.monotonic() > waiting.until:
-            self.names.waiting = None
-            self.notices.add(_("Your request has expired. To ask again, type /login {user}.", user=waiting.user))
+                self.notices.add(_("The teacher has agreed: type /login {user}.", user=request.user))
+        elif time.monotonic() > request.until:
+            self.name_dialogue.name_request = None
+            self.notices.add(_("Your request has expired. To ask again, type /login {user}.", user=request.user))
 
-    def stop_sharing(self) -> None:
+    def stop_syncing(self) -> None:
         """Send the read positions to the servers one last time, before the user logs out or the prompt closes."""
-        if not self.sharing.is_on:
+        if not self.read_sync.is_on:
             return
-        self.store()
-        self.sharing.act()
-        arguments = self.chat, self.place, self.known.joined, self.ignored
-        last, cancelled = ThreadGroup(), threading.Event()
-        last.start("prompt-leaving", lambda: run_cancellable(lambda: self.sharing.synchronize(*arguments), cancelled))
-        if not last.join(LEAVING_SECONDS):
+        self.save_user()
+        self.read_sync.record_user_action()
+        arguments = self.chat, self.open_conversation, self.known_names.joined, self.ignored
+        thread, cancelled = ThreadGroup(), threading.Event()
+        thread.start("prompt-leaving", lambda: run_cancellable(lambda: self.read_sync.synchronize(*arguments), cancelled))
+        if not thread.join(LEAVING_SECONDS):
             cancelled.set()
             self.chat.give_up()
-            last.close(None)
-        self.sharing.end()
+            thread.close(None)
+        self.read_sync.end()
 
-    def leave(self, place: str) -> None:
+    def leave(self, conversation: str) -> None:
         """Unsubscribe from a conversation. If it was the open one, switch to the most recent of the others."""
-        if place not in self.known.joined:
-            raise ChatError(_("You are not in {channel}.", channel=place))
-        if not place.startswith("@"):
-            self.chat.unfollow(place)
-        self.forget(place)
+        if conversation not in self.known_names.joined:
+            raise ChatError(_("You are not in {channel}.", channel=conversation))
+        if not conversation.startswith("@"):
+            self.chat.unfollow(conversation)
+        self.forget(conversation)
 
-    def forget(self, place: str) -> None:
+    def forget(self, conversation: str) -> None:
         """Like `leave`, but keep the subscription."""
-        self.places.forget(place)
-        joined = tuple(name for name in self.known.joined if name != place)
-        self.known = msgspec.structs.replace(self.known, joined=joined)
-        if self.place == place:
-            self.place = joined[0] if joined else ""
+        self.unread_counts.forget(conversation)
+        joined = tuple(name for name in self.known_names.joined if name != conversation)
+        self.known_names = msgspec.structs.replace(self.known_names, joined=joined)
+        if self.open_conversation == conversation:
+            self.open_conversation = joined[0] if joined else ""
 
     def follows(self, topic: str, *, direct: bool) -> bool:
         """Whether this prompt is subscribed to a conversation."""
-        return topic == self.user if direct else topic in self.known.joined
+        return topic == self.user if direct else topic in self.known_names.joined
 
     # Known names, and the state of the cluster.
 
     def remember(self, *, users: Iterable[str] = (), channels: Iterable[str] = ()) -> None:
         """Move these names to the front of the list of known names."""
-        self.known = msgspec.structs.replace(
-            self.known,
-            users=_in_front(users, self.known.users),
-            channels=_in_front(channels, self.known.channels),
+        self.known_names = msgspec.structs.replace(
+            self.known_names,
+            users=_in_front(users, self.known_names.users),
+            channels=_in_front(channels, self.known_names.channels),
         )
 
     def remember_all(self, *, users: Sequence[str] = (), channels: Sequence[str] = ()) -> None:
         """Add names to the end of the list of known names."""
-        self.known = msgspec.structs.replace(
-            self.known,
-            users=_in_front(self.known.users, users),
-            channels=_in_front(self.known.channels, channels),
+        self.known_names = msgspec.structs.replace(
+            self.known_names,
+            users=_in_front(self.known_names.users, users),
+            channels=_in_front(self.known_names.channels, channels),
         )
 
-    def heard(self, coordinator: object, epoch: object = None) -> None:
+    def set_coordinator(self, coordinator: object, epoch: object = None) -> None:
         """Record the coordinator and its epoch."""
-        number = epoch if isinstance(epoch, int) else self.cluster.epoch
-        self._see(msgspec.structs.replace(self.cluster, coordinator=str(coordinator or ""), epoch=number))
+        known_epoch = epoch if isinstance(epoch, int) else self.cluster.epoch
+        self._update_view(msgspec.structs.replace(self.cluster, coordinator=str(coordinator or ""), epoch=known_epoch))
 
     def refresh(self) -> None:
         """Update the known state of the cluster. No error is raised if no server replies.
@@ -319,8 +319,8 @@ class ChatSession:
         May be called from a separate thread.
         """
         try:
-            with self._looking:  # a plain terminal checks from two threads
-                look = self.chat.poll_cluster(lambda first: may_have_cut_off(first, self._faults()))
+            with self._poll_lock:  # a plain terminal checks from two threads
+                status = self.chat.poll_cluster(lambda first_status: may_have_cut_off(first_status, self._active_faults()))
         except GivenUpError:
             if is_cancelled():
                 raise  # or the command would show an old state as the current one
@@ -336,24 +336,24 @@ class ChatSession:
                 if is_lost
                 else str(error)
             )
-            self._see(unreachable_view(self.cluster, self._faults(), self._why_unreachable() or cause))
+            self._update_view(unreachable_view(self.cluster, self._active_faults(), self._why_unreachable() or cause))
             return
         self.is_abandoned = False
-        self._doubted, self._look = cut_off_in(self._look), look
-        self._see(view_of(look, self._faults(), self._doubted))
+        self._formerly_cut_off, self._last_status = cut_off_in(self._last_status), status
+        self._update_view(view_of(status, self._active_faults(), self._formerly_cut_off))
 
     def refresh_faults(self) -> None:
         """Read the active faults now, without waiting for the next check of the cluster."""
-        if self._look.status:
-            self._see(view_of(self._look, self._faults(), self._doubted), known=True)
+        if self._last_status.status:
+            self._update_view(view_of(self._last_status, self._active_faults(), self._formerly_cut_off), is_reported=True)
 
-    def seen_cluster(self) -> ClusterView:
+    def latest_cluster_view(self) -> ClusterView:
         """Return the last known state of the cluster. Update it first if no other thread does, or has done so yet."""
-        if not self.is_watched or not (self._look.status or self.cluster.trouble):
+        if not self.is_watched or not (self._last_status.status or self.cluster.trouble):
             self.refresh()
         return self.cluster
 
-    def _faults(self) -> FaultsInForce | None:
+    def _active_faults(self) -> FaultsInForce | None:
         if self.control is None:
             return None
         try:
@@ -368,7 +368,7 @@ class ChatSession:
                 "the cluster has stopped in the terminal where it was running: type /up to start it again here, with "
                 "the same data"
             )
-        faults = self._faults()
+        faults = self._active_faults()
         states = {role.name: role.state for role in faults.roles} if faults else {}
         if self.cluster.servers and all(states.get(name, "running") != "running" for name in self.cluster.servers):
             return _("No server is running. To start them, type /restart all.")
@@ -382,10 +382,10 @@ class ChatSession:
 
     def refresh_names(self) -> None:
         """Read the names of users, channels and roles. Call this from the thread that calls `refresh`."""
-        if (faults := self._faults()) is not None:
-            self._know_roles(faults)
+        if (faults := self._active_faults()) is not None:
+            self._remember_roles(faults)
         try:
-            with self._looking:
+            with self._poll_lock:
                 users, channels = self.chat.names()
         except ClientError:
             return  # the status line says what is wrong
@@ -395,26 +395,26 @@ class ChatSession:
 
     def take_received(self, limit: int | None = None) -> list[ChatMessage]:
         """Process up to `limit` received messages, and return those that should be shown now."""
-        return [*self.arrivals.take(limit), *self.own.overdue()]
+        return [*self.arrivals.take(limit), *self.own_messages.overdue()]
 
     # Conversations.
 
-    def _enter(self, place: str, limit: int) -> Sequence[HistoryRow]:
-        if place.startswith("@"):
-            rows = self.conversation(place[1:], limit)
-            self.arrivals.begin(place, index=max((row.index for row in rows), default=0))
+    def _subscribe_and_read(self, conversation: str, limit: int) -> Sequence[HistoryRow]:
+        if conversation.startswith("@"):
+            rows = self.direct_history(conversation[1:], limit)
+            self.arrivals.begin(conversation, index=max((row.index for row in rows), default=0))
             return rows
-        return self._enter_channel(place, limit)
+        return self._enter_channel(conversation, limit)
 
     def _enter_channel(self, channel: str, limit: int) -> Sequence[HistoryRow]:
         """Read the latest messages of a channel and subscribe to all that follow, so that no message is missed."""
-        kept = self._last_messages(channel, limit)
-        rows = kept or ()
-        shown = max((row.seq or 0 for row in rows), default=0)
-        self.arrivals.begin(channel, index=max((row.index for row in rows), default=0), seq=shown)
-        self.chat.follow(channel, after=None if kept is None else shown)
+        history = self._last_messages(channel, limit)
+        rows = history or ()
+        last_seq = max((row.seq or 0 for row in rows), default=0)
+        self.arrivals.begin(channel, index=max((row.index for row in rows), default=0), seq=last_seq)
+        self.chat.follow(channel, after=None if history is None else last_seq)
         for row in rows:
-            self.people.spoke(row.user, row.time)
+            self.active_users.record_message(row.user, row.time)
         self.remember(channels=[channel])
         return rows
 
@@ -427,7 +427,7 @@ class ChatSession:
                 raise
             return None
 
-    def conversation(self, peer: str, limit: int, after: int | None = None) -> Sequence[HistoryRow]:
+    def direct_history(self, peer: str, limit: int, after: int | None = None) -> Sequence[HistoryRow]:
         """Return the direct messages between the user and `peer`.
 
         If `peer` is the user's own name, return all messages sent to the user.
@@ -435,37 +435,37 @@ class ChatSession:
         user = self.require_user()
         return self.chat.history(user=user, peer="" if peer == user else peer, limit=limit, after=after)
 
-    def _move_to(self, place: str) -> None:
-        if self.place and self.place != place:
-            self.places.read(self.place)
-        self.known = msgspec.structs.replace(self.known, joined=_in_front([place], self.known.joined))
-        self.place = place
+    def _switch_to(self, conversation: str) -> None:
+        if self.open_conversation and self.open_conversation != conversation:
+            self.unread_counts.mark_read(self.open_conversation)
+        self.known_names = msgspec.structs.replace(self.known_names, joined=_in_front([conversation], self.known_names.joined))
+        self.open_conversation = conversation
 
-    def _leave_conversations(self) -> None:
-        for place in self.known.joined:
-            if place.startswith("@"):
-                self.leave(place)
-        self.places.clear()
+    def _leave_direct_chats(self) -> None:
+        for conversation in self.known_names.joined:
+            if conversation.startswith("@"):
+                self.leave(conversation)
+        self.unread_counts.clear()
 
-    def _see(self, view: ClusterView, *, known: bool = False) -> None:
-        before, self.cluster = self.cluster, view
-        if before.cluster and view.cluster not in ("", before.cluster):
+    def _update_view(self, view: ClusterView, *, is_reported: bool = False) -> None:
+        former_view, self.cluster = self.cluster, view
+        if former_view.cluster and view.cluster not in ("", former_view.cluster):
             self._subscribe_again()
-        self.notices.compare(before, view, known=known)
-        if self.control is not None and view.has_name_requests and not before.has_name_requests:
+        self.notices.compare(former_view, view, is_reported=is_reported)
+        if self.control is not None and view.has_name_requests and not former_view.has_name_requests:
             self.notices.add(_("Somebody without a code asks for their name: type /class requests."))
 
     def _subscribe_again(self) -> None:
         """Subscribe to the joined conversations again, because the servers now belong to another cluster."""
         self.arrivals.clear()
-        self.sharing.end()  # the new cluster has other log indexes
-        self.places.clear()
+        self.read_sync.end()  # the new cluster has other log indexes
+        self.unread_counts.clear()
         if self.user:
             self.chat.follow(self.user, direct=True)
-        for place in self.known.joined:
-            if not place.startswith("@"):
-                self.chat.follow(place)
+        for conversation in self.known_names.joined:
+            if not conversation.startswith("@"):
+                self.chat.follow(conversation)
 
 
-def _in_front(first: Iterable[str], others: Iterable[str]) -> tuple[str, ...]:
-    return tuple(dict.fromkeys([*first, *others]))[:NAMES_KEPT]
+def _in_front(front_names: Iterable[str], other_names: Iterable[str]) -> tuple[str, ...]:
+    return tuple(dict.fromkeys([*front_names, *other_names]))[:NAMES_KEPT]

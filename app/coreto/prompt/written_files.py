@@ -13,23 +13,23 @@ from coreto.texts import _
 
 def write_file(path: Path, text: str) -> list[str]:
     """Write a file; return a notice if it replaces an existing file; raise `ChatError` if it cannot be written."""
-    told: list[str] = []
-    with _explained(path):
-        write_new(path, text, told.append)
-    return told
+    notices: list[str] = []
+    with _explaining_errors(path):
+        write_new(path, text, notices.append)
+    return notices
 
 
 def write_parts(path: Path, parts: Iterable[str]) -> list[str]:
     """Like `write_file`, for a text that is too long for the memory. Only the owner can read the file. If `parts`
     raises an error, no file is left."""
-    told: list[str] = []
-    with _explained(path):
-        write_new_parts(path, parts, told.append)
-    return told
+    notices: list[str] = []
+    with _explaining_errors(path):
+        write_new_parts(path, parts, notices.append)
+    return notices
 
 
 @contextmanager
-def _explained(path: Path) -> Iterator[None]:
+def _explaining_errors(path: Path) -> Iterator[None]:
     try:
         yield
     except (OSError, ValueError) as error:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from coreto.prompt.commands import COMMANDS, PLAIN_TEXT
-from coreto.prompt.interpreter.command_definition import GROUPS, Command
+from coreto.prompt.interpreter.command_definition import GROUPS, PromptCommand
 from coreto.texts import N_, _, activate
 
 FOLDER = Path(__file__).parents[3] / "docs"
@@ -74,7 +74,7 @@ def _heading(language: str) -> list[str]:
     return [f"| {' | '.join(names)} |", "|" + "---|" * len(names)]
 
 
-def _row(command: Command) -> str:
+def _row(command: PromptCommand) -> str:
     usage = command.usage if command.name else _(N_("TEXT"))
     cells = [
         f"`{usage}`",

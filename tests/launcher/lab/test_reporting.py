@@ -94,7 +94,7 @@ def test_events_recorded_before_the_connection_arrive_in_order(join, listen):
 
 def test_server_says_that_it_can_be_controlled_only_after_the_supervisor_was_told(join, listen, monkeypatch):
     order = []
-    monkeypatch.setattr(Heard, "changed", lambda _self, _name: time.sleep(0.2) or order.append("known"))
+    monkeypatch.setattr(Heard, "on_server_changed", lambda _self, _name: time.sleep(0.2) or order.append("known"))
     server, _orders = join()
     server.on_contact = lambda: order.append("said")
     _journal, heard = listen()

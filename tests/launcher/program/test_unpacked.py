@@ -105,13 +105,13 @@ def test_program_exits_when_the_process_that_unpacked_it_is_killed(tmp_path):
 import sys, pathlib
 sys._MEIPASS = sys.argv[1]
 from coreto.launcher.program.signals import install
-from coreto.launcher.program.stop_request import Flag, StopRequested
+from coreto.launcher.program.stop_request import StoppableEvent, StopRequested
 from coreto.launcher.program.unpacked import manage_unpacked_folder
 install()
 manage_unpacked_folder()
 try:
     pathlib.Path(sys.argv[1], "runs").touch()
-    Flag().wait(60)
+    StoppableEvent().wait(60)
 except StopRequested:
     pathlib.Path(sys.argv[1], "stopped").touch()
 """

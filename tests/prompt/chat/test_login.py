@@ -22,7 +22,7 @@ def window(chat, tmp_path):
     def open_window():
         session = ChatSession(chat)
         session.memory = FileMemory(tmp_path / "people")
-        session.home, session.asks_name = "", True
+        session.start_channel, session.asks_name = "", True
         memories.append(session.memory)
         return session
 
@@ -34,7 +34,7 @@ def window(chat, tmp_path):
 def close(session):
     """End a window as somebody does who leaves."""
     session.take_received()
-    session.stop_sharing()
+    session.stop_syncing()
     session.memory.close()
 
 
@@ -164,7 +164,7 @@ def test_user_is_asked_again_after_an_invalid_name(window, chat):
     with pytest.raises(ChatError, match="32"):
         shown(session, "a" * 40)
     shown(session, "ana")
-    assert session.place == "geral"
+    assert session.open_conversation == "geral"
 
 
 def test_created_channel_is_joined(window, chat):
@@ -222,7 +222,7 @@ def test_message_read_at_one_prompt_is_marked_as_read_at_the_others(window, chat
     one, two = window(), window()
     for session in (one, two):
         shown(session, "ana")
-        session.share()
+        session.sync_read_positions()
     shown(two, "/join lab")
     two.share()
     chat.publish("bia", "geral", "ana?")
@@ -344,7 +344,7 @@ def test_second_user_at_the_same_prompt_has_their_own_conversations(window, chat
     shown(session, "ana")
     shown(session, "/join lab")
     assert "You are in geral" in shown(session, "/login bia")
-    assert session.known.joined == ("geral",)
+    assert session.known_names.joined == ("geral",)
     assert "You are in lab" in shown(session, "/login ana")
 
 

@@ -22,7 +22,7 @@ def test_own_message_is_recognised_if_the_answer_arrives_before_its_publication(
 
 
 def test_own_message_is_marked_as_stored_if_its_publication_arrives_before_the_answer(mine, monkeypatch):
-    monkeypatch.setattr(own, "PATIENCE_SECONDS", 0.0)
+    monkeypatch.setattr(own, "ARRIVAL_TIMEOUT", 0.0)
     mine.begin("geral", "oi")
     assert mine.recognise("geral", 6, "from another window") is False
     assert mine.recognise("geral", 7, "oi") is True
@@ -31,7 +31,7 @@ def test_own_message_is_marked_as_stored_if_its_publication_arrives_before_the_a
 
 
 def test_own_message_is_recognised_after_an_earlier_message_with_the_same_text(mine, monkeypatch):
-    monkeypatch.setattr(own, "PATIENCE_SECONDS", 0.0)
+    monkeypatch.setattr(own, "ARRIVAL_TIMEOUT", 0.0)
     mine.begin("geral", "oi")
     assert mine.recognise("geral", 6, "oi") is True
     mine.end("geral", 7, OI, follows=True)
@@ -39,7 +39,7 @@ def test_own_message_is_recognised_after_an_earlier_message_with_the_same_text(m
 
 
 def test_own_message_is_reported_only_once_if_its_publication_is_overdue(mine, monkeypatch):
-    monkeypatch.setattr(own, "PATIENCE_SECONDS", 0.0)
+    monkeypatch.setattr(own, "ARRIVAL_TIMEOUT", 0.0)
     mine.begin("geral", "oi")
     mine.end("geral", 7, OI, follows=True)
     assert mine.overdue() == [OI]

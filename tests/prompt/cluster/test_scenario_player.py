@@ -19,8 +19,8 @@ def go_on(session, control, tmp_path, monkeypatch):
 
     def go_on(line="/learn"):
         shown = "\n".join(render(execute(session, line)))
-        typed = list(session.typed)
-        session.typed.clear()
+        typed = list(session.queued_commands)
+        session.queued_commands.clear()
         return shown, typed
 
     return go_on

@@ -82,7 +82,7 @@ def test_joining_a_channel_shows_its_last_messages_and_then_new_ones(run, sessio
 
 def test_joining_a_channel_that_does_not_exist_creates_it(run, session, chat):
     assert run("/join nova") == "You are in nova, a new channel."
-    assert (session.place, session.known.joined, chat.topics) == ("nova", ("nova",), {"nova"})
+    assert (session.open_conversation, session.known_names.joined, chat.topics) == ("nova", ("nova",), {"nova"})
     chat.publish("bia", "nova", "oi")
     assert arrived(session) == ["oi"]
 
@@ -94,7 +94,7 @@ def test_channel_that_cannot_be_created_is_neither_opened_nor_joined(run, sessio
     monkeypatch.setattr(chat, "create_channel", refuse)
     with pytest.raises(RefusedError):
         run("/join nowhere")
-    assert (session.place, session.known.joined, chat.topics) == ("", (), set())
+    assert (session.open_conversation, session.known_names.joined, chat.topics) == ("", (), set())
 
 
 def test_join_command_with_the_name_of_a_user_opens_a_direct_chat(run, session, chat, monkeypatch):
@@ -152,7 +152,7 @@ def test_leaving_a_channel_returns_to_the_previous_one(run, session, chat):
     run("/join nova")
     assert run("/leave") == "You left nova and are in geral."
     assert run("/leave geral") == "You left geral."
-    assert (session.place, chat.topics) == ("", set())
+    assert (session.open_conversation, chat.topics) == ("", set())
     with pytest.raises(ChatError):
         run("/leave")
     with pytest.raises(ChatError, match="geral"):
@@ -164,7 +164,7 @@ def test_current_channel_stays_open_when_the_user_leaves_a_different_channel(run
     run("/join geral")
     run("/join nova")
     run("/leave geral")
-    assert session.place == "nova"
+    assert session.open_conversation == "nova"
 
 
 def test_own_message_is_confirmed_and_shown_once(run, session, chat):
@@ -266,7 +266,7 @@ def test_recent_speakers_come_first_in_completion(run, session, chat):
     chat.publish("bia", "geral", "oi")
     arrived(session)
     run("/users")
-    assert session.known.users == ("bia", "caio", "ana")
+    assert session.known_names.users == ("bia", "caio", "ana")
 
 
 def test_help_for_an_unknown_command_gives_an_error(run):
@@ -281,14 +281,14 @@ def test_direct_messages_to_one_user_are_not_shown_to_the_next_user(run, session
     chat.message("bia", "ana", "oi")
     assert arrived(session) == ["oi"]
     run(farewell)
-    assert session.places.unread() == []
+    assert session.unread_counts.unread() == []
 
 
 def test_logout_leaves_all_channels(run, session, chat):
     run("/login ana")
     run("/join geral")
     assert "no longer logged in as ana" in run("/logout")
-    assert (session.user, session.place, session.known.joined, chat.topics) == ("", "", (), set())
+    assert (session.user, session.open_conversation, session.known_names.joined, chat.topics) == ("", "", (), set())
     with pytest.raises(ChatError):
         run("/logout")
 
@@ -299,7 +299,7 @@ def test_direct_chat_can_be_opened_like_a_channel(run, session, chat):
     run("oi, bia")
     chat.message("bia", "ana", "oi, ana")
     (heard,) = session.take_received()
-    assert (heard.user, heard.direct, session.place) == ("bia", True, "@bia")
+    assert (heard.user, heard.direct, session.open_conversation) == ("bia", True, "@bia")
     shown = run("/join @bia")
     assert "ana → bia oi, bia" in shown
     assert "bia → ana oi, ana" in shown
@@ -313,7 +313,7 @@ def test_next_user_does_not_inherit_conversations(run, session):
     run("/join geral")
     run("/join @bia")
     run("/login caio")
-    assert session.known.joined == ("geral",)
+    assert session.known_names.joined == ("geral",)
 
 
 def test_messages_remain_unread_until_the_user_writes(run, session, chat):
@@ -324,11 +324,11 @@ def test_messages_remain_unread_until_the_user_writes(run, session, chat):
     chat.publish("bia", "lab", "one")
     arrived(session)
     run("/history lab")
-    assert session.places.unread()[0].count == 1
+    assert session.unread_counts.unread()[0].count == 1
     assert "unread messages" in run("/join lab")
     assert "unread messages" in run("/join lab"), "it was only looked at"
     run("answer")
-    assert session.places.unread() == []
+    assert session.unread_counts.unread() == []
     assert "unread messages" not in run("/join lab")
 
 
@@ -339,7 +339,7 @@ def test_leaving_a_channel_marks_it_as_read(run, session, chat):
     chat.publish("bia", "lab", "one")
     arrived(session)
     run("/join geral")
-    assert session.places.unread() == []
+    assert session.unread_counts.unread() == []
 
 
 def test_join_without_an_argument_opens_a_conversation_with_unread_messages(run, session, chat):
@@ -354,7 +354,7 @@ def test_join_without_an_argument_opens_a_conversation_with_unread_messages(run,
     arrived(session)
     assert [line.split() for line in run("/unread").splitlines()[2:]] == [["@bia", "1", "1"], ["lab", "1", "0"]]
     run("/join")
-    assert session.place == "@bia"
+    assert session.open_conversation == "@bia"
     assert run("/read") == "Messages marked as read: 2."
     assert "0" in run("/unread").splitlines()[0]
 
@@ -409,10 +409,10 @@ def test_renamed_channel_stays_open_for_its_members(run, session, chat):
     chat.publish("bia", "prova", "in between")
     run("still here")
     assert "in between" in [spoken.message for spoken in session.take_received()]
-    assert session.place == "prova"
+    assert session.open_conversation == "prova"
     assert chat.rooms["prova"][-1].message == "still here"
     run("/join estudo")
-    assert session.place == "prova"
+    assert session.open_conversation == "prova"
 
 
 def test_window_follows_a_renamed_channel_with_its_unread_messages(run, session, chat, message):
@@ -421,7 +421,7 @@ def test_window_follows_a_renamed_channel_with_its_unread_messages(run, session,
     chat.arrived += [message("estudo", "bia", "before", 1, index=50), ChannelChange("estudo", "rename", "prova")]
     chat.arrived += [message("prova", "bia", "after", 2, index=52), ChannelChange("prova", "topic", "sexta")]
     assert [spoken.message for spoken in session.take_received()] == ["before", "after"]
-    assert (session.known.joined, session.places.unread()[0].count) == (("geral", "prova"), 2)
+    assert (session.known_names.joined, session.unread_counts.unread()[0].count) == (("geral", "prova"), 2)
     assert session.notices.take_news() == ["The channel estudo is now called prova.", "The topic of prova is: sexta"]
 
 
@@ -440,7 +440,7 @@ def test_window_leaves_a_removed_channel(run, session, chat):
         run(line)
     chat.arrived.append(ChannelChange("estudo", "remove"))
     session.take_received()
-    assert (session.place, session.known.joined) == ("geral", ("geral",))
+    assert (session.open_conversation, session.known_names.joined) == ("geral", ("geral",))
     assert session.notices.take_news() == ["The channel estudo was removed."]
 
 
@@ -454,7 +454,7 @@ def test_search_says_if_it_shows_only_the_newest_matches(run, chat, message, mon
     assert lines[0] == "Messages found in geral: 14"
     assert [line.split()[-2] for line in lines[2:]] == [str(n) for n in range(7, 101, 7)]
     assert run("/search nowhere") == "No message in geral contains these words."
-    monkeypatch.setattr("coreto.prompt.commands.chat.FOUND_MAX", 3)
+    monkeypatch.setattr("coreto.prompt.commands.chat.SEARCH_RESULTS_MAX", 3)
     lines = run("/search needle").splitlines()
     assert lines[0].startswith("The newest 3 messages found in geral.")
     assert [line.split()[-2] for line in lines[-3:]] == ["84", "91", "98"]
@@ -658,9 +658,9 @@ def test_leaving_names_the_others_for_whom_the_cluster_has_stopped(run, session)
     for line in ("/login ana", "/login caio", "/logout"):
         run(line)
     for user in ("ana", "caio"):
-        session.people.spoke(user, time.time())
+        session.active_users.record_message(user, time.time())
     assert run("/quit") == ""
-    session.people.spoke("bia", time.time())
+    session.active_users.record_message("bia", time.time())
     assert run("/quit").startswith("The cluster has stopped, also for those who wrote here a moment ago: bia.")
 
 

@@ -110,14 +110,14 @@ def test_prompt_without_a_control_file_cannot_inject_faults(chat):
     ],
 )
 def test_completion_offers_role_names(session, typed, found):
-    assert [suggestion.insert for suggestion in suggest(typed, session.known)] == found
+    assert [suggestion.insert for suggestion in suggest(typed, session.known_names)] == found
 
 
 def test_role_names_are_requested_from_the_cluster(chat, control):
     control.telling = FaultsInForce((RoleState("lonely"),), ())
     session = ChatSession(chat)
     session.attach(control)
-    assert session.known.roles == ("lonely",)
+    assert session.known_names.roles == ("lonely",)
 
 
 def test_page_command_requests_the_address_of_the_page(session, control):

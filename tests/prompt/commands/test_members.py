@@ -8,7 +8,7 @@ from coreto.client.membership import Members
 from coreto.client.reference_list import ListedServer
 from coreto.output.json_data import data_of
 from coreto.prompt.cluster.state import view_of
-from coreto.prompt.cluster.tables import member_rows, removed, risk_of, server_rows, status_facts
+from coreto.prompt.cluster.tables import member_rows, removal_result, risk_of, server_rows, status_facts
 from coreto.prompt.interpreter.execute import execute
 
 
@@ -68,8 +68,8 @@ def test_warning_about_a_promotion_counts_machines_and_not_servers(hosts, risk):
 
 
 def test_message_about_a_removal_names_the_machines_now_needed_for_writing():
-    assert "lab-01 (s1); lab-02 (s2)" in removed("s4", members(s1="lab-01", s2="lab-02", s4="lab-04")).text
-    assert removed("s3", members(s1="lab-01", s2="lab-01", s3="lab-03")).text.endswith("Voters: s1, s2.")
+    assert "lab-01 (s1); lab-02 (s2)" in removal_result("s4", members(s1="lab-01", s2="lab-02", s4="lab-04")).text
+    assert removal_result("s3", members(s1="lab-01", s2="lab-01", s3="lab-03")).text.endswith("Voters: s1, s2.")
 
 
 def test_promotion_of_a_server_on_another_machine_requires_confirmation(session, chat, monkeypatch):
@@ -79,12 +79,12 @@ def test_promotion_of_a_server_on_another_machine_requires_confirmation(session,
     assert "s4 is a voter now" in data_of(execute(session, "yes"))["done"]
     execute(session, "/promote s4")
     execute(session, "/members")
-    assert not session.question, "another command is no answer"
+    assert not session.pending_command, "another command is no answer"
     assert "s4 is a voter now" in data_of(execute(session, "/promote s4 now"))["done"]
 
 
 def test_error_for_a_refused_promotion_names_the_server(session, chat):
-    session.place = "geral"
+    session.open_conversation = "geral"
     chat.failure = RefusedError("?", "bad_request", "learner_unknown")
     with pytest.raises(RefusedError, match="'s4'"):
         execute(session, "/promote s4")

@@ -6,7 +6,7 @@ from coreto.journal.events import Announced, CallEnded, RoleChanged, RoleEnded, 
 from coreto.launcher.admin.requests import Events
 from coreto.output.json_data import data_of
 from coreto.output.results import Rows
-from coreto.prompt.commands.cluster import CAUSES_TOLD, OUTCOMES_TOLD, TRACE_DEFAULT
+from coreto.prompt.commands.cluster import FIRST_STEPS_SHOWN, LAST_STEPS_SHOWN, TRACE_DEFAULT
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.execute import execute
 
@@ -40,9 +40,9 @@ def test_long_time_without_a_coordinator_is_explained_on_one_screen(session, con
     result = execute(session, "/why coordinator")
     assert isinstance(result, Rows)
     told = [row["what"] for row in data_of(result)["rows"]]
-    assert len(told) == CAUSES_TOLD + 1 + OUTCOMES_TOLD
+    assert len(told) == FIRST_STEPS_SHOWN + 1 + LAST_STEPS_SHOWN
     assert "s1 is down" in told[0]
-    assert told[CAUSES_TOLD] == f"… {502 - CAUSES_TOLD - OUTCOMES_TOLD} more steps are not shown"
+    assert told[FIRST_STEPS_SHOWN] == f"… {502 - FIRST_STEPS_SHOWN - LAST_STEPS_SHOWN} more steps are not shown"
     assert "s3 is the coordinator in epoch 2" in told[-1]
 
 

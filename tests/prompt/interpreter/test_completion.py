@@ -4,11 +4,11 @@ import pytest
 
 from coreto.output.results import Leave
 from coreto.prompt.commands import BY_NAME
-from coreto.prompt.interfaces import Known
-from coreto.prompt.interpreter.command_definition import Argument, Command
+from coreto.prompt.interfaces import KnownNames
+from coreto.prompt.interpreter.command_definition import Argument, PromptCommand
 from coreto.prompt.interpreter.completion import is_offered, suggest
 
-KNOWN = Known(
+KNOWN = KnownNames(
     users=("bia", "Bruno", "ana maria", "evil\u202ename", "b\x1b[2J", 'b"x'),
     channels=("geral", "go", "festa"),
     joined=("festa", "@bia"),
@@ -75,7 +75,7 @@ def test_commands_are_suggested_with_their_help():
 
 
 def test_server_names_are_suggested_for_commands_that_take_a_server(monkeypatch):
-    row = Command("kill", "end a server", "/kill s1", lambda *_: Leave(), (Argument("server", "server", "SERVER"),))
+    row = PromptCommand("kill", "end a server", "/kill s1", lambda *_: Leave(), (Argument("server", "server", "SERVER"),))
     monkeypatch.setitem(BY_NAME, "kill", row)
     found = suggest("/kill s", KNOWN, ("s1", "s2", "x"))
     assert [suggestion.insert for suggestion in found] == ["s1", "s2"]
@@ -83,7 +83,7 @@ def test_server_names_are_suggested_for_commands_that_take_a_server(monkeypatch)
 
 def test_only_the_word_after_the_last_comma_of_a_list_is_completed(monkeypatch):
     groups = Argument("groups", "server", "A | B,C", rest=True)
-    monkeypatch.setitem(BY_NAME, "cut", Command("cut", "cut", "/cut s1 | s2", lambda *_: Leave(), (groups,)))
+    monkeypatch.setitem(BY_NAME, "cut", PromptCommand("cut", "cut", "/cut s1 | s2", lambda *_: Leave(), (groups,)))
     (found,) = suggest("/cut s1 | s2,x", KNOWN, ("s1", "s2", "x3"))
     assert (found.insert, found.replaces) == ("x3", 1)
 

@@ -49,8 +49,8 @@ def terminal(cluster, tmp_path):
     def start(user, machine="", address="address"):
         session = ChatSession(stack.enter_context(connect(cluster, machine)), interactive=True)
         home = tmp_path / f"home{machine}"
-        session.memory, session.home = stack.enter_context(closing(FileMemory(home / address))), ""
-        session.names.is_with_person = True
+        session.memory, session.start_channel = stack.enter_context(closing(FileMemory(home / address))), ""
+        session.name_dialogue.is_with_person = True
         if not machine:
             session.attach(ControlClient(cluster.folder.control))
         keys = stack.enter_context(create_pipe_input())
@@ -71,7 +71,7 @@ def answer(person, line, expected):
 def prof(terminal):
     person = terminal("prof")
     person.sees("You are in geral")
-    assert not person.session.names.banner, "the demo on one laptop asks nothing"
+    assert not person.session.name_dialogue.banner, "the demo on one laptop asks nothing"
     answer(person, "/invite", QUESTION)
     answer(person, "", "The name prof is protected.")
     return person

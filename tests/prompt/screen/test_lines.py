@@ -301,7 +301,7 @@ def refuse(*_):
 @pytest.mark.parametrize("wanted", ["flag", "TERM", "no console"])
 def test_plain_terminal_shows_messages_and_problems_without_any_input(chat, message, monkeypatch, wanted):
     monkeypatch.setattr("coreto.prompt.screen.line_mode.LIVE_SECONDS", 0.01)
-    monkeypatch.setattr("coreto.prompt.screen.line_mode.LOOK_SECONDS", 0.01)
+    monkeypatch.setattr("coreto.prompt.screen.line_mode.REFRESH_SECONDS", 0.01)
     if wanted == "TERM":
         monkeypatch.setenv("TERM", "dumb")
     if wanted == "no console":

@@ -8,7 +8,7 @@ import pytest
 from coreto.client.errors import UnreachableError
 from coreto.output.results import Facts, Leave, Rows
 from coreto.output.tables import screen_reader_lines
-from coreto.prompt import GO_ON
+from coreto.prompt import RESTART_CLUSTER
 from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.run import run_prompt
 from coreto.prompt.screen import screen_reader
@@ -74,7 +74,7 @@ def test_up_command_restarts_a_closed_cluster_with_the_same_data(chat, control, 
         no_color=False,
         control=control,
     )
-    assert status == GO_ON
+    assert status == RESTART_CLUSTER
     assert "with the same data" in stdout.getvalue()
 
 

@@ -30,7 +30,7 @@ def looked(listed=("s1", "s2", "s3"), hearing=None, **told):
 
 def test_status_line_contains_the_channel_and_the_state_of_the_cluster(session):
     assert status_line(session) == "not logged in · no channel"
-    session.user, session.place = "ana", "geral"
+    session.user, session.open_conversation = "ana", "geral"
     session.refresh()
     assert status_line(session) == ("geral · coordinator s3 · 3/3 alive · epoch 4 · clock +3 ms")
     execute(session, "/publish geral oi")
@@ -224,7 +224,7 @@ def test_problem_and_its_end_are_reported_once(session, chat):
 def test_end_of_a_problem_is_logged_but_not_shown_if_a_command_caused_the_problem():
     fine, cut = ClusterView(), ClusterView(trouble="no coordinator")
     notices = Notices()
-    notices.compare(fine, cut, known=True)
+    notices.compare(fine, cut, is_reported=True)
     notices.compare(cut, cut)
     notices.compare(cut, fine)
     assert notices.take_news() == []
@@ -258,9 +258,9 @@ def test_new_coordinator_is_reported(session, monkeypatch, chat):
 
 
 def test_narrow_status_line_keeps_the_most_important_fields(session, chat):
-    session.user, session.place = "ana", "geral"
+    session.user, session.open_conversation = "ana", "geral"
     session.refresh()
-    session.places.arrived("lab", 5, counts=True, mention=True)
+    session.unread_counts.on_message("lab", 5, counts=True, mention=True)
     line = status_line(session, 60)
     assert line == "geral · coordinator s3 · 3/3 alive · unread: lab 1!"
     assert width(line) <= 60
@@ -271,7 +271,7 @@ def test_narrow_status_line_keeps_the_most_important_fields(session, chat):
 
 def test_status_line_names_three_unread_conversations_and_counts_the_others(session):
     for number in range(5):
-        session.places.arrived(f"c{number}", 1, counts=True, mention=False)
+        session.unread_counts.on_message(f"c{number}", 1, counts=True, mention=False)
     assert status_line(session).endswith("unread: c0 1, c1 1, c2 1, +2")
 
 

@@ -47,7 +47,7 @@ def person(chat, tmp_path):
         def start(*commands, columns=80, no_color=True, is_new=False):
             session = ChatSession(chat, interactive=True)
             if is_new:
-                session.home, session.asks_name = "", True
+                session.start_channel, session.asks_name = "", True
             history = tmp_path / "folder" / "history"
             screen = Screen(columns)
             started.append(Person(keys, screen, session, *commands, history_file=history, no_color=no_color))
@@ -133,7 +133,7 @@ def test_own_message_is_shown_among_any_number_of_others(ana, chat, message):
 def test_message_with_a_late_publication_is_shown_once(ana, chat, monkeypatch):
     held: list[Any] = []
     monkeypatch.setattr(chat, "deliver", held.append)
-    monkeypatch.setattr("coreto.prompt.chat.own_messages.PATIENCE_SECONDS", 0.05)
+    monkeypatch.setattr("coreto.prompt.chat.own_messages.ARRIVAL_TIMEOUT", 0.05)
     ana.types(f"oi{ENTER}")
     ana.sees("✓ <ana> oi")
     chat.arrived.extend(held)
@@ -262,7 +262,7 @@ def test_commands_typed_before_leaving_are_executed(ana, chat):
 
 def test_second_ctrl_d_leaves_without_waiting_for_the_servers(ana, chat):
     ana.session.is_host = True
-    ana.session.people.spoke("bia", time.time())
+    ana.session.active_users.record_message("bia", time.time())
     chat.gate.clear()
     ana.types(f"bye{ENTER}{CTRL_D}")
     ana.sees("waiting for the servers (2)")
@@ -348,7 +348,7 @@ def test_messages_in_other_channels_are_counted_and_personal_ones_are_shown(ana,
     chat.rooms["lab"] = []
     ana.types(f"/join lab{ENTER}/join geral{ENTER}")
     ana.sees("You are in lab")
-    wait_for(lambda: ana.session.place == "geral", ana.screen)
+    wait_for(lambda: ana.session.open_conversation == "geral", ana.screen)
     chat.publish("bia", "lab", "quiet")
     ana.sees("unread: lab 1")
     chat.publish("bia", "lab", "look here, ana")

@@ -3,12 +3,12 @@
 from contextlib import nullcontext
 from types import SimpleNamespace
 
-from coreto.prompt.tap.project_commands import Project
+from coreto.prompt.tap.project_commands import TappedProject
 from tests.support.captures import System, Wire, tapped
 
 
 def findings_of(wire):
-    return Project(SimpleNamespace(lock=nullcontext()), tapped(wire).summary).execute("/findings").text
+    return TappedProject(SimpleNamespace(lock=nullcontext()), tapped(wire).summary).execute("/findings").text
 
 
 def test_no_finding_comes_with_what_was_examined():

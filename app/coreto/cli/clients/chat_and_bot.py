@@ -79,7 +79,7 @@ def run_chat(options: argparse.Namespace) -> int:
         no_color=bool(os.environ.get("NO_COLOR")),
         is_plain=options.plain,
         as_data=options.json,
-        far_journal=RemoteJournalClient(journal, chat.directory) if journal else None,
+        remote_journal=RemoteJournalClient(journal, chat.directory) if journal else None,
         if_empty=_("There is no input, so the chat is closing. Start it in a terminal, or give a file with --script."),
     )
 

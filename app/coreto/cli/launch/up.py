@@ -42,7 +42,7 @@ from coreto.net.own_address import LOOPBACK, host_of, is_loopback
 from coreto.net.sockets import AddressError
 from coreto.net.threads import ThreadGroup
 from coreto.output.control_characters import write_lines
-from coreto.prompt import GO_ON
+from coreto.prompt import RESTART_CLUSTER
 from coreto.prompt.chat.saved_users import FileMemory
 from coreto.teaching.monitor_runner import Watch
 from coreto.texts import _
@@ -68,7 +68,7 @@ def run_up(parsed: argparse.Namespace) -> int:
     with journal_to(options.journal, "up", older_forms=options.older_forms) as sink:
         while True:
             status, options = _run(options, script, sink)
-            if status != GO_ON:
+            if status != RESTART_CLUSTER:
                 return status
             # The cluster that this prompt had joined has stopped, and the user restarts it here.
 
@@ -80,7 +80,7 @@ def _new_page(options: UpOptions) -> LivePage:
 
 
 def _run(given: UpOptions, script: TextIO | None, sink: Sink) -> tuple[int, UpOptions]:
-    """Return the exit status, and the options for the next run if that status is `GO_ON`."""
+    """Return the exit status, and the options for the next run if that status is `RESTART_CLUSTER`."""
     remembered = with_lab(given)
     options = with_free_ports(remembered)
     starting = CountingLine(sys.stderr)

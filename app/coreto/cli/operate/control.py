@@ -29,7 +29,7 @@ from coreto.output.control_characters import visible, write_lines
 from coreto.output.json_data import data_of
 from coreto.output.results import Done, Result
 from coreto.prompt.cluster.health import check_health, health_table
-from coreto.prompt.errors import ChatError, NobodyError
+from coreto.prompt.errors import ChatError, NotLoggedInError
 from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.session import ChatSession
 from coreto.texts import ExplainedError, _
@@ -99,7 +99,7 @@ def _execute(session: ChatSession, options: argparse.Namespace) -> Result:
     line = bare(_join(options.line))
     try:
         return execute(session, line if line.startswith("/") else f"/{line}")
-    except NobodyError:
+    except NotLoggedInError:
         raise ChatError(_("This command needs a user: name one with --user NAME.")) from None
     finally:
         session.progress = ""

@@ -22,7 +22,7 @@ from coreto.launcher.data.folder import DataFolder
 from coreto.net.own_address import has_address
 from coreto.net.sockets import Context, end_context, make_context
 from coreto.output.results import Result
-from coreto.prompt.cluster.tables import member_rows, members_table, promoted, removed
+from coreto.prompt.cluster.tables import member_rows, members_table, promotion_result, removal_result
 
 
 def run_members(options: argparse.Namespace) -> int:
@@ -47,9 +47,9 @@ def _do(membership: Membership, options: argparse.Namespace) -> tuple[Result, di
             with suppress(UnreachableError):  # the servers may run without `coreto up`
                 ControlClient(DataFolder(cluster_folder(options.data)).control).wake(options.server)
         name, told = membership.promote(options.server)
-        return promoted(name, told), {"promoted": name, **_as_data(told)}
+        return promotion_result(name, told), {"promoted": name, **_as_data(told)}
     name, told = membership.remove(options.server)
-    return removed(name, told), {"removed": name, **_as_data(told)}
+    return removal_result(name, told), {"removed": name, **_as_data(told)}
 
 
 def _ask_broker(context: Context, options: argparse.Namespace, service: str, **data: str) -> dict[str, Any]:

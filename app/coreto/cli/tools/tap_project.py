@@ -21,8 +21,8 @@ from coreto.journal.sink import Sink
 from coreto.launcher.program.signals import stop_interrupting
 from coreto.page.hosting.journal_page import write_page
 from coreto.page.tools.project_page import ProjectPage
-from coreto.prompt.tap.project_commands import Project, wait
-from coreto.prompt.tap.project_prompt import run_project_prompt, telling_news
+from coreto.prompt.tap.project_commands import TappedProject, wait
+from coreto.prompt.tap.project_prompt import run_project_prompt, printing_news
 from coreto.recording.spool import Spool
 from coreto.texts import _
 from coreto.tools.capture.files import read_corrections, read_protos
@@ -74,7 +74,7 @@ def _run(options: argparse.Namespace, stack: ExitStack) -> int:
     )
     protos = read_protos(map(Path, options.proto) if options.proto else [started.folder])
     tap = started.observer = Tap(record, protos=protos, corrections=read_corrections(Path(options.project or folder)))
-    project = Project(started, tap.summary)
+    project = TappedProject(started, tap.summary)
     project.save = partial(_save, spool, title)
     sinks.append(project.record)
     with _showing_progress() as report:
@@ -129,9 +129,9 @@ def _start(started: Run, options: argparse.Namespace) -> int:
     return status
 
 
-def _attend(project: Project, options: argparse.Namespace) -> int:
+def _attend(project: TappedProject, options: argparse.Namespace) -> int:
     if options.seconds:
-        with telling_news(project):
+        with printing_news(project):
             wait(project.run, options.seconds)
         return DONE
     say(_("Who is who: /status. Break something: /kill coordinator. Commands: /help. Leave: /quit."))

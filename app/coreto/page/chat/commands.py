@@ -12,7 +12,7 @@ from coreto.output.tables import cell
 from coreto.page.web.access_keys import COMMANDS, Right, allows
 from coreto.prompt.commands import COMMANDS as ALL
 from coreto.prompt.errors import ChatError
-from coreto.prompt.interpreter.command_definition import Command
+from coreto.prompt.interpreter.command_definition import PromptCommand
 from coreto.prompt.interpreter.parse import parse
 from coreto.texts import _
 
@@ -25,7 +25,7 @@ def offered(right: Right) -> list[dict[str, Any]]:
     return [_described(command) for command in ALL if command.name in IN_BROWSER or allows(right, command.name)]
 
 
-def _described(command: Command) -> dict[str, Any]:
+def _described(command: PromptCommand) -> dict[str, Any]:
     arguments = [
         {"kind": argument.kind, "choices": [choice.split()[0] for choice in argument.choices if choice[0].islower()]}
         for argument in command.arguments

@@ -18,14 +18,14 @@ from coreto.page.web.open_browser import open_browser
 from coreto.page.web.prompt_route import ANSWERS_KEPT, REFUSED
 from coreto.page.web.routes import Answer, Call, Content, Route
 from coreto.page.web.server import PageServer
-from coreto.prompt.tap.project_commands import Project
+from coreto.prompt.tap.project_commands import TappedProject
 from coreto.texts import ExplainedError, _, speaking
 
 
 class ProjectPage(Details):
     """Serves the page on loopback from its creation to `stop`, and executes its fault keys."""
 
-    def __init__(self, project: Project, export: Callable[[], str], trouble: Callable[[str], None]) -> None:
+    def __init__(self, project: TappedProject, export: Callable[[], str], trouble: Callable[[str], None]) -> None:
         """`export` returns the run as one HTML file. `trouble` shows an error message to the user."""
         super().__init__()
         self._export = export
@@ -60,7 +60,7 @@ class ProjectPage(Details):
 class _FaultKeys:
     """Takes the place of the prompts that the tabs of a cluster's page have."""
 
-    def __init__(self, project: Project) -> None:
+    def __init__(self, project: TappedProject) -> None:
         self._project = project
         self._answers: dict[tuple[str, str], asyncio.Future[dict[str, Any]]] = {}
         """The latest answers by tab and number: a line that is sent again is executed once."""

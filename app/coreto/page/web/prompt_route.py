@@ -23,7 +23,7 @@ from coreto.output.tables import screen_reader_lines
 from coreto.page.chat.commands import table_of
 from coreto.page.web.access_keys import Right, allows
 from coreto.prompt.errors import FAILURES
-from coreto.prompt.interfaces import Chat
+from coreto.prompt.interfaces import ChatConnection
 from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.interpreter.execution_lanes import Lanes
 from coreto.prompt.interpreter.parse import parse
@@ -64,7 +64,7 @@ class PlaceError(Exception):
 class TabPrompts:
     """The prompts of all browser tabs; may be used from any thread."""
 
-    def __init__(self, connect: Callable[[str], Chat], control: ControlClient) -> None:
+    def __init__(self, connect: Callable[[str], ChatConnection], control: ControlClient) -> None:
         """`connect` creates a chat client for a browser. Its argument is the address of the browser's computer, or an
         empty string for the teacher's browser."""
         self._connect = connect
@@ -107,10 +107,10 @@ class TabPrompts:
                 if command and not allows(right, command):
                     raise PlaceError(_("You cannot use /{name} on this page.", name=command))
                 result = execute(session, line)
-                answer = {**data_of(result), "user": session.user, "place": session.place}
+                answer = {**data_of(result), "user": session.user, "place": session.open_conversation}
                 if isinstance(result, Rows | Facts | Drawing):
                     answer |= {"sentences": screen_reader_lines(result), "table": table_of(result)}
-                return answer | ({"confirm": session.question} if session.question else {})
+                return answer | ({"confirm": session.pending_command} if session.pending_command else {})
             except PlaceError as error:
                 return error_data(error, REFUSED)
             except FAILURES as error:
@@ -138,7 +138,7 @@ class TabPrompts:
                 if is_away:
                     person.close()
                 else:
-                    person.session.share()
+                    person.session.sync_read_positions()
 
     def close(self) -> None:
         people = tuple(self._people.values())
@@ -158,7 +158,7 @@ class TabPrompts:
                         _("{limit} people are here already: wait until somebody leaves.", limit=PEOPLE_MAX)
                     )
                 session = ChatSession(self._connect(machine), interactive=True)
-                session.is_watched, session.home = False, ""
+                session.is_watched, session.start_channel = False, ""
                 try:
                     session.attach(self._control)
                 except ClientError:

@@ -29,7 +29,7 @@ from coreto.page.web.invitation import Invitation
 from coreto.page.web.routes import Answer, Call, Language, Part, Route, StatusError, changes, line
 from coreto.page.web.streams import Stream
 from coreto.page.web.view_routes import ViewRoutes
-from coreto.prompt.chat.read_position_sync import SHARE_SECONDS
+from coreto.prompt.chat.read_position_sync import SYNC_SECONDS
 from coreto.texts import _
 
 if TYPE_CHECKING:
@@ -252,7 +252,7 @@ class PageServer:
 
     async def _attend(self) -> None:
         while self._people is not None:
-            await asyncio.sleep(SHARE_SECONDS)
+            await asyncio.sleep(SYNC_SECONDS)
             await asyncio.to_thread(self._people.attend)
 
     async def _listen(self, listening: socket.socket) -> None:

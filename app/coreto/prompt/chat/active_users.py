@@ -16,21 +16,21 @@ class ActiveUsers:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._heard: dict[str, float] = {}
+        self._last_message_at: dict[str, float] = {}
 
-    def spoke(self, user: str, when: float) -> None:
+    def record_message(self, user: str, written_at: float) -> None:
         """Record the time of a user's message in Unix seconds; a future or missing time counts as now."""
         now = time.time()
-        when = when if 0 < when <= now else now
+        written_at = written_at if 0 < written_at <= now else now
         with self._lock:
-            when = max(when, self._heard.pop(user, 0.0))
-            self._heard[user] = when
-            if len(self._heard) > KEPT_MAX:
-                del self._heard[min(self._heard, key=self._heard.__getitem__)]
+            written_at = max(written_at, self._last_message_at.pop(user, 0.0))
+            self._last_message_at[user] = written_at
+            if len(self._last_message_at) > KEPT_MAX:
+                del self._last_message_at[min(self._last_message_at, key=self._last_message_at.__getitem__)]
 
     def active(self) -> list[tuple[str, float]]:
         """Return the active users with the seconds since their last message, the most recently active first."""
         now = time.time()
         with self._lock:
-            silent = [(user, max(0.0, now - when)) for user, when in self._heard.items()]
-        return sorted(((user, age) for user, age in silent if age <= ACTIVE_SECONDS), key=lambda item: item[1])
+            ages = [(user, max(0.0, now - written_at)) for user, written_at in self._last_message_at.items()]
+        return sorted(((user, age) for user, age in ages if age <= ACTIVE_SECONDS), key=lambda entry: entry[1])

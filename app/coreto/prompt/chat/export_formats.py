@@ -22,45 +22,45 @@ p { overflow-wrap: anywhere; white-space: pre-wrap }
 </style>"""
 
 
-class ExportForm(NamedTuple):
+class ExportFormat(NamedTuple):
     """Writes a file in parts, so that only one page of messages is in memory."""
 
     page: Callable[[Iterable[ChatMessage]], str]
-    begin: Callable[[str], str] = lambda _place: ""
+    begin: Callable[[str], str] = lambda _conversation: ""
 
 
-def form_of(path: Path) -> ExportForm:
+def format_of(path: Path) -> ExportFormat:
     match path.suffix.lower():
         case ".json" | ".jsonl":
-            return ExportForm(_lines(_as_json))
+            return ExportFormat(_line_by_line(_as_json))
         case ".csv":  # without the byte order mark, Excel garbles accents
-            return ExportForm(_as_csv, lambda _place: "\ufefftime,place,user,message\n")
+            return ExportFormat(_as_csv, lambda _conversation: "\ufefftime,place,user,message\n")
         case ".html" | ".htm":
-            return ExportForm(_lines(_as_html), _html_heading)
+            return ExportFormat(_line_by_line(_as_html), _html_heading)
         case _:
-            return ExportForm(_lines(_as_text))
+            return ExportFormat(_line_by_line(_as_text))
 
 
-def _lines(write: Callable[[ChatMessage], str]) -> Callable[[Iterable[ChatMessage]], str]:
-    return lambda messages: "".join(f"{write(spoken)}\n" for spoken in messages)
+def _line_by_line(format_message: Callable[[ChatMessage], str]) -> Callable[[Iterable[ChatMessage]], str]:
+    return lambda messages: "".join(f"{format_message(message)}\n" for message in messages)
 
 
-def _as_json(spoken: ChatMessage) -> str:
-    return json.dumps(message_data(spoken), ensure_ascii=not spoken.message.isprintable())
+def _as_json(message: ChatMessage) -> str:
+    return json.dumps(message_data(message), ensure_ascii=not message.message.isprintable())
 
 
-def _as_text(spoken: ChatMessage) -> str:
-    return f"{with_zone(spoken.time)} {visible(spoken.user)}: {visible(spoken.message)}"
+def _as_text(message: ChatMessage) -> str:
+    return f"{with_zone(message.time)} {visible(message.user)}: {visible(message.message)}"
 
 
-def _html_heading(place: str) -> str:
-    return html_start(visible(place), _STYLE) + f"<h1>{html.escape(visible(place))}</h1>\n"
+def _html_heading(conversation: str) -> str:
+    return html_start(visible(conversation), _STYLE) + f"<h1>{html.escape(visible(conversation))}</h1>\n"
 
 
-def _as_html(spoken: ChatMessage) -> str:
-    user, text = html.escape(visible(spoken.user)), html.escape("\n".join(visible_lines(spoken.message)))
-    return f"<p><time>{with_zone(spoken.time)}</time> <b>{user}</b>\n{text}</p>"
+def _as_html(message: ChatMessage) -> str:
+    user, text = html.escape(visible(message.user)), html.escape("\n".join(visible_lines(message.message)))
+    return f"<p><time>{with_zone(message.time)}</time> <b>{user}</b>\n{text}</p>"
 
 
 def _as_csv(messages: Iterable[ChatMessage]) -> str:
-    return table_csv((with_zone(each.time), each.conversation, each.user, visible(each.message)) for each in messages)
+    return table_csv((with_zone(message.time), message.conversation, message.user, visible(message.message)) for message in messages)

@@ -12,48 +12,48 @@ from coreto.texts import _
 from coreto.wire.limits import HISTORY_ROWS_MAX
 
 
-def as_spoken(session: ChatSession, place: str, rows: Sequence[HistoryRow]) -> tuple[ChatMessage, ...]:
+def as_spoken(session: ChatSession, conversation: str, rows: Sequence[HistoryRow]) -> tuple[ChatMessage, ...]:
     """Convert stored messages for display."""
-    return tuple(_spoken(session.user, place, row) for row in rows)
+    return tuple(_row_as_spoken(session.user, conversation, row) for row in rows)
 
 
-def page(session: ChatSession, place: str, limit: int, after: int | None = None) -> Sequence[HistoryRow]:
+def history_page(session: ChatSession, conversation: str, limit: int, after: int | None = None) -> Sequence[HistoryRow]:
     """Return the last `limit` messages of a conversation, or the first `limit` after a position. The oldest comes
     first."""
-    if place.startswith("@"):
-        return session.conversation(place[1:], limit, after)
-    return session.chat.history(channel=place, limit=limit, after=after)
+    if conversation.startswith("@"):
+        return session.direct_history(conversation[1:], limit, after)
+    return session.chat.history(channel=conversation, limit=limit, after=after)
 
 
-def all_pages(session: ChatSession, place: str) -> Iterator[tuple[Sequence[HistoryRow], float]]:
+def all_pages(session: ChatSession, conversation: str) -> Iterator[tuple[Sequence[HistoryRow], float]]:
     """Yield every message that a conversation has now, in pages and in order, and the share that is done."""
-    latest = page(session, place, 1)
-    end = (_position(session, place, latest[-1]) or 0) if latest else 0
+    latest_rows = history_page(session, conversation, 1)
+    end_position = (_position(session, conversation, latest_rows[-1]) or 0) if latest_rows else 0
     after = 0
-    while after < end:
-        rows = [row for row in page(session, place, HISTORY_ROWS_MAX, after) if row.index <= latest[-1].index]
-        reached = (_position(session, place, rows[-1]) or 0) if rows else 0
-        if reached <= after:
-            raise ChatError(_("The history of {place} changed while it was being read: try again.", place=place))
-        after = reached
-        yield rows, after / end
+    while after < end_position:
+        rows = [row for row in history_page(session, conversation, HISTORY_ROWS_MAX, after) if row.index <= latest_rows[-1].index]
+        reached_position = (_position(session, conversation, rows[-1]) or 0) if rows else 0
+        if reached_position <= after:
+            raise ChatError(_("The history of {place} changed while it was being read: try again.", place=conversation))
+        after = reached_position
+        yield rows, after / end_position
 
 
-def _position(session: ChatSession, place: str, row: HistoryRow) -> int | None:
-    return row.index if place.startswith("@") and place[1:] != session.user else row.seq
+def _position(session: ChatSession, conversation: str, row: HistoryRow) -> int | None:
+    return row.index if conversation.startswith("@") and conversation[1:] != session.user else row.seq
 
 
-def _spoken(user: str, place: str, row: HistoryRow) -> ChatMessage:
-    if not place.startswith("@"):
-        return spoken_of(row, place, direct=False)
-    peer = place[1:]
+def _row_as_spoken(user: str, conversation: str, row: HistoryRow) -> ChatMessage:
+    if not conversation.startswith("@"):
+        return spoken_of(row, conversation, direct=False)
+    peer = conversation[1:]
     receiver = user if peer == user or row.user != user else peer
     return spoken_of(row, receiver, direct=True)
 
 
-def spoken_of(row: HistoryRow, place: str, *, direct: bool) -> ChatMessage:
+def spoken_of(row: HistoryRow, conversation: str, *, direct: bool) -> ChatMessage:
     return ChatMessage(
-        place,
+        conversation,
         row.user,
         row.message,
         row.time,

@@ -18,37 +18,37 @@ JOIN_MESSAGES = 20
 """Messages shown on joining."""
 
 
-def join(session: ChatSession, place: str) -> Done | Messages:
+def join(session: ChatSession, conversation: str) -> Done | Messages:
     """Enter a channel or a direct chat, and return its latest messages.
 
     A channel that does not exist is created. The name of a user opens the direct chat with that user.
     """
-    if place.startswith("@"):
+    if conversation.startswith("@"):
         session.require_user()
-        _require_known(session, place[1:])
-        if privacy := privacy_of(session, place[1:]):
+        _require_existing_user(session, conversation[1:])
+        if privacy := privacy_of(session, conversation[1:]):
             session.notices.add(privacy)
-    marker = session.places.marker(place)
+    read_position = session.unread_counts.read_position(conversation)
     try:
-        rows = session.enter(place, JOIN_MESSAGES)
+        rows = session.enter(conversation, JOIN_MESSAGES)
     except RefusedError as error:
         if error.rule != "channel_unknown":
             raise
-        new = session.chat.renamed_channels().get(place)
-        return join(session, new) if new else _create(session, place)
-    topic = session.chat.channel_topics().get(place) if session.interactive and not place.startswith("@") else None
-    author = session.chat.topic_authors().get(place) if topic else None
-    where = f"{place} ({author}: {topic})" if author else f"{place} ({topic})" if topic else place
+        new_name = session.chat.renamed_channels().get(conversation)
+        return join(session, new_name) if new_name else _create_channel(session, conversation)
+    topic = session.chat.channel_topics().get(conversation) if session.interactive and not conversation.startswith("@") else None
+    author = session.chat.topic_authors().get(conversation) if topic else None
+    heading = f"{conversation} ({author}: {topic})" if author else f"{conversation} ({topic})" if topic else conversation
     if not rows:
-        return Done(_("You are in {channel}, where nobody has written yet.", channel=where))
+        return Done(_("You are in {channel}, where nobody has written yet.", channel=heading))
     rows = session.without_ignored(rows)
-    messages = as_spoken(session, place, rows)
-    is_new = [marker is not None and row.index > marker and row.user != session.user for row in rows]
-    return Messages(_("You are in {channel}. The last messages:", channel=where), _marked(messages, is_new))
+    messages = as_spoken(session, conversation, rows)
+    is_new = [read_position is not None and row.index > read_position and row.user != session.user for row in rows]
+    return Messages(_("You are in {channel}. The last messages:", channel=heading), _mark_first_new(messages, is_new))
 
 
-def _create(session: ChatSession, channel: str) -> Done | Messages:
-    near = nearest(channel, [name for name in session.known.channels if name != channel])
+def _create_channel(session: ChatSession, channel: str) -> Done | Messages:
+    similar_name = nearest(channel, [name for name in session.known_names.channels if name != channel])
     try:
         session.chat.create_channel(channel, "" if channel == HOME else session.user)
     except RefusedError as error:
@@ -57,12 +57,12 @@ def _create(session: ChatSession, channel: str) -> Done | Messages:
         if error.rule != "channel_exists":  # somebody else was faster
             raise
     session.enter(channel, JOIN_MESSAGES)
-    done = _("You are in {channel}, a new channel.", channel=channel)
-    return Done(" ".join([done, *([_("If you meant {near}, type /join {near}.", near=near)] if near else [])]))
+    message = _("You are in {channel}, a new channel.", channel=channel)
+    return Done(" ".join([message, *([_("If you meant {near}, type /join {near}.", near=similar_name)] if similar_name else [])]))
 
 
-def _require_known(session: ChatSession, user: str) -> None:
-    if user in session.known.users:
+def _require_existing_user(session: ChatSession, user: str) -> None:
+    if user in session.known_names.users:
         return
     names = session.chat.users()
     session.remember_all(users=names)
@@ -72,9 +72,9 @@ def _require_known(session: ChatSession, user: str) -> None:
         )
 
 
-def _marked(messages: tuple[ChatMessage, ...], new: list[bool]) -> tuple[ChatMessage, ...]:
-    if True not in new:
+def _mark_first_new(messages: tuple[ChatMessage, ...], is_new: list[bool]) -> tuple[ChatMessage, ...]:
+    if True not in is_new:
         return messages
-    first = new.index(True)
-    marked = msgspec.structs.replace(messages[first], is_first_unread=True)
-    return (*messages[:first], marked, *messages[first + 1 :])
+    first_new = is_new.index(True)
+    marked_message = msgspec.structs.replace(messages[first_new], is_first_unread=True)
+    return (*messages[:first_new], marked_message, *messages[first_new + 1 :])

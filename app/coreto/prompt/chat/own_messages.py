@@ -14,18 +14,18 @@ import msgspec
 
 from coreto.output.results import ChatMessage
 
-PATIENCE_SECONDS = 1.0
+ARRIVAL_TIMEOUT = 1.0
 """Maximum wait for a stored message to arrive through the subscription."""
 REMEMBERED_MAX = 256
 """Maximum messages that are remembered until they arrive."""
 
-Number = tuple[str, int]
+MessageKey = tuple[str, int]
 """The channel of a message (or the recipient, if it is a direct message), and its `seq`."""
 
 
-class _Awaited(msgspec.Struct):
+class _AwaitedMessage(msgspec.Struct):
     spoken: ChatMessage
-    due: float
+    deadline: float
 
 
 class OwnMessages:
@@ -34,16 +34,16 @@ class OwnMessages:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._sending: tuple[str, str] | None = None
-        self._early: Number | None = None
-        self._awaited: dict[Number, _Awaited] = {}
-        self._shown: dict[Number, None] = {}
-        self._doubtful: dict[tuple[str, str], None] = {}
+        self._arrived_before_reply: MessageKey | None = None
+        self._awaited: dict[MessageKey, _AwaitedMessage] = {}
+        self._already_shown: dict[MessageKey, None] = {}
+        self._maybe_stored: dict[tuple[str, str], None] = {}
         """Messages that may have been stored: the channel or the recipient, and the text."""
 
     def begin(self, topic: str, text: str) -> None:
         """Record that a message is being sent."""
         with self._lock:
-            self._sending, self._early = (topic, text), None
+            self._sending, self._arrived_before_reply = (topic, text), None
 
     def end(self, topic: str, seq: int | None, spoken: ChatMessage, *, follows: bool) -> None:
         """Record that the servers have stored the message.
@@ -52,49 +52,49 @@ class OwnMessages:
         """
         with self._lock:
             self._sending = None
-            if seq is None or self._early == (topic, seq):
+            if seq is None or self._arrived_before_reply == (topic, seq):
                 return
             if follows:
-                self._awaited[topic, seq] = _Awaited(spoken, time.monotonic() + PATIENCE_SECONDS)
+                self._awaited[topic, seq] = _AwaitedMessage(spoken, time.monotonic() + ARRIVAL_TIMEOUT)
             else:
-                self._remember((topic, seq))
+                self._remember_shown((topic, seq))
 
     def abandon(self, *, unknown: bool) -> None:
         """Record that the message was refused or, if `unknown` is true, that it may have been stored."""
         with self._lock:
             if unknown and self._sending is not None:
-                self._doubtful[self._sending] = None
-                _limit_size(self._doubtful)
+                self._maybe_stored[self._sending] = None
+                _limit_size(self._maybe_stored)
             self._sending = None
 
     def recognise(self, topic: str, seq: int, text: str) -> bool | None:
         """Handle a message by this user that arrived through the subscription. Return whether it was sent at this
         prompt, or None if it has already been shown."""
         with self._lock:
-            if (topic, seq) in self._shown:
-                del self._shown[topic, seq]
+            if (topic, seq) in self._already_shown:
+                del self._already_shown[topic, seq]
                 return None
             if self._awaited.pop((topic, seq), None) is not None:
                 return True
-            if self._sending == (topic, text) and self._early is None:
-                self._early = (topic, seq)
+            if self._sending == (topic, text) and self._arrived_before_reply is None:
+                self._arrived_before_reply = (topic, seq)
                 return True
-            return self._doubtful.pop((topic, text), False) is None
+            return self._maybe_stored.pop((topic, text), False) is None
 
     def overdue(self) -> list[ChatMessage]:
         """Return the messages that did not arrive in time."""
         now = time.monotonic()
         with self._lock:
-            late = [number for number, awaited in self._awaited.items() if awaited.due <= now]
-            for number in late:
-                self._remember(number)
-            return [self._awaited.pop(number).spoken for number in late]
+            overdue_keys = [key for key, awaited in self._awaited.items() if awaited.deadline <= now]
+            for key in overdue_keys:
+                self._remember_shown(key)
+            return [self._awaited.pop(key).spoken for key in overdue_keys]
 
-    def _remember(self, number: Number) -> None:
-        self._shown[number] = None
-        _limit_size(self._shown)
+    def _remember_shown(self, key: MessageKey) -> None:
+        self._already_shown[key] = None
+        _limit_size(self._already_shown)
 
 
-def _limit_size(remembered: dict[tuple[str, Any], None]) -> None:
-    if len(remembered) > REMEMBERED_MAX:
-        del remembered[next(iter(remembered))]
+def _limit_size(keys: dict[tuple[str, Any], None]) -> None:
+    if len(keys) > REMEMBERED_MAX:
+        del keys[next(iter(keys))]

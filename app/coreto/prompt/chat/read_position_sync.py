@@ -11,27 +11,27 @@ import time
 
 from coreto.client.conversations import PlacesState
 from coreto.client.errors import ClientError, RefusedError
-from coreto.prompt.chat.unread_counts import Places
-from coreto.prompt.interfaces import PlaceKeeper
+from coreto.prompt.chat.unread_counts import UnreadCounts
+from coreto.prompt.interfaces import ConversationStore
 
-SHARE_SECONDS = 3.0
+SYNC_SECONDS = 3.0
 """Seconds between two synchronizations."""
 READING_SECONDS = 600.0
 """Messages on the screen count as read for this many seconds after the user's last action."""
 
 
-class Sharing:
+class ReadPositionSync:
     """Synchronizes the joined conversations and read positions of one prompt with those on the servers."""
 
-    def __init__(self, places: Places) -> None:
-        self._places = places
+    def __init__(self, unread_counts: UnreadCounts) -> None:
+        self._unread_counts = unread_counts
         self._user = ""
         """The user whose conversations are synchronized; empty if there is none."""
         self._joined: tuple[str, ...] = ()
         """The joined conversations after the last synchronization, the most recent first."""
         self._index = 0
         """Log index up to which this prompt knows the changes at the user's other prompts."""
-        self._acted = float("-inf")
+        self._last_action_at = float("-inf")
         """When the user last did something, apart from the login."""
         self.name_refusal = ""
         """Why the servers no longer accept the user's name at this prompt, if they do not."""
@@ -43,30 +43,30 @@ class Sharing:
 
     def begin(self, user: str, state: PlacesState) -> None:
         """Start synchronizing. `state`: the user's conversations, as stored on the servers."""
-        self._user, self._index, self._acted = user, state.index, float("-inf")
-        self._joined = tuple(place.place for place in state.places if place.joined)
-        for place in state.places:
-            self._places.update(place, state.index)
+        self._user, self._index, self._last_action_at = user, state.index, float("-inf")
+        self._joined = tuple(conversation.place for conversation in state.places if conversation.joined)
+        for conversation in state.places:
+            self._unread_counts.update(conversation, state.index)
 
     def end(self) -> None:
         """Stop synchronizing."""
         self._user = ""
 
-    def rename(self, channel: str, name: str) -> None:
-        """Record that the servers know a joined channel by another name now, or by none if `name` is empty."""
-        self._joined = tuple(filter(None, (name if place == channel else place for place in self._joined)))
+    def rename(self, channel: str, new_name: str) -> None:
+        """Record that the servers know a joined channel by another name now, or by none if `new_name` is empty."""
+        self._joined = tuple(filter(None, (new_name if conversation == channel else conversation for conversation in self._joined)))
 
-    def act(self) -> None:
+    def record_user_action(self) -> None:
         """Record that the user is active at this prompt."""
-        self._acted = time.monotonic()
+        self._last_action_at = time.monotonic()
 
-    def synchronize(self, servers: PlaceKeeper, here: str, joined: tuple[str, ...], ignored: tuple[str, ...]) -> None:
-        """Send this prompt's changes, and apply the changes made at other prompts. `here`: the open conversation."""
+    def synchronize(self, servers: ConversationStore, open_conversation: str, joined: tuple[str, ...], ignored: tuple[str, ...]) -> None:
+        """Send this prompt's changes, and apply the changes made at other prompts. `open_conversation`: the open conversation."""
         user = self._user
         if not user:
             return
         try:
-            self._send(servers, user, here if time.monotonic() < self._acted + READING_SECONDS else "", joined)
+            self._send_changes(servers, user, open_conversation if time.monotonic() < self._last_action_at + READING_SECONDS else "", joined)
             state = servers.places(user, after=self._index, ignored=ignored)
         except ClientError as error:
             if error.rule in ("name_protected", "name_freed") and user == self._user:
@@ -75,25 +75,25 @@ class Sharing:
         self.name_refusal = ""
         if user != self._user:
             return  # logged out meanwhile
-        fits = [self._places.update(place, state.index) for place in state.places]
-        if all(fits):
+        were_applied = [self._unread_counts.update(conversation, state.index) for conversation in state.places]
+        if all(were_applied):
             self._index = state.index
 
-    def _send(self, servers: PlaceKeeper, user: str, here: str, joined: tuple[str, ...]) -> None:
-        read = self._places.unstored(here)
-        moved = {place: False for place in self._joined if place not in joined}
-        moved |= {
-            place: True for place in reversed(joined) if place not in self._joined or self._was_opened(place, joined)
+    def _send_changes(self, servers: ConversationStore, user: str, open_conversation: str, joined: tuple[str, ...]) -> None:
+        read_positions = self._unread_counts.unstored_positions(open_conversation)
+        join_changes = {conversation: False for conversation in self._joined if conversation not in joined}
+        join_changes |= {
+            conversation: True for conversation in reversed(joined) if conversation not in self._joined or self._was_opened(conversation, joined)
         }
-        for place in dict.fromkeys([*read, *moved]):
+        for conversation in dict.fromkeys([*read_positions, *join_changes]):
             try:
-                servers.mark_place(user, place, read=read.get(place, 0), joined=moved.get(place))
+                servers.mark_place(user, conversation, read=read_positions.get(conversation, 0), joined=join_changes.get(conversation))
             except RefusedError as refusal:
                 if not refusal.rule.endswith("_unknown"):  # the conversation was removed
                     raise
-        self._places.store(read)
+        self._unread_counts.mark_stored(read_positions)
         self._joined = joined
 
-    def _was_opened(self, place: str, joined: tuple[str, ...]) -> bool:
+    def _was_opened(self, conversation: str, joined: tuple[str, ...]) -> bool:
         """Whether the user has switched to this conversation since the last synchronization."""
-        return place == joined[0] != self._joined[0]
+        return conversation == joined[0] != self._joined[0]

@@ -13,11 +13,11 @@ from pathlib import Path
 import msgspec
 
 from coreto.launcher.data.folder import FolderLock
-from coreto.prompt.interfaces import Remembered
+from coreto.prompt.interfaces import SavedUser
 from coreto.prompt.names.saved_codes import SavedCodes
 from coreto.store.files import make_folder, write_whole
 
-PEOPLE_MAX = 50
+FILES_SEARCHED_MAX = 50
 """Maximum files that are searched for the last user."""
 BYTES_MAX = 1_000_000
 """Maximum size of a file; larger ones are ignored."""
@@ -29,37 +29,37 @@ class FileMemory:
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._codes = SavedCodes(folder)
-        self._here: FolderLock | None = None
+        self._user_lock: FolderLock | None = None
 
     def latest(self) -> str:
-        return self._newest(is_at_a_prompt=False)
+        return self._newest_user(is_at_a_prompt=False)
 
     def current(self) -> str:
         """Return who is logged in at a prompt now, or an empty string."""
-        return self._newest(is_at_a_prompt=True)
+        return self._newest_user(is_at_a_prompt=True)
 
-    def _newest(self, *, is_at_a_prompt: bool) -> str:
+    def _newest_user(self, *, is_at_a_prompt: bool) -> str:
         with suppress(OSError):
             files = sorted(self._folder.glob("*.json"), key=lambda file: file.stat().st_mtime, reverse=True)
-            for file in files[:PEOPLE_MAX]:
-                person = _read(file)
-                if person is None or FolderLock(file.with_suffix(".lock")).is_held() != is_at_a_prompt:
+            for file in files[:FILES_SEARCHED_MAX]:
+                saved_user = _read_user_file(file)
+                if saved_user is None or FolderLock(file.with_suffix(".lock")).is_held() != is_at_a_prompt:
                     continue
-                return "" if person.logged_out else person.user
+                return "" if saved_user.logged_out else saved_user.user
         return ""
 
-    def recall(self, user: str) -> Remembered | None:
+    def recall(self, user: str) -> SavedUser | None:
         self.close()
-        file = self._file(user)
+        file = self._file_of(user)
         with suppress(OSError):
             make_folder(self._folder)
             lock = FolderLock(file.with_suffix(".lock"))
-            self._here = lock if lock.take() else None
-        return _read(file)
+            self._user_lock = lock if lock.take() else None
+        return _read_user_file(file)
 
-    def keep(self, person: Remembered) -> None:
+    def keep(self, saved_user: SavedUser) -> None:
         with suppress(OSError):  # with a full disk, the user only has to type their name again next time
-            write_whole(self._file(person.user), msgspec.json.encode(person))
+            write_whole(self._file_of(saved_user.user), msgspec.json.encode(saved_user))
 
     def code_of(self, user: str, cluster: str = "") -> str:
         return self._codes.code_of(user, cluster)
@@ -69,18 +69,18 @@ class FileMemory:
 
     def close(self) -> None:
         """Release the lock on the user's file."""
-        if self._here is not None:
-            self._here.release()
-            self._here = None
+        if self._user_lock is not None:
+            self._user_lock.release()
+            self._user_lock = None
 
-    def _file(self, user: str) -> Path:
+    def _file_of(self, user: str) -> Path:
         return self._folder / f"{hashlib.sha256(user.encode()).hexdigest()[:32]}.json"
 
 
-def _read(file: Path) -> Remembered | None:
+def _read_user_file(file: Path) -> SavedUser | None:
     try:
         if file.stat().st_size > BYTES_MAX:
             return None
-        return msgspec.json.decode(file.read_bytes(), type=Remembered)
+        return msgspec.json.decode(file.read_bytes(), type=SavedUser)
     except (OSError, msgspec.DecodeError):
         return None

@@ -22,20 +22,20 @@ PAGES_MAX = 10
 """Maximum requests for the events of one diagram."""
 
 
-def events_around(journal: JournalClient, story: str) -> tuple[list[Event], Window]:
-    """Return the events around the latest election (if `story` is `coordinator`) or around the latest kill or crash (if
+def events_around(journal: JournalClient, subject: str) -> tuple[list[Event], Window]:
+    """Return the events around the latest election (if `subject` is `coordinator`) or around the latest kill or crash (if
     it is `kill`). Also return all earlier events except messages, and the time span to show.
 
     Raise `ChatError` if the journal has no such election, kill or crash.
     """
-    without_messages = journal.events()
+    state_events = journal.events()
     try:
-        window = window_around(without_messages, story)
+        window = window_around(state_events, subject)
     except NothingToShowError as error:
         raise ChatError(str(error)) from None
-    before = [event for event in without_messages if event.time < window.since]
-    inside = _between(journal, window.since, window.until + MARGIN_AFTER)
-    return [*before, *inside], window
+    earlier_events = [event for event in state_events if event.time < window.since]
+    window_events = _events_between(journal, window.since, window.until + MARGIN_AFTER)
+    return [*earlier_events, *window_events], window
 
 
 def events_of_entry(journal: JournalClient, entry: int) -> tuple[list[Event], Window]:
@@ -43,33 +43,33 @@ def events_of_entry(journal: JournalClient, entry: int) -> tuple[list[Event], Wi
 
     Raise `ChatError` if no message in the journal contained the entry.
     """
-    about = [event.time for event in journal.events(index=entry) if not isinstance(event, RoleChanged)]
-    if not about:
+    event_times = [event.time for event in journal.events(index=entry) if not isinstance(event, RoleChanged)]
+    if not event_times:
         raise ChatError(_("The journal has no message about entry {index}.", index=entry))
-    window = Window(min(about) - MESSAGE_SECONDS, max(about) + MARGIN_AFTER, _("path of entry {index}", index=entry))
-    return _between(journal, window.since, window.until), window
+    window = Window(min(event_times) - MESSAGE_SECONDS, max(event_times) + MARGIN_AFTER, _("path of entry {index}", index=entry))
+    return _events_between(journal, window.since, window.until), window
 
 
 def last_events(journal: JournalClient, count: int) -> tuple[list[Event], Window]:
     """Return the latest events, all earlier events except messages, and a `Window` that shows the last `count`
     events."""
-    without_messages = journal.events()
+    state_events = journal.events()
     events = journal.events(traffic=True)
-    begun = events[0].time if events else 0.0
-    before = [event for event in without_messages if event.time < begun]
-    return [*before, *events], window_of_last_events(events, count)
+    first_time = events[0].time if events else 0.0
+    earlier_events = [event for event in state_events if event.time < first_time]
+    return [*earlier_events, *events], window_of_last_events(events, count)
 
 
-def _between(journal: JournalClient, since: float, until: float) -> list[Event]:
+def _events_between(journal: JournalClient, since: float, until: float) -> list[Event]:
     """Return the events between two times, oldest first.
 
     This may need several requests, because a reply contains at most `EVENTS_PER_REPLY_MAX` events.
     """
-    found: dict[str, Event] = {}
+    events_by_id: dict[str, Event] = {}
     for _page in range(PAGES_MAX):
         events = journal.events(traffic=True, since=since, until=until)
-        found = {event.id: event for event in events} | found
+        events_by_id = {event.id: event for event in events} | events_by_id
         if len(events) < EVENTS_PER_REPLY_MAX or events[0].time == until:
             break
         until = events[0].time
-    return sorted(found.values(), key=lambda event: event.time)
+    return sorted(events_by_id.values(), key=lambda event: event.time)

@@ -10,7 +10,7 @@ import msgspec
 from coreto.client.cluster_state import SurveyedServer
 from coreto.journal.event_sentences import write_span
 from coreto.output.results import Column, Rows
-from coreto.prompt.cluster.state import PARTS, STANDINGS, ClusterView, Standing
+from coreto.prompt.cluster.state import ROLE_LABELS, STANDING_LABELS, ClusterView, Standing
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _, plural
 
@@ -44,15 +44,15 @@ class Health(msgspec.Struct, frozen=True):
 
 def check_health(session: ChatSession) -> Health:
     """Check the cluster; raise a `ClientError` if no server answers."""
-    return health_of(session.seen_cluster(), session.chat.survey())
+    return health_of(session.latest_cluster_view(), session.chat.survey())
 
 
 def health_of(view: ClusterView, surveyed: Iterable[SurveyedServer]) -> Health:
     reports = {report.name: report for report in surveyed}
-    copies = _copies(reports.get(view.coordinator))
-    servers = tuple(_server(view, name, copies) for name in view.voters or ())
+    progress = _replication_progress(reports.get(view.coordinator))
+    servers = tuple(_server_health(view, name, progress) for name in view.voters or ())
     learners = reports[view.coordinator].status.get("learners", ()) if view.coordinator in reports else ()
-    problems = (view.trouble, *(_problem(server, learners) for server in servers), *view.warnings)
+    problems = (view.trouble, *(_problem_of(server, learners) for server in servers), *view.warnings)
     return Health(view.coordinator, view.epoch, servers, tuple(filter(None, problems)))
 
 
@@ -65,7 +65,7 @@ def health_table(health: Health) -> Rows:
         Column("behind", _("missing entries")),
     )
     rows = tuple(
-        (server.name, _(PARTS[server.part]), _(STANDINGS[server.state]), server.behind) for server in health.servers
+        (server.name, _(ROLE_LABELS[server.part]), _(STANDING_LABELS[server.state]), server.behind) for server in health.servers
     )
     return Rows(verdict(health), columns, rows)
 
@@ -73,13 +73,13 @@ def health_table(health: Health) -> Rows:
 def verdict(health: Health) -> str:
     """Describe the problems, or say that there are none."""
     if health.problems:
-        return " ".join(sentence if sentence.endswith(".") else f"{sentence}." for sentence in health.problems)
+        return " ".join(problem if problem.endswith(".") else f"{problem}." for problem in health.problems)
     total = len(health.servers)
-    if behind := [server.name for server in health.servers if server.behind]:
-        sentence = N_(
+    if lagging_names := [server.name for server in health.servers if server.behind]:
+        problem = N_(
             "{count} of {total} servers are working; the newest log entries are still being copied to {names}."
         )
-        return _(sentence, count=total, total=total, names=", ".join(behind))
+        return _(problem, count=total, total=total, names=", ".join(lagging_names))
     return plural(
         total,
         N_("The only server has the whole log."),
@@ -88,24 +88,24 @@ def verdict(health: Health) -> str:
     )
 
 
-def _copies(report: SurveyedServer | None) -> dict[str, tuple[int, float]]:
+def _replication_progress(report: SurveyedServer | None) -> dict[str, tuple[int, float]]:
     """Return, for each server, how many log entries it lacks, and how many seconds ago it last answered the
     coordinator."""
-    told: Any = report.status.get("copies") if report else None
-    return {str(name): (behind, silent) for name, behind, silent in told or ()}
+    copies: Any = report.status.get("copies") if report else None
+    return {str(name): (behind, silent) for name, behind, silent in copies or ()}
 
 
-def _server(view: ClusterView, name: str, copies: dict[str, tuple[int, float]]) -> ServerHealth:
+def _server_health(view: ClusterView, name: str, progress: dict[str, tuple[int, float]]) -> ServerHealth:
     if name == view.coordinator:
         return ServerHealth(name, view.standing(name), "coordinator", 0, 0.0)
-    behind, silent = copies.get(name, (None, None))
+    behind, silent = progress.get(name, (None, None))
     return ServerHealth(name, view.standing(name), "voter", behind, silent)
 
 
-def _problem(server: ServerHealth, learners: Collection[str]) -> str:
+def _problem_of(server: ServerHealth, learners: Collection[str]) -> str:
     if server.name in learners:
         return _("{name} came back without its data, and does not vote yet: type /promote {name}", name=server.name)
-    state = _(STANDINGS[server.state])
+    state = _(STANDING_LABELS[server.state])
     if server.silent is not None and server.silent >= COPY_TIMEOUT:
         time = write_span(server.silent)
         if server.state == "alive":

@@ -15,35 +15,35 @@ from coreto.prompt.errors import ChatError
 from coreto.texts import _
 
 
-def invite(control: ControlClient, whom: str, host: str) -> Facts:
+def invite(control: ControlClient, guest: str, host: str) -> Facts:
     """Open the cluster as far as this invitation needs. `host`: the address to show, if the teacher has chosen one."""
-    before = control.open()
-    if before.successor:
+    former_access = control.open()
+    if former_access.successor:
         raise ChatError(
-            _("{host} has replaced this machine: type /invite there.", host=host_of(before.successor["broker"]))
+            _("{host} has replaced this machine: type /invite there.", host=host_of(former_access.successor["broker"]))
         )
-    room = control.open(host, terminals=whom in ("terminal", "server"))
-    if whom == "teacher":
-        return _for_teacher(control, room)
-    title, facts = {"screen": _for_screen, "server": _for_server}.get(whom, _for_chat)(control, room)
-    if room.is_open and not before.is_open:
+    access = control.open(host, terminals=guest in ("terminal", "server"))
+    if guest == "teacher":
+        return _for_teacher(control, access)
+    title, facts = {"screen": _for_screen, "server": _for_server}.get(guest, _for_chat)(control, access)
+    if access.is_open and not former_access.is_open:
         facts.append(Fact("opened", _("from now on"), _("anybody on this network can connect, until Coreto ends")))
-    if others := control.other_addresses(room):
-        choices = " · ".join(f"/invite {whom} {other}" for other in others)
+    if other_addresses := control.other_addresses(access):
+        choices = " · ".join(f"/invite {guest} {address}" for address in other_addresses)
         facts.append(Fact("addresses", _("wrong network?"), choices, is_copied=True))
     return Facts(title, tuple(facts))
 
 
-def _for_chat(control: ControlClient, room: NetworkAccess) -> tuple[str, list[Fact]]:
+def _for_chat(control: ControlClient, access: NetworkAccess) -> tuple[str, list[Fact]]:
     terminal = Fact("hint", _("for terminals"), _("type /invite terminal"))
-    if room.is_open:
+    if access.is_open:
         terminal = Fact(
-            "terminal", _("in a terminal"), joining_command("chat", room.host, room.base_port), is_copied=True
+            "terminal", _("in a terminal"), joining_command("chat", access.host, access.base_port), is_copied=True
         )
     try:
         page = control.ask(ShowPage(share=True))
     except RefusedError:
-        if not room.is_open:
+        if not access.is_open:
             raise
         return _("To chat"), [terminal]
     return _("To chat"), [
@@ -53,26 +53,26 @@ def _for_chat(control: ControlClient, room: NetworkAccess) -> tuple[str, list[Fa
     ]
 
 
-def _for_screen(control: ControlClient, _room: NetworkAccess) -> tuple[str, list[Fact]]:
+def _for_screen(control: ControlClient, _access: NetworkAccess) -> tuple[str, list[Fact]]:
     address = control.ask(ShowPage(share=True))["screens"]
     title = _("To watch on another screen, without breaking anything")
     return title, [Fact("page", _("open"), address, is_copied=True)]
 
 
-def _for_server(control: ControlClient, room: NetworkAccess) -> tuple[str, list[Fact]]:
+def _for_server(control: ControlClient, access: NetworkAccess) -> tuple[str, list[Fact]]:
     code = own_key(Path(control.info()["data"])).code
-    line = joining_command("server", room.host, room.base_port, "--join", code, "--name", "NAME")
+    command = joining_command("server", access.host, access.base_port, "--join", code, "--name", "NAME")
     title = _("To run a server. Do not show this on a projector: anybody with this code can also disrupt the cluster")
-    return title, [Fact("server", _("in a terminal"), line, is_copied=True)]
+    return title, [Fact("server", _("in a terminal"), command, is_copied=True)]
 
 
-def _for_teacher(control: ControlClient, room: NetworkAccess) -> Facts:
-    if not room.is_open:
+def _for_teacher(control: ControlClient, access: NetworkAccess) -> Facts:
+    if not access.is_open:
         raise ChatError(_("Only a lab with servers on other machines can outlive this one: begin with /invite server."))
     folder = Path(control.info()["data"])
-    base = "" if room.base_port == BASE_PORT else f" --base-port {room.base_port}"
+    port_flag = "" if access.base_port == BASE_PORT else f" --base-port {access.base_port}"
     codes = f"--join {own_key(folder).code} --teacher {own_key(folder, TEACHER_KEY_FILE).code}"
-    command = f"coreto up --take-over HOST{base} {codes}"
+    command = f"coreto up --take-over HOST{port_flag} {codes}"
     return Facts(
         _("To replace this machine if it is lost. Keep it elsewhere, and secret: it gives the teacher's rights"),
         (

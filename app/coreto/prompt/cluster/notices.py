@@ -16,7 +16,7 @@ KEPT_MAX = 500
 """Maximum notices kept."""
 
 
-class Notice(msgspec.Struct, frozen=True):
+class ClusterNotice(msgspec.Struct, frozen=True):
     """A sentence about a change in the cluster, and when this prompt noticed the change (Unix seconds)."""
 
     time: float
@@ -28,12 +28,12 @@ class Notices:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._kept: deque[Notice] = deque(maxlen=KEPT_MAX)
-        self._news: deque[str] = deque(maxlen=KEPT_MAX)
+        self._history: deque[ClusterNotice] = deque(maxlen=KEPT_MAX)
+        self._unshown: deque[str] = deque(maxlen=KEPT_MAX)
         self._trouble = ""
         """The latest problem in the notices, or an empty string if it has been resolved."""
-        self._was_trouble_told = False
-        self._latest: tuple[str, int | None] = ("", None)
+        self._was_trouble_shown = False
+        self._last_coordinator: tuple[str, int | None] = ("", None)
         """The latest coordinator that was seen, and the number of its epoch."""
         self._before_trouble: ClusterView | None = None
         """The last view before the current problem."""
@@ -42,90 +42,90 @@ class Notices:
         """Keep a notice, and show it to the user."""
         self._keep(text)
         with self._lock:
-            self._news.append(text)
+            self._unshown.append(text)
 
     def _keep(self, text: str) -> None:
         with self._lock:
-            self._kept.append(Notice(time.time(), text))
+            self._history.append(ClusterNotice(time.time(), text))
 
-    def latest(self, count: int) -> list[Notice]:
+    def latest(self, count: int) -> list[ClusterNotice]:
         """Return the last `count` notices, oldest first."""
         with self._lock:
-            return list(self._kept)[-count:]
+            return list(self._history)[-count:]
 
     def take_news(self) -> list[str]:
         """Return the notices that were added for display since the last call."""
         with self._lock:
-            news = list(self._news)
-            self._news.clear()
+            news = list(self._unshown)
+            self._unshown.clear()
             return news
 
-    def compare(self, before: ClusterView, now: ClusterView, *, known: bool = False) -> None:
+    def compare(self, old_view: ClusterView, new_view: ClusterView, *, is_reported: bool = False) -> None:
         """Add notices about the changes between two checks.
 
-        If `known` is true, a command has just reported the change, so the notices are kept but not shown.
+        If `is_reported` is true, a command has just reported the change, so the notices are kept but not shown.
         """
-        self._compare_trouble(before, now, known=known)
-        if _is_another(before, now):
-            self._note(
+        self._compare_trouble(old_view, new_view, is_reported=is_reported)
+        if _is_other_cluster(old_view, new_view):
+            self._record(
                 _(
                     "You are now connected to a different cluster, which may not know you or your channels: log in "
                     "again with /login."
                 ),
-                is_told=not known,
+                is_shown=not is_reported,
             )
-        since = self._before_trouble or before
-        former, number = (before.coordinator, before.epoch) if before.coordinator else self._latest
-        self._latest = former, number
-        if now.trouble:
-            self._before_trouble = now if known else since
+        baseline = self._before_trouble or old_view
+        former_coordinator, former_epoch = (old_view.coordinator, old_view.epoch) if old_view.coordinator else self._last_coordinator
+        self._last_coordinator = former_coordinator, former_epoch
+        if new_view.trouble:
+            self._before_trouble = new_view if is_reported else baseline
             return
         self._before_trouble = None
-        for text in _changes(since, now):
-            self._note(text, is_told=not known)
-        if former and now.coordinator not in ("", former) and now.epoch == number and not _is_another(before, now):
-            self.add(explain_equal_epoch_numbers(former, now.coordinator, now.epoch or 0))
+        for text in _change_notices(baseline, new_view):
+            self._record(text, is_shown=not is_reported)
+        if former_coordinator and new_view.coordinator not in ("", former_coordinator) and new_view.epoch == former_epoch and not _is_other_cluster(old_view, new_view):
+            self.add(explain_equal_epoch_numbers(former_coordinator, new_view.coordinator, new_view.epoch or 0))
 
-    def _compare_trouble(self, before: ClusterView, now: ClusterView, *, known: bool) -> None:
+    def _compare_trouble(self, old_view: ClusterView, new_view: ClusterView, *, is_reported: bool) -> None:
         """Report a problem when a second check in a row finds one. Report another problem only if two checks agree on
         it: right after a repair, the servers may describe a problem that is about to end differently."""
-        if known:
-            is_due = now.trouble != before.trouble
+        if is_reported:
+            is_confirmed = new_view.trouble != old_view.trouble
         else:
-            is_due = now.trouble == before.trouble if self._trouble else before.trouble != ""
-        if now.trouble == self._trouble or (now.trouble and not is_due):
+            is_confirmed = new_view.trouble == old_view.trouble if self._trouble else old_view.trouble != ""
+        if new_view.trouble == self._trouble or (new_view.trouble and not is_confirmed):
             return
-        is_told = not known and (now.trouble != "" or self._was_trouble_told)
-        text = _("Problem: {trouble}", trouble=now.trouble) if now.trouble else _("The problem has been resolved.")
-        self._note(text, is_told=is_told)
-        self._trouble, self._was_trouble_told = now.trouble, is_told
+        is_shown = not is_reported and (new_view.trouble != "" or self._was_trouble_shown)
+        text = _("Problem: {trouble}", trouble=new_view.trouble) if new_view.trouble else _("The problem has been resolved.")
+        self._record(text, is_shown=is_shown)
+        self._trouble, self._was_trouble_shown = new_view.trouble, is_shown
 
-    def _note(self, text: str, *, is_told: bool) -> None:
-        if is_told:
+    def _record(self, text: str, *, is_shown: bool) -> None:
+        if is_shown:
             self.add(text)
         else:
             self._keep(text)
 
 
-def _is_another(before: ClusterView, now: ClusterView) -> bool:
-    return before.cluster != "" and now.cluster not in ("", before.cluster)
+def _is_other_cluster(old_view: ClusterView, new_view: ClusterView) -> bool:
+    return old_view.cluster != "" and new_view.cluster not in ("", old_view.cluster)
 
 
-def _changes(before: ClusterView, now: ClusterView) -> list[str]:
+def _change_notices(old_view: ClusterView, new_view: ClusterView) -> list[str]:
     changes: list[str] = []
-    if before.epoch is None:
+    if old_view.epoch is None:
         return changes
-    if now.coordinator and (before.coordinator, before.epoch) != (now.coordinator, now.epoch):
+    if new_view.coordinator and (old_view.coordinator, old_view.epoch) != (new_view.coordinator, new_view.epoch):
         changes.append(
-            _("{coordinator} is the coordinator now, in epoch {epoch}.", coordinator=now.coordinator, epoch=now.epoch)
+            _("{coordinator} is the coordinator now, in epoch {epoch}.", coordinator=new_view.coordinator, epoch=new_view.epoch)
         )
-    if now.is_closed != before.is_closed:
-        is_open = N_("The class is open: everybody can write.")
-        changes.append(_(SENTENCES["class_closed"] if now.is_closed else is_open))
-    return changes + _came_and_went(before, now)
+    if new_view.is_closed != old_view.is_closed:
+        open_notice = N_("The class is open: everybody can write.")
+        changes.append(_(SENTENCES["class_closed"] if new_view.is_closed else open_notice))
+    return changes + _voter_notices(old_view, new_view)
 
 
-_BECAME: dict[Standing, str] = {
+_STANDING_NOTICES: dict[Standing, str] = {
     "alive": N_("{name} is back: {alive} of {total} servers are alive now."),
     "killed": N_("{name} was killed: {alive} of {total} servers are alive now."),
     "down": N_("{name} is down: {alive} of {total} servers are alive now."),
@@ -134,17 +134,17 @@ _BECAME: dict[Standing, str] = {
 }
 
 
-def _came_and_went(before: ClusterView, now: ClusterView) -> list[str]:
-    if before.voters is None or now.voters is None:
+def _voter_notices(old_view: ClusterView, new_view: ClusterView) -> list[str]:
+    if old_view.voters is None or new_view.voters is None:
         return []
-    count = {"alive": now.alive, "total": now.total}
-    told = []
-    for name, standing in sorted(now.voters.items()):
-        was = before.voters.get(name, "alive")
-        if (was, standing) == ("cut_off", "alive"):
-            told.append(_("{name} is no longer cut off.", name=name))
-        elif was != standing:
-            told.append(_(_BECAME[standing], name=name, **count))
-    if told or now.alive == before.alive:
-        return told
-    return [_("{alive} of {total} servers are alive now.", **count)]
+    counts = {"alive": new_view.alive, "total": new_view.total}
+    notices = []
+    for name, standing in sorted(new_view.voters.items()):
+        former_standing = old_view.voters.get(name, "alive")
+        if (former_standing, standing) == ("cut_off", "alive"):
+            notices.append(_("{name} is no longer cut off.", name=name))
+        elif former_standing != standing:
+            notices.append(_(_STANDING_NOTICES[standing], name=name, **counts))
+    if notices or new_view.alive == old_view.alive:
+        return notices
+    return [_("{alive} of {total} servers are alive now.", **counts)]

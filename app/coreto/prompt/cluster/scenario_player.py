@@ -24,11 +24,11 @@ from coreto.views.experiment_report import LabReport, write_report
 from coreto.views.picture.draw import draw_svg
 from coreto.views.picture.event_selection import LAST_EVENTS, DiagramFilter
 
-HAPPENED_MAX = 60
+LISTED_EVENTS_MAX = 60
 """Maximum events listed on the web page about a lesson."""
 
 
-class Part(msgspec.Struct, frozen=True):
+class LessonPart(msgspec.Struct, frozen=True):
     """A part of a lesson: a title, sentences, and commands that the prompt executes for the user."""
 
     title: str
@@ -36,7 +36,7 @@ class Part(msgspec.Struct, frozen=True):
     commands: tuple[str, ...] = ()
 
 
-class _AnyLine:
+class _AcceptEveryCommand:
     """Accepts every command: tests have already checked the commands of the built-in scenarios."""
 
     def check(self, _line: str, _roles: Sequence[str]) -> str:
@@ -45,81 +45,81 @@ class _AnyLine:
     open = nullcontext
 
 
-FIRST = ("coordinator-killed", "no-majority", "clocks-and-a-liar")
+NUMBERED_FIRST = ("coordinator-killed", "no-majority", "clocks-and-a-liar")
 """The scenarios that have the numbers 1 to 3, which a release showed."""
 
 
 def lessons() -> dict[str, Scenario]:
     """Return the scenarios that contain commands; the keys are their names."""
-    found = {name: read(name, _AnyLine()) for name in dict.fromkeys([*FIRST, *names()])}  # type: ignore[arg-type]  # nothing is executed by it
-    return {name: scenario for name, scenario in found.items() if any(step.do for step in scenario.steps)}
+    scenarios = {name: read(name, _AcceptEveryCommand()) for name in dict.fromkeys([*NUMBERED_FIRST, *names()])}  # type: ignore[arg-type]  # nothing is executed by it
+    return {name: scenario for name, scenario in scenarios.items() if any(step.do for step in scenario.steps)}
 
 
 class ScenarioPlayer:
     """A lesson in progress."""
 
-    def __init__(self, wanted: str) -> None:
+    def __init__(self, name_or_number: str) -> None:
         """Begin the lesson with this name or number; raise `ChatError` if there is none."""
-        known = lessons()
-        by_number = {str(number): name for number, name in enumerate(known, 1)}
-        self._name = by_number.get(wanted, wanted)
-        if self._name not in known:
-            raise ChatError(_("There is no step {name}: type /learn to see all steps.", name=wanted))
-        self._scenario = known[self._name]
+        scenarios = lessons()
+        by_number = {str(number): name for number, name in enumerate(scenarios, 1)}
+        self._name = by_number.get(name_or_number, name_or_number)
+        if self._name not in scenarios:
+            raise ChatError(_("There is no step {name}: type /learn to see all steps.", name=name_or_number))
+        self._scenario = scenarios[self._name]
         self._steps = [step.do for step in self._scenario.steps if step.do]
         self._servers: dict[str, str] = {}
-        self._began = time.time()
-        self._done: list[str] = []
-        self._parts = self._tell()
+        self._started_at = time.time()
+        self._executed_commands: list[str] = []
+        self._parts = self._generate_parts()
         self.cluster = ClusterView()
 
-    def go_on(self, cluster: ClusterView) -> Part | None:
+    def next_part(self, cluster: ClusterView) -> LessonPart | None:
         """Return the next part, or None after the last one."""
         self.cluster = cluster
         return next(self._parts, None)
 
-    def _tell(self) -> Iterator[Part]:
+    def _generate_parts(self) -> Iterator[LessonPart]:
         scenario, lang = self._scenario, language()
-        watch = (_("Watch:"), *(f"- {text}" for text in scenario.watch.in_language(lang)))
-        begin = _(
+        watch_lines = (_("Watch:"), *(f"- {text}" for text in scenario.watch.in_language(lang)))
+        start_hint = _(
             "During the scenario, send messages to the channel and watch what happens to them. To begin the first "
             "step, type /learn."
         )
-        yield Part(scenario.title.in_language(lang), (scenario.explanation.in_language(lang), *watch, begin))
+        yield LessonPart(scenario.title.in_language(lang), (scenario.explanation.in_language(lang), *watch_lines, start_hint))
         for number, lines in enumerate(self._steps, 1):
             self._servers = self._servers or names_of(tuple(self.cluster.voters or ()), self.cluster.coordinator)
             servers = self._servers | {"coordinator": self.cluster.coordinator}
             commands = tuple(str(named(line, servers)) for line in lines)
-            self._done += commands
+            self._executed_commands += commands
             title = _("Step {number} of {total}", number=number, total=len(self._steps))
-            typed = _("The scenario now types this for you: {commands}", commands="   ".join(commands))
-            go_on = _("Write a message and see what happens. Then type /learn to continue.")
-            yield Part(title, (typed, go_on), commands)
+            commands_notice = _("The scenario now types this for you: {commands}", commands="   ".join(commands))
+            continue_hint = _("Write a message and see what happens. Then type /learn to continue.")
+            yield LessonPart(title, (commands_notice, continue_hint), commands)
         questions = (*scenario.questions.in_language(lang), _("Think first. To see the answers, type /learn."))
-        yield Part(_("Questions"), questions)
-        end = _("Type /learn again to get a web page with a diagram of what happened here.")
-        yield Part(_("Answers"), (*scenario.answers.in_language(lang), end))
+        yield LessonPart(_("Questions"), questions)
+        page_hint = _("Type /learn again to get a web page with a diagram of what happened here.")
+        yield LessonPart(_("Answers"), (*scenario.answers.in_language(lang), page_hint))
 
     def write_page(self, journal: JournalClient) -> list[str]:
         """Save the page about this lesson in the current folder; return a message with its path."""
         lang, name = language(), f"lab-{self._name}"
-        state_events = [event for event in journal.events() if event.time >= self._began]
+        state_events = [event for event in journal.events() if event.time >= self._started_at]
         try:
             events, window = events_around(journal, "coordinator")
         except ChatError:
             events, window = last_events(journal, LAST_EVENTS)
-        if window.until < self._began:
+        if window.until < self._started_at:
             events, window = last_events(journal, LAST_EVENTS)
         report = LabReport(
             name,
             self._scenario.title.in_language(lang),
             self._scenario.explanation.in_language(lang),
-            self._done,
-            [describe_event(event) for event in state_events if not isinstance(event, Traffic)][-HAPPENED_MAX:],
+            self._executed_commands,
+            [describe_event(event) for event in state_events if not isinstance(event, Traffic)][-LISTED_EVENTS_MAX:],
             self._scenario.questions.in_language(lang),
             self._scenario.answers.in_language(lang),
             draw_svg(events, DiagramFilter(window=window)),
         )
         file = Path(f"{name}.html").absolute()
-        told = write_file(file, write_report(report, lang))
-        return [*told, _("The page is {file}: open it in a browser, print it, or save its picture.", file=file)]
+        notices = write_file(file, write_report(report, lang))
+        return [*notices, _("The page is {file}: open it in a browser, print it, or save its picture.", file=file)]

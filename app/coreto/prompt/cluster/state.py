@@ -23,7 +23,7 @@ from coreto.texts import N_, _
 Standing = Literal["alive", "killed", "down", "paused", "cut_off"]
 """`down`: stopped by itself, or unreachable; `cut_off`: running, but without heartbeats from the coordinator."""
 
-STANDINGS: dict[Standing, str] = {
+STANDING_LABELS: dict[Standing, str] = {
     "alive": N_("alive"),
     "killed": N_("killed"),
     "down": N_("down"),
@@ -31,7 +31,7 @@ STANDINGS: dict[Standing, str] = {
     "cut_off": N_("cut off"),
 }
 
-PARTS = {
+ROLE_LABELS = {
     "coordinator": N_("coordinator"),
     "candidate": N_("candidate"),
     "voter": N_("voter"),
@@ -43,8 +43,8 @@ PARTS = {
 ABSENT = N_("down, or cannot reach the reference")
 """The state of a member that is not in the reference's list."""
 
-_OF_ROLE: dict[RunState, Standing] = {"running": "alive", "paused": "paused", "killed": "killed", "down": "down"}
-_RUNS = ("alive", "cut_off")
+_STANDING_OF_STATE: dict[RunState, Standing] = {"running": "alive", "paused": "paused", "killed": "killed", "down": "down"}
+_RUNNING_STANDINGS = ("alive", "cut_off")
 
 
 class ClusterView(msgspec.Struct, frozen=True):
@@ -76,59 +76,59 @@ class ClusterView(msgspec.Struct, frozen=True):
     @property
     def alive(self) -> int:
         """Number of running voters."""
-        return sum(standing in _RUNS for standing in (self.voters or {}).values())
+        return sum(standing in _RUNNING_STANDINGS for standing in (self.voters or {}).values())
 
     def standing(self, name: str) -> Standing:
         """Return the state of a voter. For any other server, return `alive`."""
         return (self.voters or {}).get(name, "alive")
 
     @property
-    def ailing(self) -> dict[str, Standing]:
+    def unhealthy_voters(self) -> dict[str, Standing]:
         """The voters whose state is not `alive`, each with its state."""
         return {name: standing for name, standing in (self.voters or {}).items() if standing != "alive"}
 
 
-def view_of(look: ClusterStatus, faults: FaultsInForce | None = None, doubted: Collection[str] = ()) -> ClusterView:
+def view_of(cluster_status: ClusterStatus, faults: FaultsInForce | None = None, formerly_cut_off: Collection[str] = ()) -> ClusterView:
     """Combine the status of the cluster with the report of its supervisor.
 
-    `doubted`: voters that were cut off at the previous check. A voter is shown as cut off only if two checks in a row
+    `formerly_cut_off`: voters that were cut off at the previous check. A voter is shown as cut off only if two checks in a row
     find it cut off: a single check might happen during an election.
     """
-    status = look.status
-    names = _voter_names(status.get("voters"))
-    listed = None if look.servers is None else {str(row.get("name")) for row in look.servers}
-    cut_off = {name for name in cut_off_in(look) if name in doubted}
-    states = {role.name: role.state for role in faults.roles} if faults else {}
+    status = cluster_status.status
+    voter_names = _voter_names(status.get("voters"))
+    listed_names = None if cluster_status.servers is None else {str(row.get("name")) for row in cluster_status.servers}
+    cut_off = {name for name in cut_off_in(cluster_status) if name in formerly_cut_off}
+    role_states = {role.name: role.state for role in faults.roles} if faults else {}
     # Without the reference, the voters that have answered are the live ones.
-    voters = _standings(names, look.coordinator_contacts.keys() or None if listed is None else listed, cut_off, states)
+    voters = _standings(voter_names, cluster_status.coordinator_contacts.keys() or None if listed_names is None else listed_names, cut_off, role_states)
     coordinator, epoch = str(status.get("coordinator") or ""), status.get("epoch")
-    if voters and voters.get(coordinator, "alive") not in _RUNS:
+    if voters and voters.get(coordinator, "alive") not in _RUNNING_STANDINGS:
         coordinator = ""
     view = ClusterView(
         coordinator=coordinator,
         epoch=epoch if isinstance(epoch, int) else None,
         voters=voters,
-        servers=tuple(dict.fromkeys((*names, *sorted(listed or ())))),
-        offset=look.offset,
+        servers=tuple(dict.fromkeys((*voter_names, *sorted(listed_names or ())))),
+        offset=cluster_status.offset,
         warnings=tuple(notice(event) for event in faults.warnings) if faults else (),
         is_closed=_is_closed(status.get("moderation")),
         has_name_requests=bool(status.get("requested")),
         cluster=str(status.get("cluster") or ""),
     )
-    trouble = _trouble(look, view, states, certain=faults is not None)
-    causes = [notice(event) for event in faults.warnings if _stops_writes(event)] if faults else []
-    if trouble and causes and not view.coordinator and 2 * view.alive > view.total:
+    trouble = _describe_trouble(cluster_status, view, role_states, has_supervisor=faults is not None)
+    stream_problems = [notice(event) for event in faults.warnings if _stops_writes(event)] if faults else []
+    if trouble and stream_problems and not view.coordinator and 2 * view.alive > view.total:
         # The servers would elect a coordinator at once, if they could use the stream.
-        warnings = tuple(warning for warning in view.warnings if warning != causes[0])
-        return msgspec.structs.replace(view, trouble=causes[0], warnings=warnings)
+        warnings = tuple(warning for warning in view.warnings if warning != stream_problems[0])
+        return msgspec.structs.replace(view, trouble=stream_problems[0], warnings=warnings)
     return msgspec.structs.replace(view, trouble=trouble)
 
 
-def unreachable_view(before: ClusterView, faults: FaultsInForce | None, trouble: str) -> ClusterView:
+def unreachable_view(former_view: ClusterView, faults: FaultsInForce | None, trouble: str) -> ClusterView:
     """Return what is still known while no server answers."""
-    states = {role.name: role.state for role in faults.roles} if faults else {}
-    voters = _standings(tuple(before.voters or ()), None, (), states) or None
-    return msgspec.structs.replace(before, coordinator="", voters=voters, trouble=trouble, is_unreachable=True)
+    role_states = {role.name: role.state for role in faults.roles} if faults else {}
+    voters = _standings(tuple(former_view.voters or ()), None, (), role_states) or None
+    return msgspec.structs.replace(former_view, coordinator="", voters=voters, trouble=trouble, is_unreachable=True)
 
 
 def _stops_writes(event: Event) -> bool:
@@ -139,40 +139,40 @@ def _is_closed(moderation: object) -> bool:
     return isinstance(moderation, Mapping) and moderation.get("closed") is True
 
 
-def may_have_cut_off(look: ClusterStatus, faults: FaultsInForce | None) -> bool:
+def may_have_cut_off(cluster_status: ClusterStatus, faults: FaultsInForce | None) -> bool:
     """Whether it is worth asking each voter whom it hears. It is not if all run on this computer, without any fault."""
-    if faults is None or faults.links or look.servers is None or look.status.get("quorum") is not True:
+    if faults is None or faults.links or cluster_status.servers is None or cluster_status.status.get("quorum") is not True:
         return True
-    local = {server.name for server in read_list(look.servers) if not is_open(server.address)}
-    untouched = {role.name for role in faults.roles if role.state == "running" and not role.faults}
-    return not (local & untouched).issuperset(_voter_names(look.status.get("voters")))
+    local_names = {server.name for server in read_list(cluster_status.servers) if not is_open(server.address)}
+    faultless_names = {role.name for role in faults.roles if role.state == "running" and not role.faults}
+    return not (local_names & faultless_names).issuperset(_voter_names(cluster_status.status.get("voters")))
 
 
-def cut_off_in(look: ClusterStatus) -> set[str]:
+def cut_off_in(cluster_status: ClusterStatus) -> set[str]:
     """Return the voters that receive no heartbeats from the coordinator, although other voters do."""
-    if look.status.get("quorum") is not True:
+    if cluster_status.status.get("quorum") is not True:
         return set()
-    return {name for name in _voter_names(look.status.get("voters")) if look.coordinator_contacts.get(name) is False}
+    return {name for name in _voter_names(cluster_status.status.get("voters")) if cluster_status.coordinator_contacts.get(name) is False}
 
 
 def _standings(
-    names: tuple[str, ...], listed: Collection[str] | None, cut_off: Collection[str], states: Mapping[str, RunState]
+    names: tuple[str, ...], listed_names: Collection[str] | None, cut_off: Collection[str], role_states: Mapping[str, RunState]
 ) -> dict[str, Standing] | None:
     """Return the state of each voter, or None if not all states are known.
 
     The supervisor's report takes precedence over the reference's list.
     """
-    if listed is None and not set(names) <= states.keys():
+    if listed_names is None and not set(names) <= role_states.keys():
         return None
-    found: dict[str, Standing] = {}
+    standings: dict[str, Standing] = {}
     for name in names:
-        standing = _OF_ROLE[states.get(name, "running")]
+        standing = _STANDING_OF_STATE[role_states.get(name, "running")]
         if standing == "alive" and name in cut_off:
             standing = "cut_off"
-        elif standing == "alive" and name not in states and name not in (listed or ()):
+        elif standing == "alive" and name not in role_states and name not in (listed_names or ()):
             standing = "down"
-        found[name] = standing
-    return found
+        standings[name] = standing
+    return standings
 
 
 def _voter_names(value: object) -> tuple[str, ...]:
@@ -181,27 +181,27 @@ def _voter_names(value: object) -> tuple[str, ...]:
     return tuple(dict.fromkeys(map(str, value))) if isinstance(value, list | tuple) else ()
 
 
-def _trouble(look: ClusterStatus, view: ClusterView, states: Mapping[str, RunState], *, certain: bool) -> str:
-    """`certain`: whether the supervisor reported which roles are running. If not, we rely on the reference's list,
+def _describe_trouble(cluster_status: ClusterStatus, view: ClusterView, role_states: Mapping[str, RunState], *, has_supervisor: bool) -> str:
+    """`has_supervisor`: whether the supervisor reported which roles are running. If not, we rely on the reference's list,
     which is incomplete just after the reference has started."""
-    total = len(_voter_names(look.status.get("voters")))
-    if view.voters and view.alive * 2 <= total and (certain or look.status.get("quorum") is False):
-        return _no_quorum(view.alive, total)
-    if look.status.get("no_quorum") is True:
-        if elsewhere := sum(look.coordinator_contacts.get(name, False) for name in view.voters or ()):
+    total = len(_voter_names(cluster_status.status.get("voters")))
+    if view.voters and view.alive * 2 <= total and (has_supervisor or cluster_status.status.get("quorum") is False):
+        return _no_quorum_text(view.alive, total)
+    if cluster_status.status.get("no_quorum") is True:
+        if connected_count := sum(cluster_status.coordinator_contacts.get(name, False) for name in view.voters or ()):
             # The servers that form a majority cannot be reached by the broker.
-            return _no_quorum(view.alive - elsewhere, total)
+            return _no_quorum_text(view.alive - connected_count, total)
         return _("no quorum: the servers that can reach each other are not a majority; new messages are refused")
-    if look.status.get("quorum") is False or ("coordinator" in look.status and not view.coordinator):
+    if cluster_status.status.get("quorum") is False or ("coordinator" in cluster_status.status and not view.coordinator):
         return _("no coordinator: the servers are electing one, and new messages wait for it")
-    if look.entry_server or states.get("broker", "running") != "running":
+    if cluster_status.entry_server or role_states.get("broker", "running") != "running":
         return _("the broker does not answer: only Coreto's own clients can write")
-    if states.get("proxy", "running" if look.has_proxy else "down") != "running":
+    if role_states.get("proxy", "running" if cluster_status.has_proxy else "down") != "running":
         return _("the proxy does not answer: only Coreto's own clients get new messages")
-    if look.servers is None:
+    if cluster_status.servers is None:
         return _("the reference does not answer: the chat works, but no server can join")
-    return conflict_of(look.status)
+    return conflict_of(cluster_status.status)
 
 
-def _no_quorum(alive: int, total: int) -> str:
+def _no_quorum_text(alive: int, total: int) -> str:
     return _("no quorum: {alive} of {total} servers reachable, new messages are refused", alive=alive, total=total)

@@ -11,7 +11,7 @@ from coreto.client.refusals import conflict_of
 from coreto.net.own_address import host_of
 from coreto.output.dates import time_of_day, write_offset
 from coreto.output.results import Column, Done, Fact, Rows
-from coreto.prompt.cluster.state import ABSENT, PARTS, STANDINGS, ClusterView, Standing
+from coreto.prompt.cluster.state import ABSENT, ROLE_LABELS, STANDING_LABELS, ClusterView, Standing
 from coreto.texts import N_, _
 from coreto.texts.quantities import write_shift
 from coreto.wire.request_readers import read_address
@@ -51,7 +51,7 @@ MEMBER_HEADINGS = {
     "error": N_("problem"),
 }
 
-NOTHING_SEEN = ClusterView()
+EMPTY_VIEW = ClusterView()
 
 SERVER_HEADINGS = {
     "name": N_("name"),
@@ -67,7 +67,7 @@ SERVER_HEADINGS = {
     "error": N_("problem"),
 }
 
-_DETAILS = ("part", "epoch", "last", "lag")
+_DETAIL_COLUMNS = ("part", "epoch", "last", "lag")
 """The columns of /servers that come from the servers themselves."""
 
 CLOCK_HEADINGS = {
@@ -90,17 +90,17 @@ CLOCK_HEADINGS = {
 # The status of a server.
 
 
-def status_facts(told: Mapping[str, Any]) -> tuple[Fact, ...]:
+def status_facts(status: Mapping[str, Any]) -> tuple[Fact, ...]:
     """Return the status of a server as named values. Values about the whole cluster are left out."""
-    unknown = (
+    hidden_keys = (
         "copies",
         "silences",
         "older_forms",
         "moderation",
-        *(() if told.get("role") == "coordinator" else ("learners",)),
+        *(() if status.get("role") == "coordinator" else ("learners",)),
     )
-    told = {**told, "conflict": conflict_of(told)} if "conflict" in told else told
-    return tuple(Fact(key, _label(key), value) for key, value in told.items() if key not in unknown)
+    status = {**status, "conflict": conflict_of(status)} if "conflict" in status else status
+    return tuple(Fact(key, _label(key), value) for key, value in status.items() if key not in hidden_keys)
 
 
 def _label(key: str) -> str:
@@ -110,31 +110,31 @@ def _label(key: str) -> str:
 # All servers.
 
 
-def servers_table(listed: Sequence[Mapping[str, Any]], reports: Sequence[SurveyedServer], view: ClusterView) -> Rows:
+def servers_table(listed_servers: Sequence[Mapping[str, Any]], reports: Sequence[SurveyedServer], view: ClusterView) -> Rows:
     """Return the table of /servers: each server that the reference lists or that votes, with its state and its log."""
-    entries = {str(server.get("name")): server for server in listed}
+    listed_by_name = {str(server.get("name")): server for server in listed_servers}
     details = {row["name"]: row for row in server_rows((), reports, view)}
-    names = dict.fromkeys((*entries, *(view.voters or ())))
+    names = dict.fromkeys((*listed_by_name, *(view.voters or ())))
     columns = (
         Column("name", _("name")),
         Column("state", _("state")),
-        *(Column(key, _(SERVER_HEADINGS[key])) for key in ("rank", *_DETAILS)),
+        *(Column(key, _(SERVER_HEADINGS[key])) for key in ("rank", *_DETAIL_COLUMNS)),
         Column("address", _("address")),
         Column("coordinator", _("coordinator"), is_shown=not any(row.get("part") for row in details.values())),
     )
     rows = tuple(
         (
             name,
-            _(STANDINGS[view.standing(name)]),
-            entries.get(name, {}).get("rank"),
-            *(_shown(key, details.get(name, {}).get(key)) for key in _DETAILS),
-            read_address(entries.get(name, {})) or None,
-            entries.get(name, {}).get("coordinator", False),
+            _(STANDING_LABELS[view.standing(name)]),
+            listed_by_name.get(name, {}).get("rank"),
+            *(_server_cell(key, details.get(name, {}).get(key)) for key in _DETAIL_COLUMNS),
+            read_address(listed_by_name.get(name, {})) or None,
+            listed_by_name.get(name, {}).get("coordinator", False),
         )
         for name in names
     )
-    alive = sum(name in entries and view.standing(name) == "alive" for name in names)
-    title = _("Servers: {alive} of {total} alive", alive=alive, total=len(rows))
+    alive_count = sum(name in listed_by_name and view.standing(name) == "alive" for name in names)
+    title = _("Servers: {alive} of {total} alive", alive=alive_count, total=len(rows))
     return Rows(title, columns, rows, " ".join(view.warnings))
 
 
@@ -143,153 +143,153 @@ def server_table(rows: Sequence[Mapping[str, object]]) -> Rows:
     keys = [key for key in SERVER_HEADINGS if key == "name" or any(row.get(key) not in (None, "") for row in rows)]
     columns = tuple(Column(key, _(SERVER_HEADINGS[key])) for key in keys)
     title = _("Servers: {count} (behind: log entries; /s: log entries per second; clock: ms)", count=len(rows))
-    return Rows(title, columns, tuple(tuple(_shown(key, row.get(key)) for key in keys) for row in rows))
+    return Rows(title, columns, tuple(tuple(_server_cell(key, row.get(key)) for key in keys) for row in rows))
 
 
 def server_rows(
-    before: Sequence[SurveyedServer], now: Sequence[SurveyedServer], view: ClusterView = NOTHING_SEEN
+    earlier_survey: Sequence[SurveyedServer], survey: Sequence[SurveyedServer], view: ClusterView = EMPTY_VIEW
 ) -> list[dict[str, object]]:
-    """Return a row for each server in the survey `now`. The field `rate` is the number of log entries that the server
-    committed per second between the surveys `before` and `now`.
+    """Return a row for each server in the survey `survey`. The field `rate` is the number of log entries that the server
+    committed per second between the surveys `earlier_survey` and `survey`.
 
     A server that did not answer also gets a row, with its state from `view`.
     """
-    earlier = {report.name: report for report in before}
-    newest = max((_number(report, "last") for report in now), default=0)
-    parts = _parts(now)
-    rows = [_row(report, earlier.get(report.name), newest, parts) for report in now]
-    listed = {report.name for report in now}
-    missing = [name for name in parts if name not in listed]
-    rows += [{"name": name, "part": parts[name], "error": _absence(view.standing(name))} for name in missing]
+    earlier_reports = {report.name: report for report in earlier_survey}
+    newest_index = max((_status_number(report, "last") for report in survey), default=0)
+    memberships = _memberships(survey)
+    rows = [_server_row(report, earlier_reports.get(report.name), newest_index, memberships) for report in survey]
+    answering_names = {report.name for report in survey}
+    missing_names = [name for name in memberships if name not in answering_names]
+    rows += [{"name": name, "part": memberships[name], "error": _absence_reason(view.standing(name))} for name in missing_names]
     return rows
 
 
-def _absence(standing: Standing) -> str:
-    return _(STANDINGS[standing]) if standing in ("killed", "paused") else _(ABSENT)
+def _absence_reason(standing: Standing) -> str:
+    return _(STANDING_LABELS[standing]) if standing in ("killed", "paused") else _(ABSENT)
 
 
-def _parts(reports: Sequence[SurveyedServer]) -> dict[str, str]:
+def _memberships(reports: Sequence[SurveyedServer]) -> dict[str, str]:
     """Return `voter` or `learner` for each server. The voters are those in the report with the newest epoch."""
-    told = [report.status for report in reports if isinstance(report.status.get("voters"), list)]
-    newest = max(told, key=lambda status: (int(status.get("epoch") or 0), int(status.get("commit") or 0)), default={})
-    learning = [report.name for report in reports if report.status.get("role") == "learner"]
-    fed = [name for status in told for name in status.get("learners") or ()]
-    learners = {str(name): "learner" for name in (*learning, *fed)}
-    return {**learners, **{str(name): "voter" for name in newest.get("voters", [])}}
+    statuses = [report.status for report in reports if isinstance(report.status.get("voters"), list)]
+    newest_status = max(statuses, key=lambda status: (int(status.get("epoch") or 0), int(status.get("commit") or 0)), default={})
+    self_reported = [report.name for report in reports if report.status.get("role") == "learner"]
+    reported_by_others = [name for status in statuses for name in status.get("learners") or ()]
+    learners = {str(name): "learner" for name in (*self_reported, *reported_by_others)}
+    return {**learners, **{str(name): "voter" for name in newest_status.get("voters", [])}}
 
 
-def _row(
-    report: SurveyedServer, before: SurveyedServer | None, newest: int, parts: Mapping[str, str]
+def _server_row(
+    report: SurveyedServer, earlier_report: SurveyedServer | None, newest_index: int, memberships: Mapping[str, str]
 ) -> dict[str, object]:
     row: dict[str, object] = {
         "name": report.name,
         "rank": report.rank,
-        "part": _part(report, parts),
+        "part": _role_of(report, memberships),
         "error": report.error,
     }
     if report.error or "last" not in report.status:
         return row
     return row | {
         "epoch": report.status.get("epoch"),
-        "last": _number(report, "last"),
-        "commit": _number(report, "commit"),
-        "lag": newest - _number(report, "applied"),
-        "rate": _rate(before, report),
+        "last": _status_number(report, "last"),
+        "commit": _status_number(report, "commit"),
+        "lag": newest_index - _status_number(report, "applied"),
+        "rate": _commit_rate(earlier_report, report),
         "offset_ms": None if report.offset is None else round(report.offset * 1000),
-        "lamport": _number(report, "clock"),
+        "lamport": _status_number(report, "clock"),
     }
 
 
-def _part(report: SurveyedServer, parts: Mapping[str, str]) -> str | None:
+def _role_of(report: SurveyedServer, memberships: Mapping[str, str]) -> str | None:
     role = str(report.status.get("role"))
-    return role if role in ("coordinator", "candidate") else parts.get(report.name, "foreign" if parts else None)
+    return role if role in ("coordinator", "candidate") else memberships.get(report.name, "foreign" if memberships else None)
 
 
-def _rate(before: SurveyedServer | None, now: SurveyedServer) -> int | None:
-    if before is None or before.error or now.received_at <= before.received_at:
+def _commit_rate(earlier_report: SurveyedServer | None, report: SurveyedServer) -> int | None:
+    if earlier_report is None or earlier_report.error or report.received_at <= earlier_report.received_at:
         return None
-    return max(0, round((_number(now, "commit") - _number(before, "commit")) / (now.received_at - before.received_at)))
+    return max(0, round((_status_number(report, "commit") - _status_number(earlier_report, "commit")) / (report.received_at - earlier_report.received_at)))
 
 
-def _number(report: SurveyedServer, key: str) -> int:
+def _status_number(report: SurveyedServer, key: str) -> int:
     value = report.status.get(key)
     return value if isinstance(value, int) else 0
 
 
-def _shown(key: str, value: object) -> object:
-    return _(PARTS[value]) if key == "part" and isinstance(value, str) else value
+def _server_cell(key: str, value: object) -> object:
+    return _(ROLE_LABELS[value]) if key == "part" and isinstance(value, str) else value
 
 
 # Members.
 
 
-def members_table(told: Members) -> Rows:
-    rows = member_rows(told)
+def members_table(members: Members) -> Rows:
+    rows = member_rows(members)
     keys = [key for key in MEMBER_HEADINGS if any(row[key] is not None for row in rows)]
     columns = tuple(Column(key, _(MEMBER_HEADINGS[key])) for key in keys)
-    cells = tuple(tuple(_(PARTS[str(row[key])]) if key == "part" else row[key] for key in keys) for row in rows)
-    counts = {"voters": len(told.voters), "learners": len(told.learners)}
+    cells = tuple(tuple(_(ROLE_LABELS[str(row[key])]) if key == "part" else row[key] for key in keys) for row in rows)
+    counts = {"voters": len(members.voters), "learners": len(members.learners)}
     return Rows(_("Members of the cluster: voters {voters}, learners {learners}", **counts), columns, cells)
 
 
-def member_rows(told: Members) -> list[dict[str, str | int | None]]:
+def member_rows(members: Members) -> list[dict[str, str | int | None]]:
     """Return a row for each member, and for each external server in the reference's list."""
-    return list(_member_rows(told))
+    return list(_member_rows(members))
 
 
-def promoted(name: str, told: Members, *, knows_risk: bool = False) -> Done:
+def promotion_result(name: str, members: Members, *, knows_risk: bool = False) -> Done:
     """Return the confirmation that a server is now a voter. If `knows_risk` is true, omit the warning about failures
     (`risk_of`)."""
-    sentence = _("{name} is a voter now. Voters: {voters}.", name=name, voters=", ".join(told.voters))
-    return Done(sentence if knows_risk else _with_risk(sentence, told))
+    message = _("{name} is a voter now. Voters: {voters}.", name=name, voters=", ".join(members.voters))
+    return Done(message if knows_risk else _with_risk(message, members))
 
 
-def removed(name: str, told: Members) -> Done:
+def removal_result(name: str, members: Members) -> Done:
     """Return the confirmation that a server is no longer a voter."""
-    copies = N_("{name} no longer votes. It still copies the log, and can be promoted again. Voters: {voters}.")
+    keeps_copying = N_("{name} no longer votes. It still copies the log, and can be promoted again. Voters: {voters}.")
     may_rest = N_("{name} no longer votes, and can be promoted again. Voters: {voters}.")
-    is_lab = len({host_of(server.address) for server in told.listed}) > 1
-    sentence = _(may_rest if is_lab else copies, name=name, voters=", ".join(told.voters))
-    return Done(_with_risk(sentence, told))
+    is_lab = len({host_of(server.address) for server in members.listed}) > 1
+    message = _(may_rest if is_lab else keeps_copying, name=name, voters=", ".join(members.voters))
+    return Done(_with_risk(message, members))
 
 
-def risk_of(voters: Sequence[str], told: Members) -> str:
+def risk_of(voters: Sequence[str], members: Members) -> str:
     """Explain how many computers can fail without preventing users from writing. Return an empty string if all voters
     are on one computer."""
-    machines = told.machines(voters)
+    machines = members.machines(voters)
     if len(machines) == 1:
         return ""
-    if count := may_fail(machines):
+    if spare_count := may_fail(machines):
         return _(
             "With {total} voters on {machines} machines, everybody can write as long as this machine is on. Other "
             "machines that may be off at the same time: {count}.",
-            total=len(voters), machines=len(machines), count=count,
+            total=len(voters), machines=len(machines), count=spare_count,
         )  # fmt: skip
-    needed = [host for host, there in machines.items() if 2 * (len(voters) - len(there)) <= len(voters)]
+    essential_hosts = [host for host, its_voters in machines.items() if 2 * (len(voters) - len(its_voters)) <= len(voters)]
     return _(
         "With {total} voters, nobody can write while one of these machines is off or disconnected: {places}.",
-        total=len(voters), places="; ".join(f"{host} ({', '.join(machines[host])})" for host in needed),
+        total=len(voters), places="; ".join(f"{host} ({', '.join(machines[host])})" for host in essential_hosts),
     )  # fmt: skip
 
 
-def _with_risk(sentence: str, told: Members) -> str:
+def _with_risk(message: str, members: Members) -> str:
     return (
-        sentence
-        if may_fail(told.machines(told.voters))
-        else " ".join(filter(None, [sentence, risk_of(told.voters, told)]))
+        message
+        if may_fail(members.machines(members.voters))
+        else " ".join(filter(None, [message, risk_of(members.voters, members)]))
     )
 
 
-def _member_rows(told: Members) -> Iterator[dict[str, str | int | None]]:
-    listed = {server.name: server for server in told.listed}
-    voters = [(name, "coordinator" if name == told.coordinator else "voter") for name in told.voters]
-    learners = [(name, "learner") for name in told.learners]  # a new replica may have the name of a voter
-    foreign = [(name, "foreign") for name in listed if name not in told.names]
-    for name, part in (*voters, *learners, *foreign):
-        server = listed.get(name)
+def _member_rows(members: Members) -> Iterator[dict[str, str | int | None]]:
+    listed_by_name = {server.name: server for server in members.listed}
+    voters = [(name, "coordinator" if name == members.coordinator else "voter") for name in members.voters]
+    learners = [(name, "learner") for name in members.learners]  # a new replica may have the name of a voter
+    external = [(name, "foreign") for name in listed_by_name if name not in members.names]
+    for name, role in (*voters, *learners, *external):
+        server = listed_by_name.get(name)
         yield {
             "name": name,
-            "part": part,
+            "part": role,
             "rank": server.rank if server else None,
             "address": server.address if server else None,
             "error": None if server else _(ABSENT),
@@ -299,16 +299,16 @@ def _member_rows(told: Members) -> Iterator[dict[str, str | int | None]]:
 # Clocks.
 
 
-def _milliseconds(value: float) -> str:
-    return f"{value * 1000:.1f} ms"
+def _milliseconds(seconds: float) -> str:
+    return f"{seconds * 1000:.1f} ms"
 
 
-def _drift(value: float) -> str:
-    return f"{round(value) + 0:+d} ppm"
+def _drift(ppm: float) -> str:
+    return f"{round(ppm) + 0:+d} ppm"
 
 
-def _ago(value: float) -> str:
-    return _("{seconds} s ago", seconds=f"{value:.1f}")
+def _ago(seconds: float) -> str:
+    return _("{seconds} s ago", seconds=f"{seconds:.1f}")
 
 
 CLOCK_FORMATS: Mapping[str, Callable[[Any], str]] = {
@@ -324,26 +324,26 @@ CLOCK_FORMATS: Mapping[str, Callable[[Any], str]] = {
 }
 
 
-def clock_table(rows: Sequence[Mapping[str, Any]], wanted: Iterable[str] = CLOCK_HEADINGS) -> Rows:
-    """Return clocks as a table with the `wanted` columns; omit empty columns."""
-    keys = [key for key in wanted if any(row.get(key) is not None for row in rows)]
+def clock_table(rows: Sequence[Mapping[str, Any]], column_keys: Iterable[str] = CLOCK_HEADINGS) -> Rows:
+    """Return clocks as a table with the `column_keys` columns; omit empty columns."""
+    keys = [key for key in column_keys if any(row.get(key) is not None for row in rows)]
     columns = tuple(Column(key, _(CLOCK_HEADINGS[key])) for key in keys)
-    cells = tuple(tuple(_cell(key, row.get(key)) for key in keys) for row in rows)
+    cells = tuple(tuple(_clock_cell(key, row.get(key)) for key in keys) for row in rows)
     title = _("Clocks: difference from this machine, and the coordinator's last measurement")
     return Rows(title, columns, cells)
 
 
-def clock_was_set(name: str, reads: float) -> Done:
+def clock_was_set(name: str, new_time: float) -> Done:
     """Return the confirmation that a clock was set."""
-    sentence = _(
+    message = _(
         "The clock of {name} now reads {time}. This changes only the times it shows and stores; the coordinator "
         "corrects it at the next comparison.",
         name=name,
-        time=time_of_day(reads),
+        time=time_of_day(new_time),
     )
-    return Done(sentence)
+    return Done(message)
 
 
-def _cell(key: str, value: object) -> object:
-    write = CLOCK_FORMATS.get(key)
-    return value if value is None or write is None else write(value)
+def _clock_cell(key: str, value: object) -> object:
+    formatter = CLOCK_FORMATS.get(key)
+    return value if value is None or formatter is None else formatter(value)

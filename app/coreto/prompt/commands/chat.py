@@ -9,17 +9,17 @@ from typing import Any
 from coreto.client.errors import ClientError
 from coreto.output.results import ChatMessage, Column, Done, Messages, Rows, Sent
 from coreto.prompt.chat.after_login import resume_conversations
-from coreto.prompt.chat.history import as_spoken, page, spoken_of
+from coreto.prompt.chat.history import as_spoken, history_page, spoken_of
 from coreto.prompt.chat.open_conversation import join
 from coreto.prompt.errors import ChatError
-from coreto.prompt.interpreter.command_definition import Command, arguments_of, command
+from coreto.prompt.interpreter.command_definition import PromptCommand, arguments_of, command
 from coreto.prompt.names.protection import forget_code, log_in, privacy_of, send_with_warning
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
 
 HISTORY_MESSAGES = 100
 """Messages shown by /history without a number."""
-FOUND_MAX = 50
+SEARCH_RESULTS_MAX = 50
 """Maximum messages that /search shows."""
 
 
@@ -30,14 +30,14 @@ FOUND_MAX = 50
     "/login USER", N_("log in with this name"), "/login ana", '/login "ana souza"', also="nick name nome apelido logar"
 )
 def _login(session: ChatSession, user: str) -> Done | Messages:
-    told = log_in(session, user)
-    session.names.waiting = None
-    user = str(told.get("user") or user)
-    if session.home is not None and session.user not in ("", user):
+    reply = log_in(session, user)
+    session.name_dialogue.name_request = None
+    user = str(reply.get("user") or user)
+    if session.start_channel is not None and session.user not in ("", user):
         session.forget_user()
-    session.become(user, after=told.get("seq"))
-    if session.home is not None and not (session.place and session.sharing.is_on):
-        return resume_conversations(session, told.get("index") or 0)
+    session.set_user(user, after=reply.get("seq"))
+    if session.start_channel is not None and not (session.open_conversation and session.read_sync.is_on):
+        return resume_conversations(session, reply.get("index") or 0)
     return Done(_("You are logged in as {user}.", user=user))
 
 
@@ -61,7 +61,7 @@ def _users(session: ChatSession) -> Rows:
 
 @command("/who", N_("list who is active"), "/who", also="names online quem")
 def _who(session: ChatSession) -> Rows:
-    active = session.people.active()
+    active = session.active_users.active()
     columns = Column("user", _("user")), Column("seconds", _("last active (s ago)"))
     rows = tuple((user, round(age)) for user, age in active)
     return Rows(_("Active in the last ten minutes: {count}", count=len(rows)), columns, rows)
@@ -74,10 +74,10 @@ def _who(session: ChatSession) -> Rows:
 def _channels(session: ChatSession) -> Rows:
     names = session.chat.channels()
     session.remember_all(channels=names)
-    joined = session.known.joined
-    waiting = {item.place: item.count for item in session.places.unread()}
+    joined = session.known_names.joined
+    unread_by_name = {unread.place: unread.count for unread in session.unread_counts.unread()}
     columns = Column("channel", _("channel")), Column("joined", _("joined")), Column("unread", _("unread"))
-    rows = tuple((name, name in joined, waiting.get(name, 0)) for name in names)
+    rows = tuple((name, name in joined, unread_by_name.get(name, 0)) for name in names)
     topics = session.chat.channel_topics()
     footer = "   ".join(f"{name}: {topics[name]}" for name in names if name in topics)
     return Rows(_("Channels: {count}", count=len(names)), columns, rows, footer)
@@ -95,30 +95,30 @@ def _join(session: ChatSession, place: str = "") -> Done | Messages:
 
 @command("/leave [CHANNEL|@USER]", N_("leave a channel"), "/leave geral", also="part close deixar fechar")
 def _leave(session: ChatSession, place: str = "") -> Done:
-    place = place or session.require_place()
+    place = place or session.require_conversation()
     session.leave(place)
-    if session.place:
-        return Done(_("You left {channel} and are in {current}.", channel=place, current=session.place))
+    if session.open_conversation:
+        return Done(_("You left {channel} and are in {current}.", channel=place, current=session.open_conversation))
     return Done(_("You left {channel}.", channel=place))
 
 
 def _next_unread(session: ChatSession) -> str:
-    for item in session.places.unread():
-        if item.place != session.place:
-            return item.place
+    for unread in session.unread_counts.unread():
+        if unread.place != session.open_conversation:
+            return unread.place
     raise ChatError(_("You have read everything. Choose a channel to open, for example /join geral."))
 
 
 # Messages.
 
 
-def _say(session: ChatSession, text: str) -> Sent:
+def _send_to_open_conversation(session: ChatSession, text: str) -> Sent:
     session.require_user()
-    place = session.require_place()
-    return _message(session, place[1:], text) if place.startswith("@") else _publish(session, place, text)
+    conversation = session.require_conversation()
+    return _message(session, conversation[1:], text) if conversation.startswith("@") else _publish(session, conversation, text)
 
 
-PLAIN_TEXT = Command("", N_("send a message to the open chat"), "oi", _say, arguments_of("TEXT", ("text",)))
+PLAIN_TEXT = PromptCommand("", N_("send a message to the open chat"), "oi", _send_to_open_conversation, arguments_of("TEXT", ("text",)))
 """The command for a line without a slash."""
 
 
@@ -132,7 +132,7 @@ PLAIN_TEXT = Command("", N_("send a message to the open chat"), "oi", _say, argu
 def _publish(session: ChatSession, channel: str, text: str) -> Sent:
     user = session.require_user()
     sent = _send(session, channel, text, lambda: session.chat.publish(user, channel, text))
-    session.places.read(channel)
+    session.unread_counts.mark_read(channel)
     return sent
 
 
@@ -146,9 +146,9 @@ def _publish(session: ChatSession, channel: str, text: str) -> Sent:
 def _message(session: ChatSession, user: str, text: str) -> Sent:
     session.require_user()
     sent = _send(session, user, text, lambda: send_with_warning(session, user, text), direct=True)
-    if not sent.message.private and session.place != f"@{user}" and (privacy := privacy_of(session, user)):
+    if not sent.message.private and session.open_conversation != f"@{user}" and (privacy := privacy_of(session, user)):
         session.notices.add(privacy)
-    session.places.read(f"@{user}")
+    session.unread_counts.mark_read(f"@{user}")
     session.remember(users=[user])
     return sent
 
@@ -156,24 +156,24 @@ def _message(session: ChatSession, user: str, text: str) -> Sent:
 @command("/me TEXT", N_("say what you are doing"), "/me acena", "/me está almoçando", also="action acao eu")
 def _me(session: ChatSession, text: str) -> Sent:
     """Send an action (`/me waves`) to the open conversation, where it appears as `* ana waves`."""
-    return _say(session, f"* {session.require_user()} {text}")
+    return _send_to_open_conversation(session, f"* {session.require_user()} {text}")
 
 
 def _send(
-    session: ChatSession, topic: str, text: str, ask: Callable[[], Mapping[str, Any]], *, direct: bool = False
+    session: ChatSession, topic: str, text: str, request: Callable[[], Mapping[str, Any]], *, direct: bool = False
 ) -> Sent:
-    session.own.begin(topic, text)
+    session.own_messages.begin(topic, text)
     try:
-        reply = ask()
+        reply = request()
     except ChatError:
-        session.own.abandon(unknown=False)
+        session.own_messages.abandon(unknown=False)
         raise
     except ClientError as error:
         is_unknown = error.code == "unknown"
-        session.own.abandon(unknown=is_unknown)
+        session.own_messages.abandon(unknown=is_unknown)
         if is_unknown and session.interactive and session.follows(topic, direct=direct):
-            sentence = _("No answer from the servers. If the message was stored, it will appear here with a ✓.")
-            raise type(error)(sentence, error.code, error.rule) from error
+            message = _("No answer from the servers. If the message was stored, it will appear here with a ✓.")
+            raise type(error)(message, error.code, error.rule) from error
         raise
     seq = reply.get("seq") if isinstance(reply.get("seq"), int) else None
     clock, index = (value if isinstance(value, int) else 0 for value in (reply.get("clock"), reply.get("index")))
@@ -190,15 +190,15 @@ def _send(
         private=reply.get("private") is True,
     )
     session.last_sent = spoken
-    session.people.spoke(session.user, spoken.time)
-    session.seen.append(spoken)
-    comes_back = session.follows(topic, direct=direct)
-    follows = comes_back and session.interactive and seq is not None
-    session.own.end(topic, seq if comes_back else None, spoken, follows=follows)
-    return Sent(_sentence(topic, seq, direct=direct), spoken, seq, follows)
+    session.active_users.record_message(session.user, spoken.time)
+    session.shown_messages.append(spoken)
+    is_subscribed = session.follows(topic, direct=direct)
+    will_arrive = is_subscribed and session.interactive and seq is not None
+    session.own_messages.end(topic, seq if is_subscribed else None, spoken, follows=will_arrive)
+    return Sent(_sent_confirmation(topic, seq, direct=direct), spoken, seq, will_arrive)
 
 
-def _sentence(topic: str, seq: int | None, *, direct: bool) -> str:
+def _sent_confirmation(topic: str, seq: int | None, *, direct: bool) -> str:
     if direct:
         return _("Sent to {user}.", user=topic)
     if seq is None:
@@ -213,11 +213,11 @@ def _sentence(topic: str, seq: int | None, *, direct: bool) -> str:
     also="scrollback historico",
 )
 def _history(session: ChatSession, place: str = "", count: str = "") -> Done | Messages:
-    place = place or session.require_place()
-    rows = session.without_ignored(page(session, place, int(count or HISTORY_MESSAGES)))
+    place = place or session.require_conversation()
+    rows = session.without_ignored(history_page(session, place, int(count or HISTORY_MESSAGES)))
     if not rows:
-        return Done(_nothing(place))
-    return Messages(_titled(place), as_spoken(session, place, rows))
+        return Done(_empty_history_text(place))
+    return Messages(_history_title(place), as_spoken(session, place, rows))
 
 
 @command(
@@ -229,42 +229,42 @@ def _history(session: ChatSession, place: str = "", count: str = "") -> Done | M
 )
 def _search(session: ChatSession, text: str) -> Done | Messages:
     """Find the newest messages that contain all the words, ignoring case and accents."""
-    session.require_place()
-    places = list(dict.fromkeys([*session.known.joined, *(item.place for item in session.places.unread())]))
+    session.require_conversation()
+    conversations = list(dict.fromkeys([*session.known_names.joined, *(unread.place for unread in session.unread_counts.unread())]))
 
-    def report(share: float) -> None:
-        session.progress = _("searching the history ({percent} %)", percent=int(share * 100))
+    def report_progress(fraction: float) -> None:
+        session.progress = _("searching the history ({percent} %)", percent=int(fraction * 100))
 
-    found = session.chat.search(session.user, text, places=places, limit=FOUND_MAX + 1, progress=report)
-    where = ", ".join(places)
-    if not found:
-        return Done(_("No message in {place} contains these words.", place=where))
-    latest = tuple(spoken_of(row, row.topic, direct=row.direct) for row in found[-FOUND_MAX:])
-    if len(found) > FOUND_MAX:
+    matches = session.chat.search(session.user, text, places=conversations, limit=SEARCH_RESULTS_MAX + 1, progress=report_progress)
+    conversation_names = ", ".join(conversations)
+    if not matches:
+        return Done(_("No message in {place} contains these words.", place=conversation_names))
+    newest_matches = tuple(spoken_of(row, row.topic, direct=row.direct) for row in matches[-SEARCH_RESULTS_MAX:])
+    if len(matches) > SEARCH_RESULTS_MAX:
         title = _(
             "The newest {count} messages found in {place}. To find older ones, add a word:",
-            place=where,
-            count=FOUND_MAX,
+            place=conversation_names,
+            count=SEARCH_RESULTS_MAX,
         )
-        return Messages(title, latest)
-    return Messages(_("Messages found in {place}: {count}", place=where, count=len(latest)), latest)
+        return Messages(title, newest_matches)
+    return Messages(_("Messages found in {place}: {count}", place=conversation_names, count=len(newest_matches)), newest_matches)
 
 
 @command("/unread", N_("list chats with unread messages"), "/unread", also="pendentes")
 def _unread(session: ChatSession) -> Rows:
-    waiting = session.places.unread()
+    unread_conversations = session.unread_counts.unread()
     columns = Column("place", _("chat")), Column("unread", _("unread")), Column("mentions", _("for you"))
-    rows = tuple((item.place, item.count, item.mentions) for item in waiting)
+    rows = tuple((unread.place, unread.count, unread.mentions) for unread in unread_conversations)
     return Rows(_("Chats with unread messages: {count}", count=len(rows)), columns, rows)
 
 
-def _titled(place: str) -> str:
-    if place.startswith("@"):
-        return _("Direct messages with {user}:", user=place[1:])
-    return _("History of {channel}:", channel=place)
+def _history_title(conversation: str) -> str:
+    if conversation.startswith("@"):
+        return _("Direct messages with {user}:", user=conversation[1:])
+    return _("History of {channel}:", channel=conversation)
 
 
-def _nothing(place: str) -> str:
-    if place.startswith("@"):
-        return _("There are no direct messages with {user} yet.", user=place[1:])
-    return _("Nobody has written in {channel} yet.", channel=place)
+def _empty_history_text(conversation: str) -> str:
+    if conversation.startswith("@"):
+        return _("There are no direct messages with {user} yet.", user=conversation[1:])
+    return _("Nobody has written in {channel} yet.", channel=conversation)

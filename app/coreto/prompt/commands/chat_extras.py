@@ -8,7 +8,7 @@ from pathlib import Path
 
 from coreto.client.errors import RefusedError
 from coreto.output.results import ChatMessage, Done, Messages, Sent
-from coreto.prompt.chat.export_formats import form_of
+from coreto.prompt.chat.export_formats import format_of
 from coreto.prompt.chat.history import all_pages, as_spoken
 from coreto.prompt.chat.incoming_messages import topic_sentence
 from coreto.prompt.chat.open_conversation import join
@@ -37,20 +37,20 @@ def _channel(session: ChatSession, channel: str) -> Done | Messages:
                 name=channel,
             )
         )
-    if session.home is not None and channel not in session.chat.renamed_channels():
+    if session.start_channel is not None and channel not in session.chat.renamed_channels():
         return join(session, channel)
     try:
         session.chat.create_channel(channel, session.user)
     except RefusedError as error:
         if error.rule != "channel_exists":
             raise
-        done = _("The channel {channel} already exists: type /join {channel} to enter.", channel=channel)
+        message = _("The channel {channel} already exists: type /join {channel} to enter.", channel=channel)
     else:
-        done = _("The channel {channel} was created: type /join {channel} to enter.", channel=channel)
-    if session.home is not None:
+        message = _("The channel {channel} was created: type /join {channel} to enter.", channel=channel)
+    if session.start_channel is not None:
         return join(session, channel)
     session.remember(channels=[channel])
-    return Done(done)
+    return Done(message)
 
 
 @command("/topic [TEXT]", N_("show or set the topic of the channel"), "/topic prova na sexta", also="assunto tema")
@@ -78,16 +78,16 @@ def _topic(session: ChatSession, text: str = "") -> Done | Sent:
 
 @command("/rename CHANNEL", N_("rename the open channel"), "/rename estudo", "/rename turma-b", also="renomear")
 def _rename(session: ChatSession, name: str) -> Done | Messages:
-    former, user = _open_channel(session), session.require_user()
+    former_name, user = _open_channel(session), session.require_user()
     if name in [*session.chat.channels(), *session.chat.users()]:
         raise ChatError(_("The name {name} is taken: choose another name.", name=name))
     if _has_older_forms(session):  # older windows stay with the former name, so they must get this first
-        told = _("renames this channel to {name}: type /join {name}", name=name)
-        session.chat.publish(user, former, f"* {user} {told}")
+        announcement = _("renames this channel to {name}: type /join {name}", name=name)
+        session.chat.publish(user, former_name, f"* {user} {announcement}")
         time.sleep(FETCH_SECONDS)
-    session.chat.change_channel(user, former, rename=name)
-    session.chat.unfollow(former)
-    session.arrivals.drop(former)
+    session.chat.change_channel(user, former_name, rename=name)
+    session.chat.unfollow(former_name)
+    session.arrivals.drop(former_name)
     return join(session, name)
 
 
@@ -111,16 +111,16 @@ def _has_older_forms(session: ChatSession) -> bool:
 
 
 def _open_channel(session: ChatSession) -> str:
-    place = session.require_place()
-    if place.startswith("@"):
+    conversation = session.require_conversation()
+    if conversation.startswith("@"):
         raise ChatError(_("This is a direct chat: open a channel first, with /join."))
-    return place
+    return conversation
 
 
 @command("/read [CHANNEL|@USER]", N_("mark as read"), "/read geral", also="lido lidas")
 def _read(session: ChatSession, place: str = "") -> Done:
-    places = [place] if place else [item.place for item in session.places.unread()]
-    count = sum(session.places.read(name) for name in places)
+    conversations = [place] if place else [unread.place for unread in session.unread_counts.unread()]
+    count = sum(session.unread_counts.mark_read(name) for name in conversations)
     return Done(_("Messages marked as read: {count}.", count=count))
 
 
@@ -132,24 +132,24 @@ def _read(session: ChatSession, place: str = "") -> Done:
 )
 def _export(session: ChatSession, file: str, place: str = "") -> Done:
     """Save the whole conversation, or nothing. Only one page of it is in memory at a time."""
-    path, place = Path(file).expanduser(), place or session.require_place()
-    form = form_of(path)
+    path, place = Path(file).expanduser(), place or session.require_conversation()
+    export_format = format_of(path)
     count = 0
 
     def parts() -> Iterator[str]:
         nonlocal count
-        yield form.begin(place)
-        for rows, share in all_pages(session, place):
-            yield form.page(as_spoken(session, place, rows))
+        yield export_format.begin(place)
+        for rows, fraction in all_pages(session, place):
+            yield export_format.page(as_spoken(session, place, rows))
             count += len(rows)
-            session.progress = _("messages exported: {count} ({percent} %)", count=count, percent=int(share * 100))
+            session.progress = _("messages exported: {count} ({percent} %)", count=count, percent=int(fraction * 100))
 
-    told = write_parts(path, filter(None, parts()))
-    saved = plural(
+    notices = write_parts(path, filter(None, parts()))
+    confirmation = plural(
         count,
         N_("One message from {place} was saved in {file}."),
         N_("{count} messages from {place} were saved in {file}."),
         place=place,
         file=path,
     )
-    return Done(" ".join([*told, saved]))
+    return Done(" ".join([*notices, confirmation]))

@@ -27,8 +27,8 @@ from coreto.prompt.cluster.tables import (
     clock_table,
     clock_was_set,
     members_table,
-    promoted,
-    removed,
+    promotion_result,
+    removal_result,
     risk_of,
     server_rows,
     server_table,
@@ -55,11 +55,11 @@ CLOCK_COLUMNS = (
     "error",
 )  # fmt: skip
 """The columns of /clocks."""
-NOTICES = 20
+LOG_DEFAULT = 20
 """Notices shown by /log without a number."""
 TRACE_DEFAULT = 20
 """Events that /trace shows without a number."""
-CAUSES_TOLD, OUTCOMES_TOLD = 8, 16
+FIRST_STEPS_SHOWN, LAST_STEPS_SHOWN = 8, 16
 """Maximum steps shown from the beginning and from the end of an explanation."""
 PORTUGUESE = {
     "coordenador": "coordinator",
@@ -80,24 +80,24 @@ MESSAGE = "message"
 
 @command("/servers", N_("list the servers and their state"), "/servers", also="servidores")
 def _servers(session: ChatSession) -> Rows:
-    view = session.seen_cluster()
+    view = session.latest_cluster_view()
     reports = session.chat.survey() if view.voters else []  # servers that others wrote have no such status
     return servers_table(session.chat.servers(), reports, view)
 
 
 @command("/top", N_("compare the servers: log, entries per second, lag, clock"), "/top", also="comparar")
 def _top(session: ChatSession) -> Rows:
-    before = session.chat.survey()
+    first_survey = session.chat.survey()
     session.progress = _("measuring for {seconds} s", seconds=MEASURE_SECONDS)
     threading.Event().wait(MEASURE_SECONDS)
-    return _or_cause(server_table(server_rows(before, session.chat.survey(), session.seen_cluster())), session)
+    return _explain_if_empty(server_table(server_rows(first_survey, session.chat.survey(), session.latest_cluster_view())), session)
 
 
-def _or_cause(table: Rows, session: ChatSession) -> Rows:
+def _explain_if_empty(table: Rows, session: ChatSession) -> Rows:
     """Return a table of live servers. If it is empty, its title says why."""
     if table.rows:
         return table
-    return msgspec.structs.replace(table, title=session.seen_cluster().trouble or table.title, footer="")
+    return msgspec.structs.replace(table, title=session.latest_cluster_view().trouble or table.title, footer="")
 
 
 @command("/status [SERVER]", N_("check the cluster, or one server"), "/status s1", also="estado situacao")
@@ -108,21 +108,21 @@ def _status(session: ChatSession, server: str = "") -> Rows | Facts:
         facts = {fact.key: fact.value for fact in status_facts(session.chat.status())}
         facts.setdefault("learners", None)  # only a coordinator knows them, and any server may have answered
         return msgspec.structs.replace(health_table(check_health(session)), facts=facts)
-    told = _report(session, server).status
-    keys = [key for key in STATUS_LABELS if key in told]
-    others = [key for key in told if key not in STATUS_LABELS]
-    return Facts(_("Status of {name}", name=server), status_facts({key: told[key] for key in (*keys, *others)}))
+    status = _report_of(session, server).status
+    known_keys = [key for key in STATUS_LABELS if key in status]
+    other_keys = [key for key in status if key not in STATUS_LABELS]
+    return Facts(_("Status of {name}", name=server), status_facts({key: status[key] for key in (*known_keys, *other_keys)}))
 
 
-def _report(session: ChatSession, wanted: str) -> SurveyedServer:
+def _report_of(session: ChatSession, name_or_rank: str) -> SurveyedServer:
     reports = session.chat.survey()
-    found = next((report for report in reports if wanted in (report.name, str(report.rank))), None)
-    if found is None:
+    match = next((report for report in reports if name_or_rank in (report.name, str(report.rank))), None)
+    if match is None:
         names = ", ".join(report.name for report in reports) or _("none")
-        raise ChatError(_("No live server is called {name}. Live servers: {names}.", name=wanted, names=names))
-    if found.error:
-        raise ChatError(found.error)
-    return found
+        raise ChatError(_("No live server is called {name}. Live servers: {names}.", name=name_or_rank, names=names))
+    if match.error:
+        raise ChatError(match.error)
+    return match
 
 
 @command("/members", N_("list voters and learners"), "/members", also="membros votantes")
@@ -143,11 +143,11 @@ def _promote(session: ChatSession, server: str, now: str = "") -> Done:
     if session.interactive and not now:
         name, members = session.chat.find_member(server)
         if risk := risk_of(tuple(dict.fromkeys((*members.voters, name))), members):
-            session.question = f'/promote "{name}" now'
+            session.pending_command = f'/promote "{name}" now'
             return Done(" ".join([risk, _("Type yes to let {name} vote.", name=name)]))
     name, members = session.chat.promote(server)
     _advise_spare_key(session, members)
-    return promoted(name, members, knows_risk=bool(now))
+    return promotion_result(name, members, knows_risk=bool(now))
 
 
 def _advise_spare_key(session: ChatSession, members: Members) -> None:
@@ -161,18 +161,18 @@ def _advise_spare_key(session: ChatSession, members: Members) -> None:
 def _remove(session: ChatSession, server: str) -> Done:
     name, members = session.chat.remove(server)
     _advise_spare_key(session, members)
-    return removed(name, members)
+    return removal_result(name, members)
 
 
 @command("/clocks", N_("compare the clocks of the servers"), "/clocks", also="relogios")
 def _clocks(session: ChatSession) -> Rows:
-    footer = "" if session.control is None else _left_out(session.control)
-    return _or_cause(msgspec.structs.replace(clock_table(session.chat.clocks(), CLOCK_COLUMNS), footer=footer), session)
+    footer = "" if session.control is None else _left_out_clocks_footer(session.control)
+    return _explain_if_empty(msgspec.structs.replace(clock_table(session.chat.clocks(), CLOCK_COLUMNS), footer=footer), session)
 
 
-def _left_out(journal: JournalClient) -> str:
-    last = next((event for event in reversed(journal.events()) if isinstance(event, ClockRound)), None)
-    rows = [row for row in last.clocks if row.left_out] if last is not None else []
+def _left_out_clocks_footer(journal: JournalClient) -> str:
+    last_round = next((event for event in reversed(journal.events()) if isinstance(event, ClockRound)), None)
+    rows = [row for row in last_round.clocks if row.left_out] if last_round is not None else []
     names = ", ".join(f"{row.name} ({in_words(LEFT_OUT_REASONS, row.left_out)})" for row in rows)
     return _("Servers left out of the last clock average: {names}.", names=names) if names else ""
 
@@ -200,7 +200,7 @@ def _set_clock(session: ChatSession, server: str, time: str) -> Done:
 )
 def _election(session: ChatSession) -> Done:
     coordinator = session.chat.election().get("coordinator")
-    session.heard(coordinator)
+    session.set_coordinator(coordinator)
     if not coordinator:
         return Done(_("The servers have no coordinator at the moment."))
     return Done(_("The coordinator is {coordinator}.", coordinator=coordinator))
@@ -211,7 +211,7 @@ def _election(session: ChatSession) -> Done:
 
 @command("/log [NUMBER]", N_("list what happened in the cluster"), "/log 20", also="events notices eventos")
 def _log(session: ChatSession, count: str = "") -> Done | Rows:
-    notices = session.notices.latest(int(count or NOTICES))
+    notices = session.notices.latest(int(count or LOG_DEFAULT))
     if not notices:
         return Done(_("Nothing has happened in the cluster since this prompt opened."))
     columns = Column("time", _("time"), is_time=True), Column("text", _("what happened"))
@@ -229,21 +229,21 @@ def _log(session: ChatSession, count: str = "") -> Done | Rows:
 def _why(session: ChatSession, topic: str = "coordinator") -> Rows:
     if topic[0] in QUOTES:
         return _why_order(session.need_journal(), index_of(session, topic.strip(QUOTES)))
-    typed, _space, rest = topic.partition(" ")
-    topic = PORTUGUESE.get(comparable(typed), typed.lower())
-    control, rest = session.need_journal(), rest.strip()
+    first_word, _space, rest = topic.partition(" ")
+    topic = PORTUGUESE.get(comparable(first_word), first_word.lower())
+    journal, rest = session.need_journal(), rest.strip()
     if topic == "coordinator" and not rest:
-        title, chain = why_coordinator(control.events())
-        return _told(title, _without_middle([(event, describe_event(event)) for event in chain]))
+        title, chain = why_coordinator(journal.events())
+        return _event_table(title, _without_middle([(event, describe_event(event)) for event in chain]))
     if topic == "clock" and not rest:
-        title, chain = why_clock(control.events())
-        return _told(title, ((event, describe_event(event)) for event in chain))
+        title, chain = why_clock(journal.events())
+        return _event_table(title, ((event, describe_event(event)) for event in chain))
     if topic == "down" and rest:
-        return _why_down(control, rest)
+        return _why_down(journal, rest)
     if topic == "order" and rest.isascii() and rest.isdigit() and int(rest):
-        return _why_order(control, int(rest))
+        return _why_order(journal, int(rest))
     if topic == "last" and not rest:
-        return _why_order(control, index_of(session))
+        return _why_order(journal, index_of(session))
     topics = placeholder(BY_NAME["why"].arguments[0]).strip("[]").replace("|", ", ")
     raise UsageError(_("You can ask about {topics}. For example: /why coordinator", topics=topics))
 
@@ -255,7 +255,7 @@ def _why_down(journal: JournalClient, name: str) -> Rows:
             _("There is no {name} in this cluster: choose from {names}.", name=name, names=", ".join(states))
         )
     title, chain = why_down(journal.events(), name, states[name])
-    return _told(title, ((event, describe_event(event)) for event in chain))
+    return _event_table(title, ((event, describe_event(event)) for event in chain))
 
 
 def _why_order(journal: JournalClient, index: int) -> Rows:
@@ -266,7 +266,7 @@ def _why_order(journal: JournalClient, index: int) -> Rows:
             "start `coreto up` with --journal FILE."
         )
         title = f"{title} {hint}"
-    return _told(title, steps)
+    return _event_table(title, steps)
 
 
 def index_of(session: ChatSession, text: str = "") -> int:
@@ -278,39 +278,39 @@ def index_of(session: ChatSession, text: str = "") -> int:
         if session.last_sent is None or not session.last_sent.index:
             raise ChatError(_("You have not sent anything from this prompt yet."))
         return session.last_sent.index
-    wanted = comparable(text)
-    found = [spoken.index for spoken in tuple(session.seen) if spoken.index and wanted in comparable(spoken.message)]
-    if not found:
+    search_text = comparable(text)
+    indexes = [spoken.index for spoken in tuple(session.shown_messages) if spoken.index and search_text in comparable(spoken.message)]
+    if not indexes:
         raise ChatError(_("No message shown here contains '{text}'. To search older ones, type /search.", text=text))
-    return found[-1]
+    return indexes[-1]
 
 
 def _without_middle(steps: list[tuple[Event, str]]) -> list[tuple[Event, str]]:
-    left_out = steps[CAUSES_TOLD:-OUTCOMES_TOLD]
-    if len(left_out) < 2:
+    hidden_steps = steps[FIRST_STEPS_SHOWN:-LAST_STEPS_SHOWN]
+    if len(hidden_steps) < 2:
         return steps
-    more = plural(len(left_out), N_("… one more step is not shown"), N_("… {count} more steps are not shown"))
-    gap = left_out[0][0], more
-    return [*steps[:CAUSES_TOLD], gap, *steps[-OUTCOMES_TOLD:]]
+    gap_text = plural(len(hidden_steps), N_("… one more step is not shown"), N_("… {count} more steps are not shown"))
+    gap = hidden_steps[0][0], gap_text
+    return [*steps[:FIRST_STEPS_SHOWN], gap, *steps[-LAST_STEPS_SHOWN:]]
 
 
 @command("/trace [NUMBER] [messages]", N_("show the last events"), "/trace 20 messages", also="rastro")
 def _trace(session: ChatSession, count: str = "", what: str = "") -> Rows:
-    journal, most = session.need_journal(), int(count or TRACE_DEFAULT)
-    events = journal.events(most, traffic=bool(what))
+    journal, limit = session.need_journal(), int(count or TRACE_DEFAULT)
+    events = journal.events(limit, traffic=bool(what))
     if what and not heartbeat_positions([event for event in events if event.time > time.time() - HEARTBEAT_WAIT]):
         threading.Event().wait(HEARTBEAT_WAIT)  # that request has begun their recording
-        events = journal.events(most, traffic=True)
+        events = journal.events(limit, traffic=True)
     title = plural(len(events), N_("The last event:"), N_("The last {count} events:"))
-    return _told(title, ((event, describe_event(event)) for event in events))
+    return _event_table(title, ((event, describe_event(event)) for event in events))
 
 
-def _told(title: str, steps: Iterable[tuple[Event, str]]) -> Rows:
+def _event_table(title: str, steps: Iterable[tuple[Event, str]]) -> Rows:
     columns = Column("when", _("when")), Column("lamport", _("Lamport")), Column("what", _("what happened"))
-    return Rows(title, columns, tuple((_moment(event.time), event.clock or "", words) for event, words in steps))
+    return Rows(title, columns, tuple((_event_time(event.time), event.clock or "", description) for event, description in steps))
 
 
-def _moment(seconds: float) -> str:
+def _event_time(seconds: float) -> str:
     return clock_time(seconds, "milliseconds")
 
 
@@ -326,37 +326,37 @@ def _diagram(session: ChatSession, what: str = "", file: str = "") -> Drawing | 
     from coreto.views.picture.event_selection import EVENTS_MAX, DiagramFilter
 
     what, path = _picture_and_file(what, file)
-    control = session.need_journal()
+    journal = session.need_journal()
     entry = index_of(session) if what == MESSAGE else 0
     if entry:
-        events, window = events_of_entry(control, entry)
+        events, window = events_of_entry(journal, entry)
     else:
         events, window = (
-            events_around(control, what) if what in AROUND else last_events(control, int(what or LAST_EVENTS))
+            events_around(journal, what) if what in AROUND else last_events(journal, int(what or LAST_EVENTS))
         )
     filters = DiagramFilter(window=window, max_events=max(EVENTS_MAX, window.last), entry=entry)
     if not events:
         return Drawing(_("There is nothing to draw in the journal yet."), ())
     if path is not None:
-        told: list[str] = []
-        path = picture_path(str(path), told.append)
-        told += write_file(path, draw_svg(events, filters))
-        return Done(" ".join([*told, _("The diagram is in {file}.", file=path)]))
+        notices: list[str] = []
+        path = picture_path(str(path), notices.append)
+        notices += write_file(path, draw_svg(events, filters))
+        return Done(" ".join([*notices, _("The diagram is in {file}.", file=path)]))
     picture = picture_of(events, filters)
     return Drawing(f"{picture.title} ({picture.subtitle})", tuple(write_text(picture)), picture.footer)
 
 
-def _picture_and_file(what: str, file: str) -> tuple[str, Path | None]:
-    if is_picture(what) and not file:
-        what, file = "", what
-    what = PORTUGUESE.get(comparable(what), what.lower())
+def _picture_and_file(subject: str, file: str) -> tuple[str, Path | None]:
+    if is_picture(subject) and not file:
+        subject, file = "", subject
+    subject = PORTUGUESE.get(comparable(subject), subject.lower())
     if (
-        what in (*AROUND, MESSAGE)
-        or not what
-        or (what.isascii() and what.isdigit() and 0 < int(what) <= EVENTS_PER_REPLY_MAX)
+        subject in (*AROUND, MESSAGE)
+        or not subject
+        or (subject.isascii() and subject.isdigit() and 0 < int(subject) <= EVENTS_PER_REPLY_MAX)
     ):
         if not file or is_picture(file):
-            return what, Path(file).expanduser() if file else None
+            return subject, Path(file).expanduser() if file else None
         raise UsageError(_("Pictures are SVG files: write a name such as election.svg, not '{file}'.", file=file))
     usage = _("`coordinator`, `kill`, `message`, or a number of events (at most {limit})", limit=EVENTS_PER_REPLY_MAX)
-    raise UsageError(_("I can't draw '{text}'. Use {usage}.", text=what, usage=usage))
+    raise UsageError(_("I can't draw '{text}'. Use {usage}.", text=subject, usage=usage))

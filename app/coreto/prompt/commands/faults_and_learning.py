@@ -14,18 +14,18 @@ from coreto.launcher.admin.requests import ShowPage
 from coreto.output.results import Column, Done, Rows
 from coreto.prompt.commands.prompt import tour
 from coreto.prompt.errors import ChatError, UsageError
-from coreto.prompt.interpreter.command_definition import Argument, Command, Handler, command, register
+from coreto.prompt.interpreter.command_definition import Argument, PromptCommand, Handler, command, register
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _, language
 from coreto.texts.quantities import UnreadableError
 
-Wanted = TypeVar("Wanted", bound=ControlRequest)
+RequestT = TypeVar("RequestT", bound=ControlRequest)
 FIRST_STEPS = ("first-steps", "tour", "0")
 """The name of the list of what to try first, and its earlier names."""
 ALL = ("all", "todos")
 COORDINATOR = ("coordinator", "coordenador")
 _COORDINATOR = re.compile(rf"(?<![\w-])({'|'.join(COORDINATOR)})(?![\w-])")
-_READERS: dict[str, Callable[..., ControlRequest]] = {}
+_REQUEST_PARSERS: dict[str, Callable[..., ControlRequest]] = {}
 """For each command that is a fault: the function from its arguments to its request."""
 
 
@@ -35,7 +35,7 @@ _READERS: dict[str, Callable[..., ControlRequest]] = {}
     "/learn coordinator-killed",
     also="lab aprender guide guia experimento",
 )
-def _lab(session: ChatSession, lesson: str = "") -> Rows | Done:
+def _learn(session: ChatSession, lesson: str = "") -> Rows | Done:
     from coreto.prompt.cluster.scenario_player import (  # many files, which only this command needs
         ScenarioPlayer,
         lessons,
@@ -50,23 +50,23 @@ def _lab(session: ChatSession, lesson: str = "") -> Rows | Done:
             address = session.need_control().ask(ShowPage(lesson=lesson)).get("address", "")
             return Done(_("The lesson is open in your browser: {address}", address=address))
         if lesson not in lessons() and lesson in kinds:
-            sentence = _(
+            text = _(
                 "{name} does not run in this chat. Type /page and open Learn, or run `coreto learn {name}` in a shell.",
                 name=lesson,
             )
-            return Done(sentence)
+            return Done(text)
         session.lesson = ScenarioPlayer(lesson)
     elif session.lesson is None:
-        return _path()
-    part = session.lesson.go_on(session.seen_cluster())
+        return _learning_path_table()
+    part = session.lesson.next_part(session.latest_cluster_view())
     if part is None:
-        told, session.lesson = session.lesson.write_page(session.need_journal()), None
-        return Done(" ".join(told))
-    session.typed.extend(part.commands)
-    return Rows(part.title, (Column("text", ""),), tuple((sentence,) for sentence in part.sentences))
+        messages, session.lesson = session.lesson.write_page(session.need_journal()), None
+        return Done(" ".join(messages))
+    session.queued_commands.extend(part.commands)
+    return Rows(part.title, (Column("text", ""),), tuple((text,) for text in part.sentences))
 
 
-def _path() -> Rows:
+def _learning_path_table() -> Rows:
     from coreto.prompt.cluster.scenario_player import lessons
     from coreto.teaching.learning_path import KINDS, steps
 
@@ -77,33 +77,33 @@ def _path() -> Rows:
         Column("kind", _("kind")),
         Column("title", _("title")),  # last, because only the last column wraps in a narrow terminal
     )
-    first = (0, FIRST_STEPS[0], "", _("What to try first, and what to watch"))
-    path = sorted(steps(language())[1:], key=lambda step: step.kind != "lesson")
-    rows = [(numbers.get(step.name), step.name, _(KINDS[step.kind]), step.title) for step in path]
-    rows.insert(sum(step.kind == "lesson" for step in path), first)
+    first_steps_row = (0, FIRST_STEPS[0], "", _("What to try first, and what to watch"))
+    ordered_steps = sorted(steps(language())[1:], key=lambda step: step.kind != "lesson")
+    rows = [(numbers.get(step.name), step.name, _(KINDS[step.kind]), step.title) for step in ordered_steps]
+    rows.insert(sum(step.kind == "lesson" for step in ordered_steps), first_steps_row)
     title = _("The path. Take the lessons first, in this order.")
-    footer = _("Type /learn {name} to begin in the browser. Scenarios run in this chat.", name=path[0].name)
+    footer = _("Type /learn {name} to begin in the browser. Scenarios run in this chat.", name=ordered_steps[0].name)
     return Rows(title, columns, tuple(rows), footer)
 
 
 @command("/faults", N_("list the active faults"), "/faults", also="falhas")
 def _faults(session: ChatSession) -> Rows:
-    told = describe_active_faults(session.need_journal().in_force())
+    rows = describe_active_faults(session.need_journal().in_force())
     columns = Column("where", _("where")), Column("what", _("problem"))
-    title = _("Active faults: {count}", count=len(told)) if told else _("No faults are active.")
-    return Rows(title, columns, tuple(told))
+    title = _("Active faults: {count}", count=len(rows)) if rows else _("No faults are active.")
+    return Rows(title, columns, tuple(rows))
 
 
 def request_of(name: str, arguments: Mapping[str, str]) -> ControlRequest | None:
     """Return what a command would ask of the cluster, or None if it is no fault. Raise `UsageError` if its arguments
     cannot be read."""
-    return _read(lambda: _READERS[name](**arguments)) if name in _READERS else None
+    return _parse_request(lambda: _REQUEST_PARSERS[name](**arguments)) if name in _REQUEST_PARSERS else None
 
 
-def _add(fault: type[Fault], handler: Handler, read: Callable[..., ControlRequest], *arguments: Argument) -> None:
-    name, also = fault.command(), tuple(fault.aliases.split())
-    _READERS[name] = read
-    register(Command(name, fault.help, fault.example, handler, arguments, also, "lab", fault.second_example))
+def _register_fault(fault: type[Fault], handler: Handler, parse_request: Callable[..., ControlRequest], *arguments: Argument) -> None:
+    name, aliases = fault.command(), tuple(fault.aliases.split())
+    _REQUEST_PARSERS[name] = parse_request
+    register(PromptCommand(name, fault.help, fault.example, handler, arguments, aliases, "lab", fault.second_example))
 
 
 @command(
@@ -113,36 +113,36 @@ def _add(fault: type[Fault], handler: Handler, read: Callable[..., ControlReques
     also="pagina navegador",
 )
 def _page(session: ChatSession) -> Done:
-    told = session.need_control().ask(ShowPage())
-    return Done(_("The page is open in your browser: {address}", address=told.get("address", "")))
+    reply = session.need_control().ask(ShowPage())
+    return Done(_("The page is open in your browser: {address}", address=reply.get("address", "")))
 
 
-def _add_of_role(fault: type[AnyRoleFault]) -> None:
+def _register_role_fault(fault: type[AnyRoleFault]) -> None:
     def read(role: str, amount: str = "", options: str = "") -> AnyRoleFault:
         return fault.read(role, amount or options)
 
     def inject(session: ChatSession, role: str, amount: str = "", options: str = "") -> Done:
         if options == BLANK_FLAG and (role in ALL or "," in role):
             raise UsageError(_("Blank one disk at a time: without a majority of the disks, the cluster cannot go on."))
-        names = _everybody(session, fault) if role in ALL and role not in session.known.roles else _named(session, role)
-        return Done(_ask(session, lambda: read(names, amount, options)).reply())
+        names = _resolve_all(session, fault) if role in ALL and role not in session.known_names.roles else _resolve_coordinator(session, role)
+        return Done(_send_request(session, lambda: read(names, amount, options)).reply())
 
     role = Argument("role", "role", N_("ROLE"))
     if fault.argument_label.startswith("--"):
         flags = Argument("options", "options", fault.argument_label, optional=True, rest=True, choices=fault.choices)
-        _add(fault, inject, read, role, flags)
+        _register_fault(fault, inject, read, role, flags)
     elif fault.argument_label:
-        _add(fault, inject, read, role, Argument("amount", "amount", fault.argument_label))
+        _register_fault(fault, inject, read, role, Argument("amount", "amount", fault.argument_label))
     else:
-        _add(fault, inject, read, role)
+        _register_fault(fault, inject, read, role)
 
 
-def _add_of_links(fault: type[AnyLinkFault]) -> None:
+def _register_link_fault(fault: type[AnyLinkFault]) -> None:
     def inject(session: ChatSession, roles: str) -> Rows:
-        _ask(session, lambda: Inject(fault.read(_named(session, roles))))
+        _send_request(session, lambda: Inject(fault.read(_resolve_coordinator(session, roles))))
         return _faults(session)
 
-    _add(
+    _register_fault(
         fault,
         inject,
         lambda roles: Inject(fault.read(roles)),
@@ -151,68 +151,68 @@ def _add_of_links(fault: type[AnyLinkFault]) -> None:
 
 
 def _heal(session: ChatSession, roles: str = "") -> Done | Rows:
-    _ask(session, lambda: Heal.read(_named(session, roles)))
+    _send_request(session, lambda: Heal.read(_resolve_coordinator(session, roles)))
     if roles:
         return _faults(session)
-    if stopped := [role.name for role in session.need_control().in_force().roles if role.state != "running"]:
+    if stopped_names := [role.name for role in session.need_control().in_force().roles if role.state != "running"]:
         return Done(
             _(
                 "No network fault is active any more. Still not running: {names}. Type /restart all.",
-                names=", ".join(stopped),
+                names=", ".join(stopped_names),
             )
         )
     return Done(
         _("No network fault is active any more.")
-        if "down" in session.cluster.ailing.values()
+        if "down" in session.cluster.unhealthy_voters.values()
         else _(Heal.injected_reply)
     )
 
 
-def _named(session: ChatSession, words: str) -> str:
+def _resolve_coordinator(session: ChatSession, text: str) -> str:
     """Replace the word `coordinator` with the name of that server."""
-    found = _COORDINATOR.search(words)
-    if found is None or found[0] in session.known.roles:
-        return words
+    match = _COORDINATOR.search(text)
+    if match is None or match[0] in session.known_names.roles:
+        return text
     session.need_control()
     session.refresh()
     if not session.cluster.coordinator:
         raise ChatError(_("The servers have no coordinator at the moment."))
-    return _COORDINATOR.sub(lambda _found: session.cluster.coordinator, words)
+    return _COORDINATOR.sub(lambda _match: session.cluster.coordinator, text)
 
 
-def _everybody(session: ChatSession, fault: type[AnyRoleFault]) -> str:
+def _resolve_all(session: ChatSession, fault: type[AnyRoleFault]) -> str:
     """Return what `all` means: every program that a cure helps, or every server that a fault can still hit."""
     roles = session.need_control().in_force().roles
     if fault in (Restart, Resume):
         states = ("paused",) if fault is Resume else ("paused", "killed", "down")
         names = [role.name for role in roles if role.state in states]
     else:
-        servers = session.seen_cluster().servers
+        servers = session.latest_cluster_view().servers
         names = [role.name for role in roles if role.state == "running" and role.name in servers]
     if not names:
         raise ChatError(_("There is nothing left to do that to: type /faults to see the state of the programs."))
     return ",".join(names)
 
 
-def _read(read: Callable[[], Wanted]) -> Wanted:
+def _parse_request(parse: Callable[[], RequestT]) -> RequestT:
     try:
-        return read()
+        return parse()
     except UnreadableError as error:
         raise UsageError(str(error)) from None
 
 
-def _ask(session: ChatSession, read: Callable[[], Wanted]) -> Wanted:
-    wanted = _read(read)
-    session.need_control().ask(wanted)
+def _send_request(session: ChatSession, parse: Callable[[], RequestT]) -> RequestT:
+    request = _parse_request(parse)
+    session.need_control().ask(request)
     session.refresh_faults()
-    return wanted
+    return request
 
 
 for _fault in ROLE_FAULTS:
-    _add_of_role(_fault)
+    _register_role_fault(_fault)
 for _link_fault in LINK_FAULTS:
-    _add_of_links(_link_fault)
-_add(
+    _register_link_fault(_link_fault)
+_register_fault(
     Heal,
     _heal,
     lambda roles="": Heal.read(roles),

@@ -15,7 +15,7 @@ from coreto.prompt.interpreter.command_definition import (
     COMMANDS,
     GROUPS,
     MEANINGS,
-    Command,
+    PromptCommand,
     command,
     command_named,
     placeholder,
@@ -34,7 +34,7 @@ TOUR = (
     ("/diagram message", N_("a diagram of the path that your last message took")),
 )
 """Commands to type, in this order, and what to watch."""
-SHOWN = {
+SHOW_OPTIONS = {
     "time": N_("time of day beside messages"),
     "lamport": N_("Lamport clock beside messages"),
     "all": N_("messages from all channels you joined"),
@@ -90,25 +90,25 @@ def _ignore(session: ChatSession, user: str = "") -> Done:
         raise ChatError(_("This is you: your own messages are always shown."))
     if user in session.ignored:
         session.ignored = tuple(name for name in session.ignored if name != user)
-        session.store()
+        session.save_user()
         return Done(_("Messages from {user} are shown again.", user=user))
     session.ignored = (*session.ignored, user)
-    session.store()
+    session.save_user()
     return Done(_("Messages from {user} are now hidden. To show them again, type /ignore {user}.", user=user))
 
 
 @command(
-    f"/show [{'|'.join(SHOWN)}] [on|off]",
+    f"/show [{'|'.join(SHOW_OPTIONS)}] [on|off]",
     N_("show or hide details of messages"),
     "/show lamport on",
     also="set time mostrar",
 )
 def _show(session: ChatSession, what: str = "", state: str = "on") -> Done | Facts:
     if not what:
-        facts = tuple(Fact(key, _(label), getattr(session.view, key)) for key, label in SHOWN.items())
+        facts = tuple(Fact(key, _(label), getattr(session.view, key)) for key, label in SHOW_OPTIONS.items())
         return Facts(_("Shown at this prompt"), facts)
     session.view = msgspec.structs.replace(session.view, **{what: state == "on"})
-    label = _(SHOWN[what])
+    label = _(SHOW_OPTIONS[what])
     if state == "on":
         return Done(_("Shown from now on: {what}.", what=label))
     return Done(_("No longer shown: {what}.", what=label))
@@ -120,11 +120,11 @@ def _help(_session: ChatSession, command: str = "") -> Rows | Facts:
         return _overview()
     if command == KEYS:
         return Rows(_("Keys"), (Column("key", _("key")), Column("help", _("what it does"))), _translated(INPUT_KEYS))
-    return _group(command) if command in GROUPS else _explain(command.removeprefix("/"))
+    return _group_help(command) if command in GROUPS else _command_help(command.removeprefix("/"))
 
 
 def _translated(rows: tuple[tuple[str, str], ...]) -> tuple[tuple[str, str], ...]:
-    return tuple((first, _(second)) for first, second in rows)
+    return tuple((label, _(explanation)) for label, explanation in rows)
 
 
 def _overview() -> Rows:
@@ -140,34 +140,34 @@ def _overview() -> Rows:
     )
 
 
-def _short_usage(item: Command) -> str:
-    return item.brief if len(item.brief) <= USAGE_COLUMNS else f"/{item.name} …"
+def _short_usage(definition: PromptCommand) -> str:
+    return definition.brief if len(definition.brief) <= USAGE_COLUMNS else f"/{definition.name} …"
 
 
-def _group(group: str) -> Rows:
+def _group_help(group: str) -> Rows:
     columns = Column("usage", _("command")), Column("help", _("what it does"))
-    rows = tuple((item.usage, _(item.help)) for item in COMMANDS if item.group == group)
+    rows = tuple((definition.usage, _(definition.help)) for definition in COMMANDS if definition.group == group)
     return Rows(_("Commands: {group}", group=_(GROUPS[group])), columns, rows)
 
 
-def _explain(name: str) -> Facts:
-    found = command_named(name)
-    if found is None:
-        near = nearest(name, BY_NAME)
-        if near:
+def _command_help(name: str) -> Facts:
+    definition = command_named(name)
+    if definition is None:
+        similar_name = nearest(name, BY_NAME)
+        if similar_name:
             raise UsageError(
-                _("There is no command /{name}. Did you mean /{near}?", name=name, near=BY_NAME[near].name)
+                _("There is no command /{name}. Did you mean /{near}?", name=name, near=BY_NAME[similar_name].name)
             )
         raise UsageError(_("There is no command /{name}: type /help for the list.", name=name))
     facts = [
         Fact(argument.name, placeholder(argument), list(argument.choices) or _(MEANINGS[argument.kind]))
-        for argument in found.arguments
+        for argument in definition.arguments
         if argument.kind != "phrase"  # the usage already shows what to type
     ]
-    facts.append(Fact("example", _("example"), "   ".join(found.examples)))
-    if found.aliases:
-        facts.append(Fact("aliases", _("also"), [f"/{name}" for name in found.aliases]))
-    return Facts(f"{found.usage}: {_(found.help)}", tuple(facts))
+    facts.append(Fact("example", _("example"), "   ".join(definition.examples)))
+    if definition.aliases:
+        facts.append(Fact("aliases", _("also"), [f"/{name}" for name in definition.aliases]))
+    return Facts(f"{definition.usage}: {_(definition.help)}", tuple(facts))
 
 
 @command("/plain [on|off]", N_("print plain lines, for a screen reader"), "/plain on", also="simples")
@@ -196,26 +196,26 @@ def _up(session: ChatSession) -> Leave:
 
 @command("/quit", N_("leave the chat"), "/quit", also="exit bye sair tchau")
 def _quit(session: ChatSession) -> Leave:
-    others = [user for user, _age in session.people.active() if user not in session.own_names]
-    if not others or not session.is_host:
+    other_users = [user for user, _age in session.active_users.active() if user not in session.own_names]
+    if not other_users or not session.is_host:
         return Leave()
     if _has_majority_elsewhere(session):
         return Leave(
             _("Broker, proxy and page have stopped. Terminal chats go on while the other machines' servers run.")
         )
-    sentence = _(
+    message = _(
         "The cluster has stopped, also for those who wrote here a moment ago: {names}. To restart it, type /up at "
         "another prompt.",
-        names=", ".join(others),
+        names=", ".join(other_users),
     )
-    return Leave(sentence)
+    return Leave(message)
 
 
 def _has_majority_elsewhere(session: ChatSession) -> bool:
     try:
-        own = {server["name"] for server in session.need_control().info().get("servers", ())}
+        own_names = {server["name"] for server in session.need_control().info().get("servers", ())}
     except (ChatError, ClientError):
         return False
     view = session.cluster
-    elsewhere = [name for name in view.voters or () if name not in own and name not in view.ailing]
-    return bool(own) and 2 * len(elsewhere) > view.total
+    remote_voters = [name for name in view.voters or () if name not in own_names and name not in view.unhealthy_voters]
+    return bool(own_names) and 2 * len(remote_voters) > view.total

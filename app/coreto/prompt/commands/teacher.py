@@ -48,49 +48,49 @@ PORTUGUESE = {
     also="aula turma moderate moderar",
 )
 def _class(session: ChatSession, decision: str = "") -> Done | Facts | Rows:
-    typed, _space, rest = decision.partition(" ")
+    first_word, _space, rest = decision.partition(" ")
     rest = rest.strip()
-    match PORTUGUESE.get(comparable(typed), typed.lower()):
+    match PORTUGUESE.get(comparable(first_word), first_word.lower()):
         case "":
-            return _in_force(session)
+            return _current_rules(session)
         case "close" if not rest:
-            _close(session, is_closed=True)
+            _set_closed(session, is_closed=True)
             return Done(
                 _("The class is closed: only you can write, and the others can read. To open it, type /class open.")
             )
         case "open" if not rest:
-            _close(session, is_closed=False)
+            _set_closed(session, is_closed=False)
             return Done(_("The class is open: everybody can write."))
         case "slow" if rest.isascii() and rest.isdecimal() and int(rest[:9]) <= SLOW_SECONDS_MAX:
-            return _slow(session, int(rest))
+            return _set_slow_mode(session, int(rest))
         case "mute" if rest:
-            return Done(_mute(session, _name(rest)))
+            return Done(_mute(session, _user_name(rest)))
         case "unmute" if rest:
-            user = _name(rest)
+            user = _user_name(rest)
             session.chat.moderate("unmute", user=user)
             return Done(_("{user} can write again.", user=user))
         case "hide" if rest:
             return _hide(session, rest)
-        case other:
-            return _help_with_names(session, other, rest)
+        case action:
+            return _manage_names(session, action, rest)
 
 
-def _help_with_names(session: ChatSession, action: str, rest: str) -> Done | Rows:
+def _manage_names(session: ChatSession, action: str, rest: str) -> Done | Rows:
     user, _space, digits = rest.rpartition(" ")
     match action:
         case "requests" if not rest:
             return teacher_answers.list_requests(session)
         case "confirm" if user and digits.isascii() and digits.isdecimal() and int(digits[:9]):
-            return teacher_answers.confirm(session, _name(user.strip()), int(digits[:9]))
+            return teacher_answers.confirm(session, _user_name(user.strip()), int(digits[:9]))
         case "admit" if not rest:
             return teacher_answers.admit(session)
         case "mute-author" if rest.strip(QUOTES):
-            told = session.chat.moderate("mute_author", number=index_of(session, rest.strip(QUOTES)))
-            return Done(_who_is_muted(session, told["user"], told))
+            reply = session.chat.moderate("mute_author", number=index_of(session, rest.strip(QUOTES)))
+            return Done(_mute_confirmation(session, reply["user"], reply))
         case "code" if rest:
-            return renew_code(session, _name(rest))
+            return renew_code(session, _user_name(rest))
         case "free" if rest:
-            user = _name(rest)
+            user = _user_name(rest)
             session.chat.moderate("free", user=user)
             return Done(_("Anybody can take the name {user} now, but without its private messages.", user=user))
         case "free-all" if not rest:
@@ -112,35 +112,35 @@ def _invite(session: ChatSession, what: str = "chat", address: str = "") -> Fact
     return invite(session.need_control(), what, address)
 
 
-def _close(session: ChatSession, *, is_closed: bool) -> None:
+def _set_closed(session: ChatSession, *, is_closed: bool) -> None:
     session.chat.moderate("close" if is_closed else "open")
     session.cluster = msgspec.structs.replace(session.cluster, is_closed=is_closed)  # this prompt needs no notice
 
 
-def _name(typed: str) -> str:
+def _user_name(text: str) -> str:
     try:
-        return clean_name(typed.strip(QUOTES).removeprefix("@").strip(QUOTES))
+        return clean_name(text.strip(QUOTES).removeprefix("@").strip(QUOTES))
     except RefusalError as refusal:
         raise refused(refusal) from None
 
 
-def _in_force(session: ChatSession) -> Facts:
-    told = session.chat.status().get("moderation") or {}
-    slow, muted = told.get("slow"), told.get("muted") or {}
-    people = [f"{name} ({machine})" if machine else name for name, machine in muted.items()]
-    for name, machines in told.get("muted_authors", {}).items():
-        people.append(_("{machines} (wrote as {user})", machines=", ".join(machines) or "?", user=name))
+def _current_rules(session: ChatSession) -> Facts:
+    moderation = session.chat.status().get("moderation") or {}
+    slow_seconds, muted = moderation.get("slow"), moderation.get("muted") or {}
+    muted_labels = [f"{name} ({machine})" if machine else name for name, machine in muted.items()]
+    for name, machines in moderation.get("muted_authors", {}).items():
+        muted_labels.append(_("{machines} (wrote as {user})", machines=", ".join(machines) or "?", user=name))
     return Facts(
         _("The class"),
         (
-            Fact("writing", _("who can write"), _("only the teacher") if told.get("closed") else _("everybody")),
-            Fact("slow", _("slow mode"), _("one message every {seconds} s", seconds=slow) if slow else _("off")),
-            Fact("muted", _("muted"), ", ".join(people) or _("nobody")),
+            Fact("writing", _("who can write"), _("only the teacher") if moderation.get("closed") else _("everybody")),
+            Fact("slow", _("slow mode"), _("one message every {seconds} s", seconds=slow_seconds) if slow_seconds else _("off")),
+            Fact("muted", _("muted"), ", ".join(muted_labels) or _("nobody")),
         ),
     )
 
 
-def _slow(session: ChatSession, seconds: int) -> Done:
+def _set_slow_mode(session: ChatSession, seconds: int) -> Done:
     session.chat.moderate("slow", number=seconds)
     if not seconds:
         return Done(_("Slow mode is off."))
@@ -148,24 +148,24 @@ def _slow(session: ChatSession, seconds: int) -> Done:
 
 
 def _mute(session: ChatSession, user: str) -> str:
-    return _who_is_muted(session, user, session.chat.moderate("mute", user=user))
+    return _mute_confirmation(session, user, session.chat.moderate("mute", user=user))
 
 
-def _who_is_muted(session: ChatSession, user: str, told: Mapping[str, Any]) -> str:
-    machine, affected = told.get("machine", ""), ", ".join(told.get("affected", ()))
-    if told.get("name_muted", True):
-        muted = _name_is_muted(session, user, machine)
+def _mute_confirmation(session: ChatSession, user: str, reply: Mapping[str, Any]) -> str:
+    machine, affected_users = reply.get("machine", ""), ", ".join(reply.get("affected", ()))
+    if reply.get("name_muted", True):
+        confirmation = _name_muted_text(session, user, machine)
     else:
-        muted = _(
+        confirmation = _(
             "Nobody at {machine} can write now. {user} can still write from other machines. To undo this, type /class "
             "unmute {user}.",
             user=user,
             machine=machine,
         )
-    return " ".join([muted, _("This also affects: {users}.", users=affected)]) if affected else muted
+    return " ".join([confirmation, _("This also affects: {users}.", users=affected_users)]) if affected_users else confirmation
 
 
-def _name_is_muted(session: ChatSession, user: str, machine: str) -> str:
+def _name_muted_text(session: ChatSession, user: str, machine: str) -> str:
     if user == session.user:  # muting does not apply to the teacher's own programs
         return _(
             "Nobody but you can write as {user} now. To undo this, type /class unmute {user}.",
@@ -185,12 +185,12 @@ def _name_is_muted(session: ChatSession, user: str, machine: str) -> str:
     )
 
 
-def _hide(session: ChatSession, what: str) -> Done:
-    if what.startswith("@"):
-        user = _name(what)
-        muted = _mute(session, user)
+def _hide(session: ChatSession, target: str) -> Done:
+    if target.startswith("@"):
+        user = _user_name(target)
+        mute_confirmation = _mute(session, user)
         channels = session.chat.moderate("hide", user=user).get("channels")
-        sentences = [_("Messages and topics from {user} are hidden.", user=user), muted]
+        sentences = [_("Messages and topics from {user} are hidden.", user=user), mute_confirmation]
         if channels:
             sentences.append(
                 _(
@@ -200,7 +200,7 @@ def _hide(session: ChatSession, what: str) -> Done:
                 )
             )
         return Done(" ".join(sentences))
-    session.chat.moderate("hide", number=index_of(session, what.strip(QUOTES)))
+    session.chat.moderate("hide", number=index_of(session, target.strip(QUOTES)))
     return Done(
         _("The message is now hidden in the history. It stays on screens that already show it, until they are closed.")
     )

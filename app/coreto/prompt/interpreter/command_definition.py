@@ -118,7 +118,7 @@ class Argument(msgspec.Struct, frozen=True):
     """The allowed values. If there are none, any value is allowed."""
 
 
-class Command(msgspec.Struct, frozen=True):
+class PromptCommand(msgspec.Struct, frozen=True):
     """One command; `help` is a gettext message id."""
 
     name: str
@@ -140,8 +140,8 @@ class Command(msgspec.Struct, frozen=True):
     @property
     def result(self) -> tuple[type[Result], ...]:
         """The types of the command's results, from the return annotation of its function."""
-        returned = get_type_hints(self.handler)["return"]
-        return get_args(returned) or (returned,)
+        return_type = get_type_hints(self.handler)["return"]
+        return get_args(return_type) or (return_type,)
 
     @property
     def usage(self) -> str:
@@ -151,65 +151,65 @@ class Command(msgspec.Struct, frozen=True):
     @property
     def brief(self) -> str:
         """The command's usage, shortened: `…` stands for all optional arguments."""
-        needed = [placeholder(argument) for argument in self.arguments if not argument.optional]
-        return " ".join([f"/{self.name}", *needed, *(["[…]"] if len(needed) < len(self.arguments) else [])])
+        required = [placeholder(argument) for argument in self.arguments if not argument.optional]
+        return " ".join([f"/{self.name}", *required, *(["[…]"] if len(required) < len(self.arguments) else [])])
 
     @property
     def examples(self) -> tuple[str, ...]:
         """Two examples of the command."""
-        needed = sum(not argument.optional for argument in self.arguments)
-        shorter = self.example if needed == len(self.arguments) else " ".join(self.example.split()[: needed + 1])
-        return tuple(dict.fromkeys([self.example, self.another or shorter]))
+        required_count = sum(not argument.optional for argument in self.arguments)
+        short_example = self.example if required_count == len(self.arguments) else " ".join(self.example.split()[: required_count + 1])
+        return tuple(dict.fromkeys([self.example, self.another or short_example]))
 
 
-COMMANDS: list[Command] = []
+COMMANDS: list[PromptCommand] = []
 """All commands, in the order of /help."""
-BY_NAME: dict[str, Command] = {}
+BY_NAME: dict[str, PromptCommand] = {}
 """All commands, by each of their names."""
 
 
 def command(
-    usage: str, explained: str, example: str, another: str = "", *, also: str = ""
+    usage: str, help_text: str, example: str, another: str = "", *, also: str = ""
 ) -> Callable[[AnyHandler], AnyHandler]:
     """Register the decorated function as a command with this usage; `also` lists its other names, separated by
     spaces."""
 
     def add(handler: AnyHandler) -> AnyHandler:
-        name, _space, words = usage[1:].partition(" ")
+        name, _space, argument_usage = usage[1:].partition(" ")
         parameters = handler.__code__.co_varnames[1 : handler.__code__.co_argcount]
-        arguments = arguments_of(words, parameters)
+        arguments = arguments_of(argument_usage, parameters)
         module = handler.__module__.rpartition(".")[2]
         group = GROUP_OF_MODULE.get(module, module)
-        register(Command(name, explained, example, handler, arguments, tuple(also.split()), group, another))
+        register(PromptCommand(name, help_text, example, handler, arguments, tuple(also.split()), group, another))
         return handler
 
     return add
 
 
-def register(made: Command) -> None:
+def register(definition: PromptCommand) -> None:
     """Add a command to the list of all commands."""
-    COMMANDS.append(made)
-    BY_NAME.update(dict.fromkeys(made.names, made))
+    COMMANDS.append(definition)
+    BY_NAME.update(dict.fromkeys(definition.names, definition))
 
 
-def command_named(typed: str) -> Command | None:
+def command_named(name: str) -> PromptCommand | None:
     """Look up a command by any of its names, ignoring case and accents."""
-    return BY_NAME.get(comparable(typed))
+    return BY_NAME.get(comparable(name))
 
 
-def arguments_of(words: str, names: tuple[str, ...]) -> tuple[Argument, ...]:
+def arguments_of(usage: str, names: tuple[str, ...]) -> tuple[Argument, ...]:
     """Parse the arguments in a usage line, such as `CHANNEL [NUMBER]`. `names`: the parameter names of the command's
     function."""
     return tuple(
-        _argument(name, left_out or phrase or word, optional=bool(left_out), last=name == names[-1])
-        for name, (left_out, phrase, word) in zip(names, _WORDS.findall(words), strict=True)
+        _argument(name, optional_word or phrase or word, optional=bool(optional_word), is_last=name == names[-1])
+        for name, (optional_word, phrase, word) in zip(names, _WORDS.findall(usage), strict=True)
     )
 
 
-def _argument(name: str, label: str, *, optional: bool, last: bool) -> Argument:
+def _argument(name: str, label: str, *, optional: bool, is_last: bool) -> Argument:
     kind = KINDS.get(label) or ("choice" if label.islower() and " " not in label else "phrase")
     choices = tuple(label.split("|")) if kind in ("choice", "phrase") else ()
-    return Argument(name, kind, label, optional, rest=last and kind in ("text", "phrase", "moment"), choices=choices)
+    return Argument(name, kind, label, optional, rest=is_last and kind in ("text", "phrase", "moment"), choices=choices)
 
 
 def placeholder(argument: Argument) -> str:

@@ -9,7 +9,7 @@ import msgspec
 from coreto.faults.links import KIND_FLAG, message_kinds
 from coreto.output.control_characters import is_plain
 from coreto.prompt.commands import COMMANDS, command_named
-from coreto.prompt.interfaces import Known
+from coreto.prompt.interfaces import KnownNames
 from coreto.prompt.interpreter.command_definition import GROUPS, Argument
 from coreto.prompt.interpreter.parse import is_command
 from coreto.texts import _
@@ -30,104 +30,104 @@ class Suggestion(msgspec.Struct, frozen=True):
 
 def is_offered(before_cursor: str) -> bool:
     """Whether suggestions appear while the user types, before the Tab key is pressed."""
-    return _is_command(before_cursor) or _word_at(before_cursor).startswith("@")
+    return _is_command(before_cursor) or _last_word(before_cursor).startswith("@")
 
 
-def suggest(before_cursor: str, known: Known, servers: Sequence[str] = ()) -> list[Suggestion]:
+def suggest(before_cursor: str, known_names: KnownNames, servers: Sequence[str] = ()) -> list[Suggestion]:
     """Return suggestions for the text before the cursor, the likeliest first."""
     if not _is_command(before_cursor):
-        return _users_named(_word_at(before_cursor), known)
+        return _complete_user(_last_word(before_cursor), known_names)
     words = before_cursor.split(" ")
     if len(words) == 1:
-        return _commands(before_cursor)
+        return _complete_command(before_cursor)
     command = command_named(words[0][1:])
     if command is None or not command.arguments:
         return []
-    place = len(words) - 2
-    last = command.arguments[-1]
-    if last.rest and place >= len(command.arguments) - 1:
-        return _last_argument(last, words[len(command.arguments) :], known, servers)
-    if place >= len(command.arguments) or '"' in before_cursor:
+    argument_index = len(words) - 2
+    last_argument = command.arguments[-1]
+    if last_argument.rest and argument_index >= len(command.arguments) - 1:
+        return _complete_last_argument(last_argument, words[len(command.arguments) :], known_names, servers)
+    if argument_index >= len(command.arguments) or '"' in before_cursor:
         return []
-    return _values(command.arguments[place], words[-1], known, servers)
+    return _complete_value(command.arguments[argument_index], words[-1], known_names, servers)
 
 
 def _is_command(before_cursor: str) -> bool:
     return before_cursor.startswith("/") and is_command(before_cursor)
 
 
-def _word_at(before_cursor: str) -> str:
+def _last_word(before_cursor: str) -> str:
     return before_cursor.rpartition(" ")[2]
 
 
-def _commands(typed: str) -> list[Suggestion]:
-    wanted = comparable(typed[1:])
-    found = [command for command in COMMANDS if command.name.startswith(wanted)] or [
-        command for command in COMMANDS if any(name.startswith(wanted) for name in command.names)
+def _complete_command(typed: str) -> list[Suggestion]:
+    prefix = comparable(typed[1:])
+    matches = [command for command in COMMANDS if command.name.startswith(prefix)] or [
+        command for command in COMMANDS if any(name.startswith(prefix) for name in command.names)
     ]
-    return [Suggestion(f"/{command.name}", len(typed), _(command.help)) for command in found]
+    return [Suggestion(f"/{command.name}", len(typed), _(command.help)) for command in matches]
 
 
-def _users_named(typed: str, known: Known) -> list[Suggestion]:
-    at = "@" if typed.startswith("@") else ""
-    if not at and len(typed) < BARE_LETTERS_MIN:
+def _complete_user(typed: str, known_names: KnownNames) -> list[Suggestion]:
+    at_sign = "@" if typed.startswith("@") else ""
+    if not at_sign and len(typed) < BARE_LETTERS_MIN:
         return []
-    wanted = comparable(typed.removeprefix("@"))
+    prefix = comparable(typed.removeprefix("@"))
     return [
-        Suggestion(f"{at}{name}", len(typed))
-        for name in known.users
-        if comparable(name).startswith(wanted) and _can_be_typed(name)
+        Suggestion(f"{at_sign}{name}", len(typed))
+        for name in known_names.users
+        if comparable(name).startswith(prefix) and _can_be_typed(name)
     ]
 
 
-def _last_argument(argument: Argument, words: list[str], known: Known, servers: Sequence[str]) -> list[Suggestion]:
-    *before, typed = words
+def _complete_last_argument(argument: Argument, words: list[str], known_names: KnownNames, servers: Sequence[str]) -> list[Suggestion]:
+    *earlier_words, typed = words
     if argument.kind == "text":
-        return _users_named(typed, known)
+        return _complete_user(typed, known_names)
     if argument.choices:
-        return _fitting(_next_words(argument.choices, before, known), typed)
-    if argument.kind == "roles" and (typed.startswith("-") or KIND_FLAG in before):
-        return _fitting(sorted(message_kinds()) if before[-1:] == [KIND_FLAG] else [KIND_FLAG], typed)
-    return _values(argument, typed.rpartition(",")[2], known, servers)
+        return _starting_with(_next_words(argument.choices, earlier_words, known_names), typed)
+    if argument.kind == "roles" and (typed.startswith("-") or KIND_FLAG in earlier_words):
+        return _starting_with(sorted(message_kinds()) if earlier_words[-1:] == [KIND_FLAG] else [KIND_FLAG], typed)
+    return _complete_value(argument, typed.rpartition(",")[2], known_names, servers)
 
 
-def _next_words(phrases: Sequence[str], before: list[str], known: Known) -> Iterable[str]:
-    found: dict[str, None] = {}
+def _next_words(phrases: Sequence[str], earlier_words: list[str], known_names: KnownNames) -> Iterable[str]:
+    candidates: dict[str, None] = {}
     for phrase in phrases:
         words = phrase.split()
-        if words[: len(before)] == before and len(words) > len(before):
-            following = words[len(before)]
-            names = {"ROLE": known.roles, "USER": known.users, "@USER": tuple(f"@{user}" for user in known.users)}
-            found |= dict.fromkeys(names.get(following) or ([following] if following.islower() else ()))
-    return list(found)
+        if words[: len(earlier_words)] == earlier_words and len(words) > len(earlier_words):
+            next_word = words[len(earlier_words)]
+            names_by_placeholder = {"ROLE": known_names.roles, "USER": known_names.users, "@USER": tuple(f"@{user}" for user in known_names.users)}
+            candidates |= dict.fromkeys(names_by_placeholder.get(next_word) or ([next_word] if next_word.islower() else ()))
+    return list(candidates)
 
 
-def _fitting(names: Iterable[str], typed: str) -> list[Suggestion]:
+def _starting_with(names: Iterable[str], typed: str) -> list[Suggestion]:
     return [Suggestion(name, len(typed)) for name in names if name.startswith(typed.lower())]
 
 
-def _values(argument: Argument, typed: str, known: Known, servers: Sequence[str]) -> list[Suggestion]:
-    wanted = comparable(typed)
+def _complete_value(argument: Argument, typed: str, known_names: KnownNames, servers: Sequence[str]) -> list[Suggestion]:
+    prefix = comparable(typed)
     return [
         Suggestion(_quoted(name), len(typed))
-        for name in _names(argument, known, servers)
-        if comparable(name).startswith(wanted) and _can_be_typed(name)
+        for name in _possible_values(argument, known_names, servers)
+        if comparable(name).startswith(prefix) and _can_be_typed(name)
     ]
 
 
-def _names(argument: Argument, known: Known, servers: Sequence[str]) -> Iterable[str]:
-    places = dict.fromkeys([*known.joined, *known.channels])
+def _possible_values(argument: Argument, known_names: KnownNames, servers: Sequence[str]) -> Iterable[str]:
+    conversations = dict.fromkeys([*known_names.joined, *known_names.channels])
     match argument.kind:
         case "user":
-            return known.users
+            return known_names.users
         case "channel":
-            return [place for place in places if not place.startswith("@")]
+            return [conversation for conversation in conversations if not conversation.startswith("@")]
         case "place":
-            return dict.fromkeys([*places, *(f"@{user}" for user in known.users)])
+            return dict.fromkeys([*conversations, *(f"@{user}" for user in known_names.users)])
         case "server":
             return servers
         case "role" | "roles":
-            return known.roles
+            return known_names.roles
         case "choice" | "phrase":
             return [choice for choice in argument.choices if choice.islower()]
         case "lesson":

@@ -12,7 +12,7 @@ from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.name_suggestions import nearest
 from coreto.prompt.interpreter.parse import Parsed, is_command, parse
 from coreto.prompt.names.dialogue import CodeError
-from coreto.prompt.names.protection import NO, YES, answer_banner, login_line, offer
+from coreto.prompt.names.protection import NO, YES, answer_banner, login_line, offer_protection
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
 from coreto.wire.name_codes import has_stray_code
@@ -22,50 +22,50 @@ FORGOTTEN_SLASH = ("help", "ajuda", "exit", "quit", "sair")
 """Words that a newcomer types for the prompt, and not for the channel."""
 OUTAGES = ("no_quorum", "no_coordinator", "silence", "unknown")
 """Error codes of a cluster that cannot serve at the moment."""
-READING = ("history", "search", "users", "channels", "export", "status", "members", "election")
+READ_ONLY_COMMANDS = ("history", "search", "users", "channels", "export", "status", "members", "election")
 """Commands that store nothing, so their failure must not speak of storing."""
-SENDING = ("", "publish", "me")
+SENDING_COMMANDS = ("", "publish", "me")
 """Commands that say themselves what may have become of their message."""
 
 
 def execute(session: ChatSession, line: str) -> Result:
     """Execute a line and return the result; raise one of `FAILURES` if it fails."""
-    session.sharing.act()
+    session.read_sync.record_user_action()
     session.arrivals.follow_changes()
-    question, session.question = session.question, ""
+    pending_command, session.pending_command = session.pending_command, ""
     answer = comparable(line.strip().rstrip(".!"))
-    if question and answer in YES:
-        line = question
+    if pending_command and answer in YES:
+        line = pending_command
     else:
-        session.names.unwarned = "", ""
-        if question and answer in NO:
-            session.names.warned = ""
+        session.name_dialogue.message_to_confirm = "", ""
+        if pending_command and answer in NO:
+            session.name_dialogue.command_to_confirm = ""
             return Done(_("Nothing was sent or changed."))
-    answered = answer_banner(session, line)
-    if isinstance(answered, Done):
-        return answered
-    line = answered
-    parsed = _understood(session, parse(line))
+    banner_outcome = answer_banner(session, line)
+    if isinstance(banner_outcome, Done):
+        return banner_outcome
+    line = banner_outcome
+    parsed = _guess_intent(session, parse(line))
     word = comparable(line.strip())
-    if session.is_watched and not parsed.command.name and word in FORGOTTEN_SLASH and line != question:
-        session.question = line
+    if session.is_watched and not parsed.command.name and word in FORGOTTEN_SLASH and line != pending_command:
+        session.pending_command = line
         return Done(_("Commands begin with a slash: /{word}. To send the word itself, type it again.", word=word))
-    if parsed.command.name == "invite" and session.control is not None and offer(session, postponed=line):
+    if parsed.command.name == "invite" and session.control is not None and offer_protection(session, postponed=line):
         return Done(_("The people whom you invite can write under any name that is not protected."))
     try:
         result = _call(session, parsed)
     except RefusedError as error:
         if error.rule != "channel_unknown" or parsed.command.name or not _follow_rename(session):
-            raise _explained(error, session, parsed.arguments) from None
+            raise _explain_refusal(error, session, parsed.arguments) from None
         return execute(session, line)
     except UnreachableError as error:
         if error.rule != NO_REFERENCE or session.control is None:
             raise
         # This prompt got the address from the cluster itself.
-        sentence = _("The reference does not answer: type /why down reference, or try again in a moment.")
-        raise UnreachableError(sentence, error.code, error.rule) from None
+        message = _("The reference does not answer: type /why down reference, or try again in a moment.")
+        raise UnreachableError(message, error.code, error.rule) from None
     if isinstance(result, Messages):
-        session.seen.extend(result.messages)
+        session.shown_messages.extend(result.messages)
     return result
 
 
@@ -80,28 +80,28 @@ def _call(session: ChatSession, parsed: Parsed) -> Result:
         if name == "login" and session.is_watched and not session.user and "user" in parsed.arguments:
             session.postponed_login = parsed.arguments["user"]
             cause = _("The cluster cannot store anything yet.") if isinstance(error, RefusedError) else str(error)
-            raise _outage(error, " ".join([cause, _("You will be logged in as soon as it works.")])) from None
-        if session.is_watched and session.cluster.is_unreachable and name not in SENDING:
+            raise _with_message(error, " ".join([cause, _("You will be logged in as soon as it works.")])) from None
+        if session.is_watched and session.cluster.is_unreachable and name not in SENDING_COMMANDS:
             doubt = (
-                _("The command may still be carried out.") if error.code == "unknown" and name not in READING else ""
+                _("The command may still be carried out.") if error.code == "unknown" and name not in READ_ONLY_COMMANDS else ""
             )
-            raise _outage(error, f"{session.cluster.trouble.removesuffix('.')}. {doubt}".strip()) from None
-        if name in READING and isinstance(error, RefusedError):
-            raise _outage(
+            raise _with_message(error, f"{session.cluster.trouble.removesuffix('.')}. {doubt}".strip()) from None
+        if name in READ_ONLY_COMMANDS and isinstance(error, RefusedError):
+            raise _with_message(
                 error,
                 _("The servers cannot answer: they have no coordinator. Type /status to see which are missing."),
             ) from None
         raise
 
 
-def _outage(error: ClientError, sentence: str) -> ClientError:
+def _with_message(error: ClientError, message: str) -> ClientError:
     """Return an error with a final sentence, and with the code and the exit status of `error`."""
-    made = ClientError(sentence, error.code, error.rule)
-    made.status = error.status
-    return made
+    new_error = ClientError(message, error.code, error.rule)
+    new_error.status = error.status
+    return new_error
 
 
-def unsent(line: str, error: Exception) -> list[str]:
+def unsent_warnings(line: str, error: Exception) -> list[str]:
     """Return a warning that a message was not sent, or may not have been sent.
 
     Return an empty list if the line was a command or a code.
@@ -116,17 +116,17 @@ def unsent(line: str, error: Exception) -> list[str]:
 
 
 def _follow_rename(session: ChatSession) -> bool:
-    former, new = session.place, session.chat.renamed_channels().get(session.place)
-    if new is None:
+    former_name, new_name = session.open_conversation, session.chat.renamed_channels().get(session.open_conversation)
+    if new_name is None:
         return False
-    session.arrivals.follow_rename(former, new)
-    return session.place != former
+    session.arrivals.follow_rename(former_name, new_name)
+    return session.open_conversation != former_name
 
 
-def _understood(session: ChatSession, parsed: Parsed) -> Parsed:
+def _guess_intent(session: ChatSession, parsed: Parsed) -> Parsed:
     """Guess what the user meant by a line that cannot be sent as a message: a command without its slash, or a user
     name."""
-    if parsed.command.name or (session.user and session.place):
+    if parsed.command.name or (session.user and session.open_conversation):
         return parsed
     text = parsed.arguments["text"]
     with suppress(ChatError):
@@ -135,33 +135,33 @@ def _understood(session: ChatSession, parsed: Parsed) -> Parsed:
             return command
     if session.user or not session.asks_name:
         return parsed
-    session.home = session.home or ""
+    session.start_channel = session.start_channel or ""
     return parse(login_line(text))
 
 
-def _explained(error: RefusedError, session: ChatSession, arguments: dict[str, str]) -> RefusedError:
+def _explain_refusal(error: RefusedError, session: ChatSession, arguments: dict[str, str]) -> RefusedError:
     """Return a server's error in the user's language. If a name was mistyped, suggest the right one."""
-    place = arguments.get("channel") or arguments.get("place", "")
-    typed = error.name or arguments.get("user") or arguments.get("server") or (place or session.place).removeprefix("@")
-    name = session.user if error.rule == "sender_unknown" else typed
-    ours = translated_refusal(error, name)
+    conversation = arguments.get("channel") or arguments.get("place", "")
+    typed_name = error.name or arguments.get("user") or arguments.get("server") or (conversation or session.open_conversation).removeprefix("@")
+    name = session.user if error.rule == "sender_unknown" else typed_name
+    refusal = translated_refusal(error, name)
     if error.rule == "channel_unknown":
-        ours = RefusedError(
+        refusal = RefusedError(
             _("There is no channel '{name}': type /channels to see all channels.", name=name), error.code, error.rule
         )
     if error.rule == "user_unknown":
-        ours = RefusedError(
+        refusal = RefusedError(
             _("There is no user '{name}': type /users to see all users.", name=name), error.code, error.rule
         )
-    known = {"channel_unknown": session.known.channels, "user_unknown": session.known.users}
+    names_by_rule = {"channel_unknown": session.known_names.channels, "user_unknown": session.known_names.users}
     if error.code == "no_quorum":
-        sentence = _(
+        message = _(
             "The servers that can reach each other are not a majority, so nothing was stored. Type /status to see "
             "which are missing."
         )
-        ours = RefusedError(sentence, error.code, error.rule)
+        refusal = RefusedError(message, error.code, error.rule)
     # We may still know the refused name, if somebody else has just renamed or deleted that channel.
-    near = nearest(typed, (one for one in known.get(error.rule, ()) if one != typed))
-    if not near:
-        return ours
-    return RefusedError(_("{error} Did you mean {near}?", error=ours, near=near), error.code, error.rule)
+    similar_name = nearest(typed_name, (candidate for candidate in names_by_rule.get(error.rule, ()) if candidate != typed_name))
+    if not similar_name:
+        return refusal
+    return RefusedError(_("{error} Did you mean {near}?", error=refusal, near=similar_name), error.code, error.rule)

@@ -28,7 +28,7 @@ WAITING_SECONDS = 0.5
 Outcome = TypeVar("Outcome")
 
 
-class Typed:
+class PendingLine:
     """An unfinished line in a lane. Other lanes wait for it to finish, at most until the monotonic time `until`."""
 
     future: Future[Any]
@@ -37,7 +37,7 @@ class Typed:
         self.has_begun = False
         """False while the line is queued, or waits for another lane."""
         self.cancelled = threading.Event()
-        self.since = time.monotonic()
+        self.submitted_at = time.monotonic()
         self.until = until
 
     def wait(self, *, to_the_end: bool = False) -> None:
@@ -53,9 +53,9 @@ class Lanes:
 
     def __init__(self, patience: float = WAITING_SECONDS) -> None:
         """`patience`: maximum seconds that a command waits for an earlier one in another lane."""
-        self._patience = patience
-        self._threads = {lane: ThreadPoolExecutor(1, f"prompt-{lane}") for lane in get_args(Lane)}
-        self._typed: dict[Lane, deque[Typed]] = {lane: deque() for lane in get_args(Lane)}
+        self._max_wait = patience
+        self._executors = {lane: ThreadPoolExecutor(1, f"prompt-{lane}") for lane in get_args(Lane)}
+        self._queues: dict[Lane, deque[PendingLine]] = {lane: deque() for lane in get_args(Lane)}
         self._lock = threading.RLock()
         self._is_closed = False
 
@@ -63,67 +63,67 @@ class Lanes:
         """Execute a line with `run`, after the lines that were submitted before it."""
         lane = lane_of(line)
         with self._lock:
-            earlier = [typed[-1] for other, typed in self._typed.items() if other != lane and typed]
-            own = Typed(self._until(lane))
-            future = self._threads[lane].submit(self._follow, own, earlier, run, to_the_end=lane == "leave")
-            own.future = future
-            self._typed[lane].append(own)
-        future.add_done_callback(lambda _future: self._forget(lane))
+            earlier_lines = [queue[-1] for other_lane, queue in self._queues.items() if other_lane != lane and queue]
+            pending_line = PendingLine(self._deadline_for(lane))
+            future = self._executors[lane].submit(self._run_after, pending_line, earlier_lines, run, to_the_end=lane == "leave")
+            pending_line.future = future
+            self._queues[lane].append(pending_line)
+        future.add_done_callback(lambda _future: self._drop_finished(lane))
         return future
 
-    def give_way(self) -> None:
-        """Wait for each unfinished line, at most until its `Typed.until`. Raise `StopRequested` at a stop."""
+    def wait_for_pending(self) -> None:
+        """Wait for each unfinished line, at most until its `PendingLine.until`. Raise `StopRequested` at a stop."""
         with self._lock:
-            last = [typed[-1] for typed in self._typed.values() if typed]
-        for typed in last:
-            stop_request.wait_for(typed.future, typed.until - time.monotonic())
+            last_lines = [pending[-1] for pending in self._queues.values() if pending]
+        for pending in last_lines:
+            stop_request.wait_for(pending.future, pending.until - time.monotonic())
 
     def is_busy(self, lane: Lane) -> bool:
         """Whether this lane has unfinished lines."""
-        return bool(self._typed[lane])
+        return bool(self._queues[lane])
 
     def waiting(self) -> int:
         """Count the unfinished lines in all blocked lanes. A lane is blocked if its first line has already taken more
         than `WAITING_SECONDS`."""
-        late = time.monotonic() - WAITING_SECONDS
+        cutoff = time.monotonic() - WAITING_SECONDS
         with self._lock:
-            return sum(len(typed) for typed in self._typed.values() if typed and typed[0].since < late)
+            return sum(len(queue) for queue in self._queues.values() if queue and queue[0].submitted_at < cutoff)
 
     def cancel(self, *lanes: Lane) -> int:
         """Cancel the unfinished lines of these lanes; return the number of those that had not begun."""
         with self._lock:
-            lines = [typed for lane in lanes for typed in self._typed[lane] if not typed.cancelled.is_set()]
-            for typed in lines:
-                typed.cancelled.set()
-                typed.future.cancel()
-            return sum(not typed.has_begun for typed in lines)
+            lines = [pending for lane in lanes for pending in self._queues[lane] if not pending.cancelled.is_set()]
+            for pending in lines:
+                pending.cancelled.set()
+                pending.future.cancel()
+            return sum(not pending.has_begun for pending in lines)
 
     def close(self) -> None:
         """Drop the queued lines, and wait until the running ones have finished."""
         self._is_closed = True
-        for thread in self._threads.values():
-            thread.shutdown(wait=False, cancel_futures=True)
-        for thread in self._threads.values():
-            thread.shutdown()
+        for executor in self._executors.values():
+            executor.shutdown(wait=False, cancel_futures=True)
+        for executor in self._executors.values():
+            executor.shutdown()
 
-    def _until(self, lane: Lane) -> float:
-        """Return the value of `Typed.until` for a new line in this lane."""
+    def _deadline_for(self, lane: Lane) -> float:
+        """Return the value of `PendingLine.until` for a new line in this lane."""
         if lane not in ("chat", "cluster"):
             return math.inf
-        typed = self._typed[lane]
-        return typed[0].until if typed else time.monotonic() + self._patience
+        queue = self._queues[lane]
+        return queue[0].until if queue else time.monotonic() + self._max_wait
 
-    def _follow(self, own: Typed, earlier: Sequence[Typed], run: Callable[[], Outcome], *, to_the_end: bool) -> Outcome:
-        for typed in earlier:
-            typed.wait(to_the_end=to_the_end)
+    def _run_after(self, pending_line: PendingLine, earlier_lines: Sequence[PendingLine], run: Callable[[], Outcome], *, to_the_end: bool) -> Outcome:
+        for earlier_line in earlier_lines:
+            earlier_line.wait(to_the_end=to_the_end)
         with self._lock:
-            if self._is_closed or own.cancelled.is_set():
+            if self._is_closed or pending_line.cancelled.is_set():
                 raise CancelledError
-            own.has_begun = True
-        return run_cancellable(run, own.cancelled)
+            pending_line.has_begun = True
+        return run_cancellable(run, pending_line.cancelled)
 
-    def _forget(self, lane: Lane) -> None:
+    def _drop_finished(self, lane: Lane) -> None:
         with self._lock:
-            typed = self._typed[lane]
-            while typed and typed[0].future.done():
-                typed.popleft()
+            queue = self._queues[lane]
+            while queue and queue[0].future.done():
+                queue.popleft()

@@ -10,6 +10,6 @@ from coreto.wire.names import comparable
 
 def nearest(typed: str, names: Iterable[str]) -> str:
     """Return the most similar name, or an empty string if none is similar."""
-    by_letters = {comparable(name): name for name in names}
-    near = difflib.get_close_matches(comparable(typed), by_letters, n=1)
-    return by_letters[near[0]] if near else ""
+    by_comparable = {comparable(name): name for name in names}
+    matches = difflib.get_close_matches(comparable(typed), by_comparable, n=1)
+    return by_comparable[matches[0]] if matches else ""

@@ -11,7 +11,7 @@ import msgspec
 
 from coreto.prompt.commands import BY_NAME, PLAIN_TEXT, command_named
 from coreto.prompt.errors import ChatError, UsageError, refused
-from coreto.prompt.interpreter.command_definition import QUOTES, Argument, Command
+from coreto.prompt.interpreter.command_definition import QUOTES, Argument, PromptCommand
 from coreto.prompt.interpreter.name_suggestions import nearest
 from coreto.texts import _
 from coreto.texts.user_text import HIDDEN, bare, join_surrogates, with_hyphens
@@ -23,13 +23,13 @@ _WORD = re.compile(r'(@?)["“”„]([^"“”„]*)["“”](?=\s|$)|(\S+)')
 """A word, or a name with spaces in double quotes of any shape; @ may come before the quotes."""
 
 
-_CLEARING = ("clear", "cls", "limpar", "limpa")
-REST_SHOWN = 40
+_CLEAR_COMMANDS = ("clear", "cls", "limpar", "limpa")
+QUOTED_INPUT_MAX = 40
 """Maximum letters of the wrong input that an error repeats."""
 
 
 Lane = Literal["chat", "cluster", "here", "leave"]
-"""The lane of a command (see `lanes`): `chat` needs a majority of the servers, `cluster` any server, `here` none;
+"""The lane of a command (see `execution_lanes`): `chat` needs a majority of the servers, `cluster` any server, `here` none;
 `leave` ends the prompt."""
 _LANES: dict[str, Lane] = {
     **dict.fromkeys(("who", "unread", "read", "log"), "here"),
@@ -43,7 +43,7 @@ _LANES_OF_GROUPS: dict[str, Lane] = {"chat": "chat", "more": "chat", "teach": "c
 class Parsed(msgspec.Struct, frozen=True):
     """A command and its arguments."""
 
-    command: Command
+    command: PromptCommand
     arguments: dict[str, str]
 
 
@@ -53,14 +53,14 @@ def is_command(line: str) -> bool:
     return bool(first) and first[0].startswith("/") and "/" not in first[0][1:]
 
 
-def separate(typed: str) -> list[str]:
+def separate(text: str) -> list[str]:
     """Split pasted input into lines if several of them are commands. Otherwise return the input as a single item."""
-    first, *others = typed.strip().splitlines() or [""]
-    return [first, *others] if is_command(first) and any(map(is_command, others)) else [typed]
+    first_line, *other_lines = text.strip().splitlines() or [""]
+    return [first_line, *other_lines] if is_command(first_line) and any(map(is_command, other_lines)) else [text]
 
 
 def lane_of(line: str) -> Lane:
-    """Return the lane that executes a line (see the module `lanes`)."""
+    """Return the lane that executes a line (see the module `execution_lanes`)."""
     command = command_named(bare(line).split(maxsplit=1)[0][1:]) if is_command(line) else PLAIN_TEXT
     if command is None:
         return "here"
@@ -76,7 +76,7 @@ def parse(line: str) -> Parsed:
     name, _space, rest = _split(line[1:])
     command = command_named(name)
     if command is None:
-        raise _unknown(printable(name))
+        raise _unknown_command_error(printable(name))
     if command.name == "quit" and name.lower() != "quit" and rest:  # `/sair geral`, `/exit geral`
         command = BY_NAME["leave"]
     return Parsed(command, arguments_in(command, rest))
@@ -84,19 +84,19 @@ def parse(line: str) -> Parsed:
 
 def _split(line: str) -> tuple[str, str, str]:
     """Like `str.partition`, but at any white space."""
-    found = re.search(r"\s+", line)
-    return (line, "", "") if found is None else (line[: found.start()], found.group(), line[found.end() :])
+    match = re.search(r"\s+", line)
+    return (line, "", "") if match is None else (line[: match.start()], match.group(), line[match.end() :])
 
 
-def arguments_in(command: Command, rest: str) -> dict[str, str]:
+def arguments_in(command: PromptCommand, rest: str) -> dict[str, str]:
     arguments = {}
-    for argument, following in zip_longest(command.arguments, command.arguments[1:]):
-        if following is not None and _is_left_out(argument, following, rest):
+    for argument, next_argument in zip_longest(command.arguments, command.arguments[1:]):
+        if next_argument is not None and _is_left_out(argument, next_argument, rest):
             continue
-        if argument.rest or (following is None and _is_whole_name(argument, rest)):
+        if argument.rest or (next_argument is None and _is_whole_name(argument, rest)):
             value, rest = rest, ""
         else:
-            value, rest = _word(rest)
+            value, rest = _take_word(rest)
         if value:
             arguments[argument.name] = _cleaned(argument, value)
         elif not argument.optional:
@@ -109,22 +109,22 @@ def arguments_in(command: Command, rest: str) -> dict[str, str]:
         raise UsageError(
             _(
                 "Leave out '{rest}': the command is {usage}. A name with spaces goes in \"double quotes\".",
-                rest=shorten(printable(rest), REST_SHOWN, placeholder="…"),
+                rest=shorten(printable(rest), QUOTED_INPUT_MAX, placeholder="…"),
                 usage=command.usage,
             )
         )
     return arguments
 
 
-def _is_left_out(argument: Argument, following: Argument, rest: str) -> bool:
+def _is_left_out(argument: Argument, next_argument: Argument, rest: str) -> bool:
     """Whether the user omitted an optional argument, and typed the one after it."""
     if not argument.optional:
         return False
-    if following.kind == "address":
+    if next_argument.kind == "address":
         return rest[:1].isdecimal()
     if argument.kind == "number":
-        return following.kind == "choice" and rest.lower() in following.choices
-    return argument.kind == "place" and following.kind == "number" and rest.isascii() and rest.isdecimal()
+        return next_argument.kind == "choice" and rest.lower() in next_argument.choices
+    return argument.kind == "place" and next_argument.kind == "number" and rest.isascii() and rest.isdecimal()
 
 
 def _is_whole_name(argument: Argument, rest: str) -> bool:
@@ -133,12 +133,12 @@ def _is_whole_name(argument: Argument, rest: str) -> bool:
     return is_person and _WORD.match(rest) is not None and not any(quote in rest for quote in QUOTES)
 
 
-def _word(rest: str) -> tuple[str, str]:
-    found = _WORD.match(rest)
-    if found is None:
+def _take_word(rest: str) -> tuple[str, str]:
+    match = _WORD.match(rest)
+    if match is None:
         return "", rest
-    at, quoted, bare = found.groups()
-    return (bare or at + quoted).strip(HIDDEN), rest[found.end() :].lstrip()
+    at_sign, quoted, unquoted = match.groups()
+    return (unquoted or at_sign + quoted).strip(HIDDEN), rest[match.end() :].lstrip()
 
 
 def _cleaned(argument: Argument, value: str) -> str:
@@ -156,9 +156,9 @@ def _cleaned(argument: Argument, value: str) -> str:
             case "place":
                 return f"@{clean_name(value[1:])}" if value.startswith("@") else clean_channel(value)
             case "number":
-                return _number(value)
+                return _checked_number(value)
             case "choice":
-                return _choice(argument, value)
+                return _checked_choice(argument, value)
             case "roles" | "amount" | "options":
                 return with_hyphens(value)
             case _:
@@ -167,19 +167,19 @@ def _cleaned(argument: Argument, value: str) -> str:
         raise refused(refusal) from None
 
 
-def _number(value: str) -> str:
+def _checked_number(value: str) -> str:
     if not value.isdecimal() or not value.isascii() or not 1 <= int(value[:9]) <= HISTORY_ROWS_MAX:
         raise UsageError(
             _(
                 "Type a number from 1 to {limit}, not '{value}'.",
-                value=shorten(value, REST_SHOWN, placeholder="…"),
+                value=shorten(value, QUOTED_INPUT_MAX, placeholder="…"),
                 limit=HISTORY_ROWS_MAX,
             )
         )
     return value
 
 
-def _choice(argument: Argument, value: str) -> str:
+def _checked_choice(argument: Argument, value: str) -> str:
     if value.lower() in argument.choices:
         return value.lower()
     raise UsageError(
@@ -187,17 +187,17 @@ def _choice(argument: Argument, value: str) -> str:
     )
 
 
-def _unknown(name: str) -> ChatError:
-    if name.lower() in _CLEARING:
+def _unknown_command_error(name: str) -> ChatError:
+    if name.lower() in _CLEAR_COMMANDS:
         return UsageError(_("There is no command /{name}: to clear the screen, press Ctrl-L.", name=name))
-    near = BY_NAME.get(nearest(name, BY_NAME))
-    if near is not None:
+    similar_command = BY_NAME.get(nearest(name, BY_NAME))
+    if similar_command is not None:
         return UsageError(
             _(
                 "There is no command /{name}. Did you mean /{near}? For example: {example}",
                 name=name,
-                near=near.name,
-                example=near.example,
+                near=similar_command.name,
+                example=similar_command.example,
             )
         )
     return UsageError(

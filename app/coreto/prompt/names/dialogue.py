@@ -26,7 +26,7 @@ def resembles_code(line: str) -> bool:
     return without_codes(line) != line
 
 
-class Waiting(NamedTuple):
+class NameRequest(NamedTuple):
     """This prompt's request for a protected name."""
 
     user: str
@@ -42,33 +42,33 @@ class NameDialogue:
         self.is_with_person = False
         """Whether a person reads the banner. A script is never asked anything."""
         self.banner = ""
-        self.awaited = ""
+        self.awaits_code_of = ""
         """The name whose code the next line is."""
         self.typed_code = ""
         """The code for the next /login."""
         self.is_offering = False
         """Whether the next line says if the user's name is to be protected."""
-        self.postponed = ""
+        self.postponed_command = ""
         """The command that waits for that answer."""
-        self.waiting: Waiting | None = None
+        self.name_request: NameRequest | None = None
         self.codes: set[str] = set()
         """The codes that this prompt has used."""
-        self.unwarned: tuple[str, str] = ("", "")
+        self.message_to_confirm: tuple[str, str] = ("", "")
         """The receiver and the text of the message that is sent without a warning if the next line sends it."""
-        self.offered: set[str] = set()
-        self.warned = ""
+        self.offered_users: set[str] = set()
+        self.command_to_confirm = ""
         """The command that shows a code if it is the next line too."""
 
     def ask_code(self, user: str) -> None:
         if self.is_with_person:
-            self.awaited = user
+            self.awaits_code_of = user
             self.banner = _(
                 "Type the code of {user}. Without it, type ask to ask the teacher; Enter goes back.", user=user
             )
 
     def hides(self, line: str) -> bool:
         """Whether a line must stay off the screen and out of the history."""
-        return (bool(self.awaited) and not line.startswith("/")) or self.gives_away(line)
+        return (bool(self.awaits_code_of) and not line.startswith("/")) or self.gives_away(line)
 
     def gives_away(self, line: str) -> bool:
         """Whether a line has a code, or enough of one."""
@@ -77,7 +77,7 @@ class NameDialogue:
         return has_stray_code(line, self.codes) or any(map(looks_random, _MISTYPED.findall(line)))
 
     def close(self) -> None:
-        self.banner = self.awaited = self.postponed = ""
+        self.banner = self.awaits_code_of = self.postponed_command = ""
         self.is_offering = False
 
 

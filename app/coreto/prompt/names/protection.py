@@ -12,7 +12,7 @@ from coreto.net.security import is_open
 from coreto.output.results import Done
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.command_definition import BY_NAME, command_named
-from coreto.prompt.names.dialogue import CodeError, Waiting, resembles_code
+from coreto.prompt.names.dialogue import CodeError, NameRequest, resembles_code
 from coreto.prompt.session import ChatSession
 from coreto.texts import SENTENCES, _
 from coreto.wire.name_codes import CODE, code_in, has_stray_code, new_code
@@ -28,28 +28,28 @@ ASK = ("ask", "pedir", "?")
 
 def answer_banner(session: ChatSession, line: str) -> str | Done:
     """Close the banner. Return the line to execute, without any code, or the result if the line was only an answer."""
-    names, typed = session.names, line.strip()
-    banner, awaited, is_offering, postponed = names.banner, names.awaited, names.is_offering, names.postponed
-    names.close()
-    if typed != names.warned:
-        names.warned = ""
-    if is_offering and comparable(typed) in ("", *YES, *NO):
-        done = Done(_stays_open()) if comparable(typed) in NO else protect(session)
-        session.typed.extend([postponed] if postponed else [])
-        return done
+    dialogue, answer = session.name_dialogue, line.strip()
+    banner, awaits_code_of, is_offering, postponed_command = dialogue.banner, dialogue.awaits_code_of, dialogue.is_offering, dialogue.postponed_command
+    dialogue.close()
+    if answer != dialogue.command_to_confirm:
+        dialogue.command_to_confirm = ""
+    if is_offering and comparable(answer) in ("", *YES, *NO):
+        result = Done(_unprotected_notice()) if comparable(answer) in NO else protect(session)
+        session.queued_commands.extend([postponed_command] if postponed_command else [])
+        return result
     if is_offering:
-        session.notices.add(_stays_open())
-    if banner and not typed:
-        return Done(_("You can choose another name with /login.") if awaited else _("The code is no longer shown."))
-    if awaited and comparable(typed) in ASK:
-        return _ask_teacher(session, awaited)
-    if awaited and not typed.startswith("/"):
-        if not code_in(typed):
-            names.ask_code(awaited)
+        session.notices.add(_unprotected_notice())
+    if banner and not answer:
+        return Done(_("You can choose another name with /login.") if awaits_code_of else _("The code is no longer shown."))
+    if awaits_code_of and comparable(answer) in ASK:
+        return _ask_teacher(session, awaits_code_of)
+    if awaits_code_of and not answer.startswith("/"):
+        if not code_in(answer):
+            dialogue.ask_code(awaits_code_of)
             raise CodeError(_(SENTENCES["name_code_form"]))
-        names.typed_code = code_in(typed)
-        return login_line(awaited)
-    return _take_code(session, typed) if resembles_code(typed) else line
+        dialogue.typed_code = code_in(answer)
+        return login_line(awaits_code_of)
+    return _take_code(session, answer) if resembles_code(answer) else line
 
 
 def login_line(user: str) -> str:
@@ -57,13 +57,13 @@ def login_line(user: str) -> str:
 
 
 def _take_code(session: ChatSession, line: str) -> str:
-    first, *others = line.split()
-    if first.startswith("/") and command_named(first[1:]) is BY_NAME["login"] and len(others) > 1:
+    first_word, *other_words = line.split()
+    if first_word.startswith("/") and command_named(first_word[1:]) is BY_NAME["login"] and len(other_words) > 1:
         if not code_in(line):
             raise CodeError(_(SENTENCES["name_code_form"]))
-        session.names.typed_code = code_in(line)
+        session.name_dialogue.typed_code = code_in(line)
         return CODE.sub("", line)
-    if has_stray_code(line, session.names.codes):
+    if has_stray_code(line, session.name_dialogue.codes):
         raise CodeError(
             _(
                 "This looks like the code of a name, so it was not sent: enter the name first, and the code when you "
@@ -74,31 +74,31 @@ def _take_code(session: ChatSession, line: str) -> str:
 
 
 def _ask_teacher(session: ChatSession, user: str) -> Done:
-    waiting = session.names.waiting  # a second code would contest the first
-    code = waiting.code if waiting and waiting.user == user else new_code()
-    request = session.chat.claim(user, code)
-    session.names.waiting = Waiting(request["user"], code, time.monotonic() + request["seconds"])
-    _keep(session, request["user"], code)  # the teacher may agree after this prompt was closed
+    earlier_request = session.name_dialogue.name_request  # a second code would contest the first
+    code = earlier_request.code if earlier_request and earlier_request.user == user else new_code()
+    reply = session.chat.claim(user, code)
+    session.name_dialogue.name_request = NameRequest(reply["user"], code, time.monotonic() + reply["seconds"])
+    _save_code(session, reply["user"], code)  # the teacher may agree after this prompt was closed
     return Done(
         _(
             "Show the teacher these digits: {digits}. You are logged in as {user} as soon as the teacher agrees.",
-            digits=request["digits"],
+            digits=reply["digits"],
             user=user,
         )
     )
 
 
-def _stays_open() -> str:
+def _unprotected_notice() -> str:
     return _("Your name is not protected: anybody can use it. To protect it later, type /protect.")
 
 
 def log_in(session: ChatSession, user: str) -> Mapping[str, Any]:
     """Log in with the typed or remembered code, if there is one. If the name needs another, ask for it."""
     chat, memory = session.chat, session.memory
-    typed, session.names.typed_code = session.names.typed_code, ""
-    if code := typed or chat.codes.of(user) or (memory.code_of(user) if memory else ""):
+    typed_code, session.name_dialogue.typed_code = session.name_dialogue.typed_code, ""
+    if code := typed_code or chat.codes.of(user) or (memory.code_of(user) if memory else ""):
         try:
-            _keep(session, user, chat.protect(user, code))  # the teacher may have freed the name
+            _save_code(session, user, chat.protect(user, code))  # the teacher may have freed the name
         except RefusedError as refusal:
             if refusal.code not in ("refused", "bad_request"):
                 raise
@@ -108,16 +108,16 @@ def log_in(session: ChatSession, user: str) -> Mapping[str, Any]:
     except RefusedError as refusal:
         if refusal.rule != "name_protected":
             raise
-        cluster = _cluster_id(session) if memory and not typed else ""
+        cluster = _cluster_id(session) if memory and not typed_code else ""
         if memory and cluster and (code := memory.code_of(user, cluster)):
-            session.names.typed_code = code
+            session.name_dialogue.typed_code = code
             return log_in(session, user)
-        session.names.ask_code(user)
+        session.name_dialogue.ask_code(user)
         raise
 
 
-def _keep(session: ChatSession, user: str, code: str) -> None:
-    session.names.codes.add(code)
+def _save_code(session: ChatSession, user: str, code: str) -> None:
+    session.name_dialogue.codes.add(code)
     if session.memory is not None:
         session.memory.keep_code(user, code, _cluster_id(session))
 
@@ -128,7 +128,7 @@ def _cluster_id(session: ChatSession) -> str:
     return ""
 
 
-def about_name(session: ChatSession, *, is_first: bool) -> str:
+def name_greeting(session: ChatSession, *, is_first: bool) -> str:
     """Return what the greeting says about the user's name. In a cluster that others reach, offer to protect it."""
     user = session.user
     if session.chat.codes.of(user):
@@ -140,9 +140,9 @@ def about_name(session: ChatSession, *, is_first: bool) -> str:
                 )
         return _("Your name is protected; on a shared machine, leave with /logout.")
     with suppress(ClientError):
-        protected = session.chat.protected_names()
-        if user in protected or (
-            session.names.is_with_person and (protected or _is_reachable(session)) and offer(session)
+        protected_names = session.chat.protected_names()
+        if user in protected_names or (
+            session.name_dialogue.is_with_person and (protected_names or _is_reachable(session)) and offer_protection(session)
         ):
             return ""
     if not is_first:
@@ -154,19 +154,19 @@ def _is_reachable(session: ChatSession) -> bool:
     return is_open(str(session.control.info()["broker"]) if session.control else session.chat.address)
 
 
-def offer(session: ChatSession, postponed: str = "") -> bool:
+def offer_protection(session: ChatSession, postponed: str = "") -> bool:
     """Ask a person once whether to protect their name; return whether the question is asked now."""
-    names, user = session.names, session.user
-    if not names.is_with_person or not user or user in names.offered:
+    dialogue, user = session.name_dialogue, session.user
+    if not dialogue.is_with_person or not user or user in dialogue.offered_users:
         return False
     try:
         if session.chat.is_protected(user):
             return False
     except ClientError:
         return False  # an invitation must not depend on a majority
-    names.offered.add(user)
-    names.is_offering, names.postponed = True, postponed
-    names.banner = _("Protect the name {user}, so that only you can use it? Enter for yes, n for no.", user=user)
+    dialogue.offered_users.add(user)
+    dialogue.is_offering, dialogue.postponed_command = True, postponed
+    dialogue.banner = _("Protect the name {user}, so that only you can use it? Enter for yes, n for no.", user=user)
     return True
 
 
@@ -180,12 +180,12 @@ def protect(session: ChatSession) -> Done:
         if refusal.rule != "name_protected" or session.control is None:
             raise
         return Done(_("{user} was protected in another window. For a new code, type /class code {user}.", user=user))
-    _keep(session, user, code)
-    if was_protected or not session.names.is_with_person:
-        shown = _warning(session, "/protect") or _show(session, user, code)
-        return _ask_to_confirm(session, user, code) if user in chat.admitted_names() else shown
+    _save_code(session, user, code)
+    if was_protected or not session.name_dialogue.is_with_person:
+        result = _projector_warning(session, "/protect") or _show_code(session, user, code)
+        return _ask_to_confirm(session, user, code) if user in chat.admitted_names() else result
     if session.control is None:  # the teacher's window may be on a projector
-        _show(session, user, code)
+        _show_code(session, user, code)
         return Done(
             _(
                 "The name {user} is protected. Note down its code: it gets the name back on any device. On a shared "
@@ -214,65 +214,65 @@ def _ask_to_confirm(session: ChatSession, user: str, code: str) -> Done:
 
 
 def renew_code(session: ChatSession, user: str) -> Done:
-    if warning := _warning(session, f'/class code "{user}"'):
+    if warning := _projector_warning(session, f'/class code "{user}"'):
         return warning
     code = session.chat.renew_code(user)
     if user == session.user:
         session.chat.codes.keep(user, code)
-        _keep(session, user, code)
-    return _show(session, user, code)
+        _save_code(session, user, code)
+    return _show_code(session, user, code)
 
 
 def forget_code(session: ChatSession, user: str) -> None:
     """Remove a code from this machine. Show it one last time, unless this window may be on a projector."""
     code = session.chat.codes.of(user)
     session.chat.codes.forget(user)
-    _keep(session, user, "")
-    if code and session.names.is_with_person and session.control is None:
-        session.names.banner = _(
+    _save_code(session, user, "")
+    if code and session.name_dialogue.is_with_person and session.control is None:
+        session.name_dialogue.banner = _(
             "Note down your code, which this machine has forgotten: {code} (Enter hides it)", code=code
         )
 
 
-def _warning(session: ChatSession, line: str) -> Done | None:
+def _projector_warning(session: ChatSession, line: str) -> Done | None:
     """In the teacher's window, ask before `line` shows a code."""
-    names = session.names
-    if session.control is None or not (names.is_with_person or session.interactive) or names.warned == line:
-        names.warned = ""
+    dialogue = session.name_dialogue
+    if session.control is None or not (dialogue.is_with_person or session.interactive) or dialogue.command_to_confirm == line:
+        dialogue.command_to_confirm = ""
         return None
-    session.question = names.warned = line
+    session.pending_command = dialogue.command_to_confirm = line
     return Done(_("Anybody who sees the code can use the name. Turn off the projector, then answer yes."))
 
 
-def _show(session: ChatSession, user: str, code: str) -> Done:
-    if not session.names.is_with_person:
+def _show_code(session: ChatSession, user: str, code: str) -> Done:
+    if not session.name_dialogue.is_with_person:
         return Done(_("The code of {user} is {code}", user=user, code=code))
-    session.names.banner = _("The code of {user} is {code} (Enter hides it)", user=user, code=code)
+    session.name_dialogue.banner = _("The code of {user} is {code} (Enter hides it)", user=user, code=code)
     return Done(_("On the other device, log in as {user}, and then type this code.", user=user))
 
 
 def send_with_warning(session: ChatSession, user: str, text: str) -> Mapping[str, Any]:
     """Send a direct message. If the name `user` may have changed hands, raise `RefusedError`, and let a yes send it."""
-    names, sender = session.names, session.require_user()
-    is_confirmed, names.unwarned = names.unwarned == (user, text), ("", "")
+    dialogue, sender = session.name_dialogue, session.require_user()
+    is_confirmed, dialogue.message_to_confirm = dialogue.message_to_confirm == (user, text), ("", "")
     try:
         return session.chat.message(sender, user, text, warn=not is_confirmed)
     except RefusedError as refusal:
         if refusal.rule not in RECEIVER_WARNINGS:
             raise
-        if refusal.rule == "receiver_changed" and not (names.is_with_person or session.interactive):
+        if refusal.rule == "receiver_changed" and not (dialogue.is_with_person or session.interactive):
             return session.chat.message(sender, user, text)  # a script cannot answer, and nothing else would end this
-        names.unwarned = user, text
-        session.question = f'/message "{user}" {text}' if '"' not in user else f"/message {user} {text}"
+        dialogue.message_to_confirm = user, text
+        session.pending_command = f'/message "{user}" {text}' if '"' not in user else f"/message {user} {text}"
         raise ChatError(" ".join([str(refusal), _("To send it anyway, answer yes.")])) from None
 
 
 def privacy_of(session: ChatSession, peer: str) -> str:
     """Say whether a direct message to `peer` is private. Say nothing to a script, or if nobody protects a name."""
     try:
-        protected = session.chat.protected_names() if session.names.is_with_person else ()
+        protected_names = session.chat.protected_names() if session.name_dialogue.is_with_person else ()
     except ClientError:
         return ""
-    if peer in protected:
+    if peer in protected_names:
         return _("Messages to {user} are private.", user=peer)
-    return _("Messages to {user} are not private, because that name is not protected.", user=peer) if protected else ""
+    return _("Messages to {user} are not private, because that name is not protected.", user=peer) if protected_names else ""

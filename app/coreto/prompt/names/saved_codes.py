@@ -31,29 +31,29 @@ class SavedCodes:
 
     def code_of(self, user: str, cluster: str = "") -> str:
         """Return the code that was stored for this address or, if `cluster` is given, for that cluster at another."""
-        files = self._elsewhere(user, cluster) if cluster else [self._folder / name for name in self._names(user)]
+        files = self._files_at_other_addresses(user, cluster) if cluster else [self._folder / name for name in self._file_names(user)]
         return next(filter(None, (code_in(_read(file)[0]) for file in files)), "")
 
     def keep(self, user: str, code: str, cluster: str = "") -> None:
         """Store a code in place of all others for this name in this cluster. An empty code deletes them."""
-        own, *others = (self._folder / name for name in self._names(user))
+        current_file, *older_files = (self._folder / name for name in self._file_names(user))
         with suppress(OSError):  # this prompt still has the code, and /protect shows it
             if code:
                 make_folder(self._folder)
-                write_whole(own, f"{code}\n{cluster}".encode())
-            for file in (*(() if code else (own,)), *others, *self._elsewhere(user, cluster)):
+                write_whole(current_file, f"{code}\n{cluster}".encode())
+            for file in (*(() if code else (current_file,)), *older_files, *self._files_at_other_addresses(user, cluster)):
                 file.unlink(missing_ok=True)
 
-    def _names(self, user: str) -> list[str]:
+    def _file_names(self, user: str) -> list[str]:
         """Return the name of the file to write, and then that of a file which an earlier version may have written."""
         keys = [f"{user}\n{socket.gethostname()}"]
         if is_on_own_disk(self._folder):
             keys.insert(0, f"{user}\n")
         return [f"{hashlib.sha256(key.encode()).hexdigest()[:32]}.code" for key in keys]
 
-    def _elsewhere(self, user: str, cluster: str) -> list[Path]:
+    def _files_at_other_addresses(self, user: str, cluster: str) -> list[Path]:
         with suppress(OSError):
-            files = self._folder.parent.glob(f"*/{self._names(user)[0]}") if cluster else ()
+            files = self._folder.parent.glob(f"*/{self._file_names(user)[0]}") if cluster else ()
             return [file for file in sorted(files) if file.parent != self._folder and _read(file)[1] == cluster]
         return []
 
@@ -69,11 +69,11 @@ def _read(path: Path) -> tuple[str, str]:
 def is_on_own_disk(folder: Path) -> bool:
     """Whether a folder, which need not exist yet, is known to be on a disk of this computer."""
     with suppress(OSError):
-        place = next(one for one in (folder.resolve(), *folder.resolve().parents) if one.exists())
+        existing_folder = next(ancestor for ancestor in (folder.resolve(), *folder.resolve().parents) if ancestor.exists())
         if sys.platform == "darwin":
-            return place.stat().st_dev == Path("/private/var").stat().st_dev
+            return existing_folder.stat().st_dev == Path("/private/var").stat().st_dev
         mounts = [line.split()[1:3] for line in _MOUNTS.read_text("utf-8", "replace").splitlines()]
-        kinds = {Path(point.replace("\\040", " ")): kind for point, kind in mounts}
-        kind = next((kinds[one] for one in (place, *place.parents) if one in kinds), "")
-        return kind != "" and not kind.startswith(_NETWORK_FILE_SYSTEMS)
+        file_systems = {Path(mount_point.replace("\\040", " ")): file_system for mount_point, file_system in mounts}
+        file_system = next((file_systems[ancestor] for ancestor in (existing_folder, *existing_folder.parents) if ancestor in file_systems), "")
+        return file_system != "" and not file_system.startswith(_NETWORK_FILE_SYSTEMS)
     return False  # Windows, where no network changes the host name

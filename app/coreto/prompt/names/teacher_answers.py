@@ -15,7 +15,7 @@ def list_requests(session: ChatSession) -> Done | Rows:
     if "requests" not in status:
         raise ChatError(_(SENTENCES["teacher_only"]))
     labels = {"user": _("user"), "digits": _("digits"), "machine": _("machine"), "contested": _("contested")}
-    rows = tuple(tuple(str(one[key]) if key == "digits" else one[key] for key in labels) for one in status["requests"])
+    rows = tuple(tuple(str(request[key]) if key == "digits" else request[key] for key in labels) for request in status["requests"])
     advice = _(
         "Compare the digits on the person's screen, and type /class confirm USER DIGITS. Or type /class admit for all "
         "that are not contested: they get no earlier private messages."
@@ -38,8 +38,8 @@ def admit(session: ChatSession) -> Done:
         if admitted
         else _("Nobody was admitted.")
     ]
-    if left := dict.fromkeys(one["user"] for one in session.chat.status().get("requests", ())):
+    if still_waiting := dict.fromkeys(request["user"] for request in session.chat.status().get("requests", ())):
         sentences.append(
-            _("Still waiting: {users}. To compare their digits, type /class requests.", users=", ".join(left))
+            _("Still waiting: {users}. To compare their digits, type /class requests.", users=", ".join(still_waiting))
         )
     return Done(" ".join(sentences))

@@ -24,14 +24,14 @@ class CapturedOutput(io.TextIOBase):
         super().__init__()
         self._on_line = on_line
         self._lock = threading.Lock()
-        self._rest = ""
-        self._skipped = 0
+        self._partial_line = ""
+        self._skipped_lines = 0
         self._lines: deque[str] = deque(maxlen=KEPT_MAX)
 
     def write(self, text: str) -> int:
         with self._lock:
-            *lines, self._rest = (self._rest + text).split("\n")
-            self._skipped += max(0, len(self._lines) + len(lines) - KEPT_MAX)
+            *lines, self._partial_line = (self._partial_line + text).split("\n")
+            self._skipped_lines += max(0, len(self._lines) + len(lines) - KEPT_MAX)
             self._lines.extend(lines)
         if lines:
             self._on_line()
@@ -44,7 +44,7 @@ class CapturedOutput(io.TextIOBase):
     def take(self) -> list[str]:
         """Return the complete lines printed since the last call."""
         with self._lock:
-            lines = [*([lines_skipped(self._skipped)] if self._skipped else []), *self._lines]
-            self._skipped = 0
+            lines = [*([lines_skipped(self._skipped_lines)] if self._skipped_lines else []), *self._lines]
+            self._skipped_lines = 0
             self._lines.clear()
             return lines

@@ -20,7 +20,7 @@ from coreto.store.files import OWNER_ONLY_FILE, make_folder
 from coreto.texts import _
 from coreto.texts.user_text import join_surrogates
 
-SUGGESTED_FROM = 500
+HISTORY_SEARCHED_MAX = 500
 """Number of earlier lines that are searched for a suggestion."""
 
 
@@ -30,7 +30,7 @@ class EarlierCommands(AutoSuggest):
     def get_suggestion(self, buffer: Buffer, document: Document) -> Suggestion | None:
         if not document.text.startswith("/"):
             return None
-        lines = reversed(buffer.history.get_strings()[-SUGGESTED_FROM:])
+        lines = reversed(buffer.history.get_strings()[-HISTORY_SEARCHED_MAX:])
         return next((Suggestion(line[len(document.text) :]) for line in lines if line.startswith(document.text)), None)
 
 
@@ -41,7 +41,7 @@ class NameCompleter(Completer):
         self._session = session
 
     def get_completions(self, document: Document, complete_event: CompleteEvent) -> Iterable[Completion]:
-        for suggestion in suggest(document.text_before_cursor, self._session.known, self._session.cluster.servers):
+        for suggestion in suggest(document.text_before_cursor, self._session.known_names, self._session.cluster.servers):
             yield Completion(suggestion.insert, -suggestion.replaces, display_meta=suggestion.note)
 
 
@@ -62,7 +62,7 @@ class _StoredHistory(FileHistory):
 
     def store_string(self, string: str) -> None:
         try:
-            _create(self._path)
+            _create_history_file(self._path)
             # A terminal's invalid UTF-8 arrives as lone surrogates, which older versions of the toolkit cannot write.
             super().store_string(join_surrogates(string).encode(errors="replace").decode())
         except OSError as error:
@@ -77,7 +77,7 @@ class _StoredHistory(FileHistory):
                 )
 
 
-def _create(path: Path) -> None:
+def _create_history_file(path: Path) -> None:
     make_folder(path.parent)
     path.touch(OWNER_ONLY_FILE)  # it holds private messages
 
@@ -87,7 +87,7 @@ def typed_history(path: Path | None, warn: Callable[[str], None]) -> History:
     if path is None:
         return InMemoryHistory()
     with suppress(OSError):  # the first typed line reports it
-        _create(path)
+        _create_history_file(path)
     return _StoredHistory(path, warn)
 
 

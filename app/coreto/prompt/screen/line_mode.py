@@ -27,8 +27,8 @@ from coreto.output.json_data import as_json, data_of, error_data, message_data
 from coreto.output.render import DateSeparator, paint, paint_burst, plain, render_error
 from coreto.output.results import Drawing, Facts, Leave, Result, Rows
 from coreto.output.tables import screen_reader_lines
-from coreto.prompt.chat.read_position_sync import SHARE_SECONDS
-from coreto.prompt.interpreter.execute import execute, unsent
+from coreto.prompt.chat.read_position_sync import SYNC_SECONDS
+from coreto.prompt.interpreter.execute import execute, unsent_warnings
 from coreto.prompt.interpreter.execution_lanes import WAITING_SECONDS, Lanes
 from coreto.prompt.session import ChatSession
 from coreto.texts.user_text import bare, encoding_of, script_lines
@@ -37,7 +37,7 @@ LIVE_SECONDS = 1.0
 """Seconds between two outputs on a plain terminal."""
 PIPED_SECONDS = 0.25
 """Seconds between two outputs while a pipe brings no input."""
-LOOK_SECONDS = 3.0
+REFRESH_SECONDS = 3.0
 """Seconds between two checks of the cluster."""
 SCRIPT_WAITING_SECONDS = 2.0
 """Seconds that a script waits for a reply before it continues. This is usually enough for an election."""
@@ -46,7 +46,7 @@ LINES_MAX = 1_000
 BURST_MESSAGES_MAX = 20
 """Maximum messages shown in one output."""
 
-_prepared: WeakSet[io.TextIOWrapper] = WeakSet()
+_prepared_streams: WeakSet[io.TextIOWrapper] = WeakSet()
 
 
 class LineMode:
@@ -68,13 +68,13 @@ class LineMode:
         self._stderr = stderr
         self._as_data = as_data
         self._is_spoken = is_spoken
-        patience = WAITING_SECONDS if is_spoken else SCRIPT_WAITING_SECONDS
-        self._lanes = Lanes(math.inf if as_data else patience)
+        max_wait = WAITING_SECONDS if is_spoken else SCRIPT_WAITING_SECONDS
+        self._lanes = Lanes(math.inf if as_data else max_wait)
         self._running: deque[Future[None]] = deque()
-        self.left: Leave | None = None
+        self.leave_result: Leave | None = None
         """How the user left, or None before that."""
         self._days = DateSeparator()
-        self._writing = threading.Lock()
+        self._output_lock = threading.Lock()
         self._output_error: OSError | None = None
         self._awaits_line = False
         self.status = 0
@@ -87,42 +87,42 @@ class LineMode:
         `live`: whether a user types the lines.
         """
         session = self._session
-        helpers = ThreadGroup()
+        background = ThreadGroup()
         session.is_watched = live
         try:
             if live:
-                helpers.repeat("prompt-news", LIVE_SECONDS, self._show_news)
-                helpers.repeat("prompt-refresh", LOOK_SECONDS, session.refresh)
-                helpers.repeat("prompt-places", SHARE_SECONDS, session.share)
+                background.repeat("prompt-news", LIVE_SECONDS, self._show_news)
+                background.repeat("prompt-refresh", REFRESH_SECONDS, session.refresh)
+                background.repeat("prompt-places", SYNC_SECONDS, session.sync_read_positions)
             else:
-                helpers.repeat("prompt-news", PIPED_SECONDS, self._show_between_lines)
-            for line in lines_to_execute(self._noticed(prepared(source)), live=live):
+                background.repeat("prompt-news", PIPED_SECONDS, self._show_between_lines)
+            for line in lines_to_execute(self._read_lines(prepare_input(source)), live=live):
                 self.submit(line)
-                self._follow()
-                if self.left is not None:
+                self._wait_for_next_line()
+                if self.leave_result is not None:
                     break
                 session.asks_name = live  # in a script only the first line can be a name
-            if live and self.left is None:
+            if live and self.leave_result is None:
                 self.submit("/quit")
             while self._running:
                 self._finish_oldest()
             self._show_received()
-            session.stop_sharing()
+            session.stop_syncing()
             if self._output_error is not None:
                 raise self._output_error
         finally:  # also after a request to stop, which must not wait for an answer
-            helpers.stopping.set()
+            background.stopping.set()
             session.chat.cancel_background()
             session.chat.give_up(for_good=True)
             self._lanes.close()
-            helpers.close(None)
+            background.close(None)
         return self.status
 
-    def _noticed(self, source: TextIO) -> Iterator[str]:
+    def _read_lines(self, source: TextIO) -> Iterator[str]:
         self._awaits_line = True
         for line in source:
             self.has_read, self._awaits_line = True, False
-            if self._session.names.banner and not bare(line):  # Enter is an answer
+            if self._session.name_dialogue.banner and not bare(line):  # Enter is an answer
                 self.submit("")
             yield line
             self._awaits_line = True
@@ -132,11 +132,11 @@ class LineMode:
         """Execute a line after all earlier lines."""
         self._running.append(self._lanes.submit(line, partial(self._execute, line)))
 
-    def _follow(self) -> None:
+    def _wait_for_next_line(self) -> None:
         """Wait until it is time to read the next line. If an earlier line failed with an unexpected error, raise that
         error."""
         stop_request.check()
-        self._lanes.give_way()
+        self._lanes.wait_for_pending()
         while self._running and (self._running[0].done() or len(self._running) > LINES_MAX):
             self._finish_oldest()
 
@@ -146,30 +146,30 @@ class LineMode:
         oldest.result()
 
     def _execute(self, line: str) -> None:
-        """Execute a line. Called in a separate thread (see the module `lanes`)."""
+        """Execute a line. Called in a separate thread (see the module `execution_lanes`)."""
         try:
             result = execute(self._session, line)
         except Exception as failure:  # of any kind: only this line fails
             error = explain(failure)
-            with self._writing:
-                write_failure(error, self._stdout, self._stderr, as_data=self._as_data, before=unsent(line, error))
+            with self._output_lock:
+                write_failure(error, self._stdout, self._stderr, as_data=self._as_data, before=unsent_warnings(line, error))
             self.status = self.status or error.status
         else:
             self._show(result)
             if isinstance(result, Leave):
-                self.left = result
+                self.leave_result = result
         self._session.progress = ""
         if self._session.is_watched:  # after the next command, a notice might no longer be true
             self._show_notices()
-        if banner := self._session.names.banner:
-            with self._writing:
+        if banner := self._session.name_dialogue.banner:
+            with self._output_lock:
                 write_lines(self._stderr, [visible(banner)])
         self._show_received()
-        while self._session.typed:
-            self.submit(self._session.typed.popleft())
+        while self._session.queued_commands:
+            self.submit(self._session.queued_commands.popleft())
 
     def _show(self, result: Result) -> None:
-        with self._writing:
+        with self._output_lock:
             if self._as_data:
                 lines = [as_json(data_of(result))]
             elif self._is_spoken and isinstance(result, Rows | Facts | Drawing):
@@ -178,15 +178,15 @@ class LineMode:
                 lines = plain(paint(result, date_separator=self._days))
             write_lines(self._stdout, lines)
 
-    def _show_received(self, most: int | None = None) -> None:
-        with self._writing:
+    def _show_received(self, limit: int | None = None) -> None:
+        with self._output_lock:
             messages = self._session.take_received()
-            if self._session.view.bell and any((said.mention or said.direct) and not said.is_own for said in messages):
+            if self._session.view.bell and any((spoken.mention or spoken.direct) and not spoken.is_own for spoken in messages):
                 self._stdout.write("\a")
             if self._as_data:
                 write_lines(self._stdout, [as_json({"message": message_data(spoken)}) for spoken in messages])
             else:
-                count = len(messages) if most is None else most
+                count = len(messages) if limit is None else limit
                 burst = paint_burst(messages, count, self._session.view, date_separator=self._days)
                 write_lines(self._stdout, plain(burst))
 
@@ -205,7 +205,7 @@ class LineMode:
         self._show_notices()
 
     def _show_notices(self) -> None:
-        with self._writing:
+        with self._output_lock:
             write_lines(self._stderr, map(visible, self._session.notices.take_news()))
 
 
@@ -230,11 +230,11 @@ def write_failure(
         write_lines(stderr, [*map(visible, before), *render_error(error, columns)])
 
 
-def prepared(source: TextIO) -> TextIO:
+def prepare_input(source: TextIO) -> TextIO:
     """Make a stream accept invalid bytes, and UTF-16 from Windows."""
-    if not isinstance(source, io.TextIOWrapper) or source in _prepared:
+    if not isinstance(source, io.TextIOWrapper) or source in _prepared_streams:
         return source  # a prompt before /up has read from it, and its encoding can no longer be changed
-    _prepared.add(source)
+    _prepared_streams.add(source)
     source.reconfigure(errors="surrogateescape")
     if not source.isatty() and isinstance(source.buffer, io.BufferedReader):
         encoding = encoding_of(source.buffer.peek(4))

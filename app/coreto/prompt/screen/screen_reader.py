@@ -12,7 +12,7 @@ from coreto.texts import _
 
 ANSWER_SECONDS = 1.0
 """Maximum wait for the system's answer."""
-_ASK = {
+_QUERY_COMMANDS = {
     "linux": ("gsettings", "get", "org.gnome.desktop.a11y.applications", "screen-reader-enabled"),
     "darwin": ("defaults", "read", "com.apple.universalaccess", "voiceOverOnOffKey"),
 }
@@ -21,14 +21,14 @@ _GET_SCREEN_READER = 0x46
 """SPI_GETSCREENREADER of the Windows API."""
 
 
-def prefers_plain(file: Path | None, history: Path | None, stdin: TextIO, stderr: TextIO) -> bool:
-    """Return whether the user prefers line mode. If a screen reader is on and there is no `history` yet, ask the user.
+def prefers_plain(plain_file: Path | None, history_file: Path | None, stdin: TextIO, stderr: TextIO) -> bool:
+    """Return whether the user prefers line mode. If a screen reader is on and there is no `history_file` yet, ask the user.
 
-    The file `file` exists if the user has chosen line mode.
+    The file `plain_file` exists if the user has chosen line mode.
     """
-    if file is None or file.exists():
-        return file is not None
-    if (history and history.exists()) or not is_screen_reader_on():
+    if plain_file is None or plain_file.exists():
+        return plain_file is not None
+    if (history_file and history_file.exists()) or not is_screen_reader_on():
         return False
     write_lines(
         stderr, [_("A screen reader is on. Should Coreto print plain lines, and turn tables into sentences? (y/n)")]
@@ -36,8 +36,8 @@ def prefers_plain(file: Path | None, history: Path | None, stdin: TextIO, stderr
     if not stdin.readline().strip().lower().startswith(("y", "s")):  # yes, sim
         return False
     with suppress(OSError):  # the question is asked again next time
-        file.parent.mkdir(parents=True, exist_ok=True)
-        file.touch()
+        plain_file.parent.mkdir(parents=True, exist_ok=True)
+        plain_file.touch()
     return True
 
 
@@ -46,16 +46,16 @@ def is_screen_reader_on() -> bool:
     if sys.platform == "win32":
         import ctypes
 
-        found = ctypes.c_int(0)
-        ctypes.windll.user32.SystemParametersInfoW(_GET_SCREEN_READER, 0, ctypes.byref(found), 0)
-        return bool(found.value)
+        is_on = ctypes.c_int(0)
+        ctypes.windll.user32.SystemParametersInfoW(_GET_SCREEN_READER, 0, ctypes.byref(is_on), 0)
+        return bool(is_on.value)
     import subprocess
 
-    command = _ASK.get(sys.platform)
+    command = _QUERY_COMMANDS.get(sys.platform)
     if command is None:
         return False
     try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=ANSWER_SECONDS, check=False)
+        result = subprocess.run(command, capture_output=True, text=True, timeout=ANSWER_SECONDS, check=False)
     except (OSError, subprocess.SubprocessError):
         return False
-    return done.stdout.strip() in ("true", "1")
+    return result.stdout.strip() in ("true", "1")

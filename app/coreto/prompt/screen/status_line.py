@@ -5,12 +5,12 @@ from __future__ import annotations
 from coreto.output.control_characters import visible, width
 from coreto.output.dates import write_offset
 from coreto.prompt.chat.unread_counts import Unread
-from coreto.prompt.cluster.state import STANDINGS, ClusterView
+from coreto.prompt.cluster.state import STANDING_LABELS, ClusterView
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
 
 SEPARATOR = " · "
-PLACES_MAX = 3
+CONVERSATIONS_MAX = 3
 """Maximum conversations with unread messages that are named."""
 
 
@@ -20,31 +20,31 @@ def status_line(session: ChatSession, columns: int = 0, waiting: int = 0) -> str
     `columns`: the available width, or 0 for no limit. If the line is too long, details of the cluster are left out.
     `waiting`: the number of commands without a reply.
     """
-    before = [
+    leading_parts = [
         "" if session.user else _("not logged in"),
-        session.place or _("no channel"),
+        session.open_conversation or _("no channel"),
         _("class closed") if session.cluster.is_closed else "",
         session.progress or (_("waiting for the servers ({count})", count=waiting) if waiting else ""),
     ]
-    cluster = _cluster(session)
-    unread = _unread(session.places.unread(), session.place)
+    cluster_parts = _cluster_parts(session)
+    unread = _unread_summary(session.unread_counts.unread(), session.open_conversation)
     while True:
-        line = visible(SEPARATOR.join(filter(None, [*before, *cluster, unread])))
-        if not columns or width(line) <= columns or len(cluster) < 2:
+        line = visible(SEPARATOR.join(filter(None, [*leading_parts, *cluster_parts, unread])))
+        if not columns or width(line) <= columns or len(cluster_parts) < 2:
             return line
-        cluster.pop()
+        cluster_parts.pop()
 
 
-def _cluster(session: ChatSession) -> list[str]:
+def _cluster_parts(session: ChatSession) -> list[str]:
     cluster = session.cluster
     if cluster.trouble:
         # They belong together even if there is little room: restarting a server may be the remedy.
-        return [SEPARATOR.join([cluster.trouble, *([_alive(cluster)] if cluster.ailing else [])])]
+        return [SEPARATOR.join([cluster.trouble, *([_alive_summary(cluster)] if cluster.unhealthy_voters else [])])]
     if cluster.epoch is None and not cluster.coordinator:
         return []
     parts = [_("coordinator {coordinator}", coordinator=cluster.coordinator or _("none"))]
     if cluster.voters:
-        parts.append(_alive(cluster))
+        parts.append(_alive_summary(cluster))
     if cluster.epoch is not None:
         parts.append(_("epoch {epoch}", epoch=cluster.epoch))
     if session.last_sent is not None and session.last_sent.clock:
@@ -54,17 +54,17 @@ def _cluster(session: ChatSession) -> list[str]:
     return [*cluster.warnings, *parts]
 
 
-def _alive(cluster: ClusterView) -> str:
+def _alive_summary(cluster: ClusterView) -> str:
     """Return how many servers are alive and what happened to the others, for example `2/3 alive (s3 killed)`."""
-    ailing = ", ".join(f"{name} {_(STANDINGS[standing])}" for name, standing in cluster.ailing.items())
-    count = _("{alive}/{total} alive", alive=cluster.alive, total=cluster.total)
-    return f"{count} ({ailing})" if ailing else count
+    details = ", ".join(f"{name} {_(STANDING_LABELS[standing])}" for name, standing in cluster.unhealthy_voters.items())
+    summary = _("{alive}/{total} alive", alive=cluster.alive, total=cluster.total)
+    return f"{summary} ({details})" if details else summary
 
 
-def _unread(waiting: list[Unread], here: str) -> str:
-    elsewhere = [item for item in waiting if item.place != here]
-    if not elsewhere:
+def _unread_summary(all_unread: list[Unread], open_conversation: str) -> str:
+    unread_elsewhere = [unread for unread in all_unread if unread.place != open_conversation]
+    if not unread_elsewhere:
         return ""
-    named = [f"{item.place} {item.count}{'!' if item.mentions else ''}" for item in elsewhere[:PLACES_MAX]]
-    others = sum(item.count for item in elsewhere[PLACES_MAX:])
-    return _("unread: {places}", places=", ".join([*named, *([f"+{others}"] if others else [])]))
+    labels = [f"{unread.place} {unread.count}{'!' if unread.mentions else ''}" for unread in unread_elsewhere[:CONVERSATIONS_MAX]]
+    remaining_count = sum(unread.count for unread in unread_elsewhere[CONVERSATIONS_MAX:])
+    return _("unread: {places}", places=", ".join([*labels, *([f"+{remaining_count}"] if remaining_count else [])]))

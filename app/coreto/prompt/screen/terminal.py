@@ -1,7 +1,7 @@
 """The prompt in a terminal: messages appear above the input line, and nothing blocks typing.
 
 Theory of operation. The event loop of prompt-toolkit only handles the terminal. Commands are executed in separate
-threads (see the module `lanes`). Another thread checks the cluster regularly, and one more synchronizes the read
+threads (see the module `execution_lanes`). Another thread checks the cluster regularly, and one more synchronizes the read
 positions with other prompts.
 
 When there is something new, but at most ten times a second, the input line is removed, the new messages are written,
@@ -40,9 +40,9 @@ from coreto.output.render import DateSeparator, paint, paint_burst, paint_error,
 from coreto.output.results import Leave, Result, Sent
 from coreto.output.styles import STYLES
 from coreto.output.tables import wrap_text
-from coreto.prompt.chat.read_position_sync import SHARE_SECONDS
+from coreto.prompt.chat.read_position_sync import SYNC_SECONDS
 from coreto.prompt.interpreter.completion import is_offered
-from coreto.prompt.interpreter.execute import execute, unsent
+from coreto.prompt.interpreter.execute import execute, unsent_warnings
 from coreto.prompt.interpreter.execution_lanes import Lanes
 from coreto.prompt.interpreter.parse import is_command, separate
 from coreto.prompt.names.dialogue import without_codes
@@ -77,7 +77,7 @@ REFRESH_SECONDS = 2.0
 NAMES_EVERY = 15
 """Number of checks between two requests for the names of users and channels."""
 
-HELPERS = ("look", "places")
+BACKGROUND_THREADS = ("look", "places")
 """Names of the threads that do not execute commands."""
 
 
@@ -99,15 +99,15 @@ class TerminalPrompt:
         self._history_file = history_file
         self._color_depth = ColorDepth.DEPTH_1_BIT if no_color else None
         self._style = Style.from_dict(STYLES)
-        self._printed = CapturedOutput(self._wake)
+        self._captured = CapturedOutput(self._wake)
         self._loop: asyncio.AbstractEventLoop
-        self._news: asyncio.Event | None = None
+        self._needs_paint: asyncio.Event | None = None
         """Set if there may be something to paint; None while the event loop does not run."""
         self._days = DateSeparator()
-        self.left: Leave | None = None
+        self.leave_result: Leave | None = None
         """How the user left the prompt; None if the prompt is still running."""
         self._lanes = Lanes()
-        self._drawn = FormattedText()
+        self._drawn_prompt = FormattedText()
         """The status line and the question, as they are on the screen."""
 
     def run(self, first_lines: list[str], first_commands: list[str]) -> int:
@@ -115,53 +115,53 @@ class TerminalPrompt:
 
         `first_lines` are shown first, then `first_commands` are executed.
         """
-        session = create_app_session(input=self._input, output=self._output)
+        app_session = create_app_session(input=self._input, output=self._output)
         # Without raw mode, the terminal would echo what the user types between two prompts.
-        printed = self._printed
+        captured = self._captured
         try:
-            with session, redirect_stdout(printed), redirect_stderr(printed), self._input.raw_mode():
-                asyncio.run(self._live_until_stopped(first_lines, first_commands))
+            with app_session, redirect_stdout(captured), redirect_stderr(captured), self._input.raw_mode():
+                asyncio.run(self._run_until_stopped(first_lines, first_commands))
         finally:
-            sys.stderr.writelines(f"{line}\n" for line in printed.take())
+            sys.stderr.writelines(f"{line}\n" for line in captured.take())
         stop_request.check()
         return 0
 
-    async def _live_until_stopped(self, first_lines: list[str], first_commands: list[str]) -> None:
+    async def _run_until_stopped(self, first_lines: list[str], first_commands: list[str]) -> None:
         self._loop = asyncio.get_running_loop()
         self._loop.set_exception_handler(_report_error)
-        live = asyncio.create_task(self._live(first_lines, first_commands))
+        main_task = asyncio.create_task(self._run_tasks(first_lines, first_commands))
 
         def cancel_once() -> None:
-            if not live.cancelling():
-                live.cancel()
+            if not main_task.cancelling():
+                main_task.cancel()
 
         with stop_request.calling(lambda: self._loop.call_soon_threadsafe(cancel_once)):
-            await asyncio.wait([live])
-        if not live.cancelled():
-            live.result()
+            await asyncio.wait([main_task])
+        if not main_task.cancelled():
+            main_task.result()
 
-    async def _live(self, first_lines: list[str], first_commands: list[str]) -> None:
-        self._news = asyncio.Event()
+    async def _run_tasks(self, first_lines: list[str], first_commands: list[str]) -> None:
+        self._needs_paint = asyncio.Event()
         self._session.chat.call_on_arrival(self._wake)
         self._prompt = self._make_prompt()
-        self._say("", *first_lines)
+        self._write_sentences("", *first_lines)
         with ExitStack() as stack:
-            threads = {name: stack.enter_context(ThreadPoolExecutor(1, f"prompt-{name}")) for name in HELPERS}
+            threads = {name: stack.enter_context(ThreadPoolExecutor(1, f"prompt-{name}")) for name in BACKGROUND_THREADS}
             try:
                 async with asyncio.TaskGroup() as self._tasks:
-                    self._lines: set[asyncio.Task[None]] = set()
+                    self._line_tasks: set[asyncio.Task[None]] = set()
                     for command in first_commands:
                         self._submit(command, is_shown=False)
-                    helpers = [self._paint_all(), self._look_around(threads["look"]), self._share(threads["places"])]
-                    running = [self._tasks.create_task(helper) for helper in helpers]
-                    await self._read_all()
-                    while self._lines:
-                        await asyncio.wait(self._lines)
-                    await asyncio.to_thread(self._session.stop_sharing)
-                    for helper in running:
-                        helper.cancel()
+                    coroutines = [self._paint_loop(), self._refresh_loop(threads["look"]), self._sync_loop(threads["places"])]
+                    background_tasks = [self._tasks.create_task(job) for job in coroutines]
+                    await self._read_loop()
+                    while self._line_tasks:
+                        await asyncio.wait(self._line_tasks)
+                    await asyncio.to_thread(self._session.stop_syncing)
+                    for job in background_tasks:
+                        job.cancel()
             finally:  # also if the program is stopped, which must not wait for a reply
-                if self.left is None or self.left.follow != "plain":
+                if self.leave_result is None or self.leave_result.follow != "plain":
                     self._session.chat.cancel_background()
                     self._session.chat.give_up(for_good=True)
                 self._lanes.close()
@@ -169,43 +169,43 @@ class TerminalPrompt:
 
     # Reading.
 
-    async def _read_all(self) -> None:
-        while self.left is None:
+    async def _read_loop(self) -> None:
+        while self.leave_result is None:
             if stop_request.is_requested():  # prompt-toolkit swallows a cancellation while it finishes a line
                 raise asyncio.CancelledError
             try:
                 # Signals are handled outside the prompt; Ctrl-C arrives here as a key.
                 line = await self._prompt.prompt_async(handle_sigint=False, set_exception_handler=False)
             except EOFError:
-                if self.left is None and not self._lanes.is_busy("leave"):
+                if self.leave_result is None and not self._lanes.is_busy("leave"):
                     self._submit("/quit", is_shown=False)
                     continue
                 if self._lanes.is_busy("chat"):  # Ctrl-D again: the user does not want to wait
                     self._cancel_commands()
                 return
             for part in separate(line):
-                if bare(part) or (self._session.names.banner):
+                if bare(part) or (self._session.name_dialogue.banner):
                     self._submit(part)
 
     def _submit(self, line: str, *, is_shown: bool = True) -> None:
-        async def end() -> None:
-            await asyncio.wrap_future(executed)
+        async def wait_for_execution() -> None:
+            await asyncio.wrap_future(execution)
 
-        executed = self._lanes.submit(line, partial(self._execute, line, is_shown=is_shown))
-        task = self._tasks.create_task(end())
-        self._lines.add(task)
-        task.add_done_callback(self._lines.discard)
+        execution = self._lanes.submit(line, partial(self._execute, line, is_shown=is_shown))
+        task = self._tasks.create_task(wait_for_execution())
+        self._line_tasks.add(task)
+        task.add_done_callback(self._line_tasks.discard)
         self._wake()
 
     def _cancel_commands(self) -> None:
         """Handle Ctrl-C on an empty line: cancel the current command and the commands that wait for it."""
         if not self._lanes.is_busy("chat") and not self._lanes.is_busy("cluster"):
-            self._say("note", _("Press Ctrl-D or type /quit to leave."))
+            self._write_sentences("note", _("Press Ctrl-D or type /quit to leave."))
             return
-        forgotten = self._lanes.cancel("chat", "cluster")
+        cancelled_count = self._lanes.cancel("chat", "cluster")
         self._session.chat.give_up()  # they may wait for a client that another lane is using
-        if forgotten:
-            self._say("warning", _("Commands not carried out: {count}.", count=forgotten))
+        if cancelled_count:
+            self._write_sentences("warning", _("Commands not carried out: {count}.", count=cancelled_count))
 
     # Executing.
 
@@ -223,46 +223,46 @@ class TerminalPrompt:
     def _echo(self, line: str) -> None:
         """Keep a command visible above the input."""
         if is_command(line):
-            self._say("typed", f"{visible(self._session.user)}> {without_codes(line).strip(HIDDEN)}")
+            self._write_sentences("typed", f"{visible(self._session.user)}> {without_codes(line).strip(HIDDEN)}")
 
     def _show(self, line: str, outcome: Result | Exception) -> None:
         self._session.progress = ""
-        while self._session.typed:
-            self._submit(self._session.typed.popleft())
+        while self._session.queued_commands:
+            self._submit(self._session.queued_commands.popleft())
         self._paint()  # earlier messages must appear above the result
         if isinstance(outcome, Exception):
-            self._say("error", *unsent(line, outcome))
+            self._write_sentences("error", *unsent_warnings(line, outcome))
             self._write(paint_error(outcome, self._columns()))
             return
-        self._write(self._painted(outcome))
+        self._write(self._lines_of(outcome))
         if isinstance(outcome, Leave):
-            self.left = outcome
+            self.leave_result = outcome
             if self._prompt.app.is_running:
                 self._prompt.app.exit(exception=EOFError)
 
-    def _painted(self, outcome: Result) -> list[Line]:
-        view, place, columns = self._session.view, self._session.place, self._columns()
+    def _lines_of(self, outcome: Result) -> list[Line]:
+        view, conversation, columns = self._session.view, self._session.open_conversation, self._columns()
         if isinstance(outcome, Sent) and outcome.message.direct and not outcome.arrives_by_subscription:
-            return paint_message(outcome.message, view, place, columns)  # it does not arrive through the subscription
-        return paint(outcome, view, place, columns, self._days)
+            return paint_message(outcome.message, view, conversation, columns)  # it does not arrive through the subscription
+        return paint(outcome, view, conversation, columns, self._days)
 
     # Received messages.
 
     def _wake(self) -> None:
         """Paint soon. May be called from any thread."""
-        if self._news is not None and not self._news.is_set():
+        if self._needs_paint is not None and not self._needs_paint.is_set():
             with suppress(RuntimeError):  # the event loop has ended
-                self._loop.call_soon_threadsafe(self._news.set)
+                self._loop.call_soon_threadsafe(self._needs_paint.set)
 
-    async def _paint_all(self) -> None:
-        assert self._news is not None
+    async def _paint_loop(self) -> None:
+        assert self._needs_paint is not None
         waiting, attentive_until = 0, self._loop.time() + ATTENTIVE_SECONDS
         while True:
             if self._loop.time() >= attentive_until:
-                await self._news.wait()
+                await self._needs_paint.wait()
             await asyncio.sleep(REPAINT_SECONDS)
-            is_busy = self._news.is_set() or bool(self._lines)
-            self._news.clear()
+            is_busy = self._needs_paint.is_set() or bool(self._line_tasks)
+            self._needs_paint.clear()
             if self._paint() or is_busy:
                 attentive_until = self._loop.time() + ATTENTIVE_SECONDS
             if waiting != (waiting := self._lanes.waiting()):  # the status line shows it
@@ -274,40 +274,40 @@ class TerminalPrompt:
         received = session.take_received(ARRIVALS_MAX)
         if session.view.bell and any((spoken.mention or spoken.direct) and not spoken.is_own for spoken in received):
             self._output.bell()
-        news, printed_lines = session.notices.take_news(), self._printed.take()
-        if not (received or news or printed_lines):
+        notices, printed_lines = session.notices.take_news(), self._captured.take()
+        if not (received or notices or printed_lines):
             return self._session.arrivals.has_backlog
         columns = self._columns()
-        self._write(paint_burst(received, BURST_MESSAGES_MAX, session.view, session.place, columns, self._days))
-        self._say("warning", *news)
-        printed = [part for line in printed_lines for part in fold_line(_coloured(line), columns, INDENT)]
+        self._write(paint_burst(received, BURST_MESSAGES_MAX, session.view, session.open_conversation, columns, self._days))
+        self._write_sentences("warning", *notices)
+        printed = [part for line in printed_lines for part in fold_line(_parse_ansi(line), columns, INDENT)]
         self._write_fragments([fragment for line in printed for fragment in (*line, ("", "\n"))])
         return True
 
-    async def _look_around(self, eye: ThreadPoolExecutor) -> None:
+    async def _refresh_loop(self, executor: ThreadPoolExecutor) -> None:
         loop = asyncio.get_running_loop()
-        looks = 0
+        check_count = 0
         while True:
-            await loop.run_in_executor(eye, self._session.refresh)
-            if looks % NAMES_EVERY == 0:
-                await loop.run_in_executor(eye, self._session.refresh_names)
-            looks += 1
+            await loop.run_in_executor(executor, self._session.refresh)
+            if check_count % NAMES_EVERY == 0:
+                await loop.run_in_executor(executor, self._session.refresh_names)
+            check_count += 1
             if self._paint():  # the notices of this check, and those of other threads
                 self._wake()
             if login := self._session.take_postponed_login():
                 self._submit(login, is_shown=False)
-            if self._drawn != self._status():  # drawing costs more than anything else that an idle prompt does
+            if self._drawn_prompt != self._current_prompt():  # drawing costs more than anything else that an idle prompt does
                 self._prompt.app.invalidate()
             await asyncio.sleep(REFRESH_SECONDS)
 
-    async def _share(self, aside: ThreadPoolExecutor) -> None:
+    async def _sync_loop(self, executor: ThreadPoolExecutor) -> None:
         while True:
-            await asyncio.sleep(SHARE_SECONDS)
-            await asyncio.get_running_loop().run_in_executor(aside, self._session.share)
+            await asyncio.sleep(SYNC_SECONDS)
+            await asyncio.get_running_loop().run_in_executor(executor, self._session.sync_read_positions)
 
     # Painting.
 
-    def _say(self, style: str, *sentences: str) -> None:
+    def _write_sentences(self, style: str, *sentences: str) -> None:
         columns = self._columns()
         self._write([line for sentence in sentences for line in paint_sentence(style, sentence, columns)])
 
@@ -331,40 +331,40 @@ class TerminalPrompt:
             app.invalidate()
 
     def _make_prompt(self) -> PromptSession[str]:
-        session: PromptSession[str] = PromptSession(
-            self._message,
+        prompt: PromptSession[str] = PromptSession(
+            self._prompt_text,
             completer=NameCompleter(self._session),
             auto_suggest=EarlierCommands(),
-            complete_while_typing=Condition(lambda: is_offered(session.default_buffer.document.text_before_cursor)),
+            complete_while_typing=Condition(lambda: is_offered(prompt.default_buffer.document.text_before_cursor)),
             history=WithoutSecrets(
-                typed_history(self._history_file, self._session.notices.add), self._session.names.hides
+                typed_history(self._history_file, self._session.notices.add), self._session.name_dialogue.hides
             ),
-            is_password=Condition(lambda: self._session.names.hides(session.default_buffer.text)),
+            is_password=Condition(lambda: self._session.name_dialogue.hides(prompt.default_buffer.text)),
             key_bindings=key_bindings(self._cancel_commands),
             color_depth=self._color_depth,
             style=self._style,
             erase_when_done=True,
         )
         if folds_when_narrowed(os.environ):
-            _find_folded_rows(session.app)
-        return session
+            _find_folded_rows(prompt.app)
+        return prompt
 
-    def _message(self) -> FormattedText:
-        self._drawn = self._status()
-        return self._drawn
+    def _prompt_text(self) -> FormattedText:
+        self._drawn_prompt = self._current_prompt()
+        return self._drawn_prompt
 
-    def _status(self) -> FormattedText:
+    def _current_prompt(self) -> FormattedText:
         cluster = self._session.cluster
-        style = "class:status.trouble" if cluster.trouble or cluster.warnings or cluster.ailing else "class:status"
+        style = "class:status.trouble" if cluster.trouble or cluster.warnings or cluster.unhealthy_voters else "class:status"
         columns = self._columns()
         text = status_line(self._session, columns - 1, waiting=self._lanes.waiting())
-        bars = _bars(text, columns)
-        banner = self._session.names.banner
-        asked = [("class:warning", f"{line}\n") for line in wrap_text(visible(banner), columns)] if banner else []
-        return FormattedText([*((style, f"{bar}\n") for bar in bars), *asked, ("class:question", self._question())])
+        status_rows = _status_rows(text, columns)
+        banner = self._session.name_dialogue.banner
+        banner_lines = [("class:warning", f"{line}\n") for line in wrap_text(visible(banner), columns)] if banner else []
+        return FormattedText([*((style, f"{row}\n") for row in status_rows), *banner_lines, ("class:question", self._input_label())])
 
-    def _question(self) -> str:
-        if self._session.names.awaited:
+    def _input_label(self) -> str:
+        if self._session.name_dialogue.awaits_code_of:
             return _("Code?") + " "
         if self._session.asks_name and not self._session.user and not self._lanes.is_busy("chat"):
             return _("Your name?") + " "
@@ -376,7 +376,7 @@ class TerminalPrompt:
 
 
 @lru_cache(maxsize=1)  # prompt-toolkit asks several times for each drawing
-def _bars(text: str, columns: int) -> tuple[str, ...]:
+def _status_rows(text: str, columns: int) -> tuple[str, ...]:
     return tuple(f" {line}".ljust(columns) for line in wrap_text(text, columns - 1))
 
 
@@ -393,24 +393,24 @@ def _find_folded_rows(app: Application[str]) -> None:
     renderer = app.renderer
     erase = renderer.erase
 
-    def count(_app: object = None) -> None:
-        drawn, cursor, columns = renderer.last_rendered_screen, renderer._cursor_pos, app.output.get_size().columns
-        if drawn is not None and columns > 0:
-            widths = [max(drawn.data_buffer[row], default=0) for row in range(cursor.y)]
-            more = sum(width // columns for width in [*widths, cursor.x])
-            renderer._cursor_pos = Point(cursor.x, cursor.y + more)
+    def correct_cursor_row(_app: object = None) -> None:
+        screen, cursor, columns = renderer.last_rendered_screen, renderer._cursor_pos, app.output.get_size().columns
+        if screen is not None and columns > 0:
+            widths = [max(screen.data_buffer[row], default=0) for row in range(cursor.y)]
+            extra_rows = sum(width // columns for width in [*widths, cursor.x])
+            renderer._cursor_pos = Point(cursor.x, cursor.y + extra_rows)
 
     def erase_all(leave_alternate_screen: bool = True) -> None:
-        count()
+        correct_cursor_row()
         erase(leave_alternate_screen)
 
-    app.before_render += count
+    app.before_render += correct_cursor_row
     renderer.erase = erase_all  # type: ignore[method-assign]
 
 
-def _coloured(line: str) -> Line:
+def _parse_ansi(line: str) -> Line:
     characters = [(style, text) for style, text, *_mouse in to_formatted_text(ANSI(line))]
-    return [(style, "".join(text for _style, text in same)) for style, same in groupby(characters, itemgetter(0))]
+    return [(style, "".join(text for _style, text in run)) for style, run in groupby(characters, itemgetter(0))]
 
 
 def _report_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:

@@ -21,7 +21,7 @@ from coreto.journal.events import CoordinatorNamed, Found, Sent
 from coreto.journal.tapped_sentences import ROLE_NAMES
 from coreto.output.results import Column, Done, Leave, Result, Rows
 from coreto.prompt.errors import ChatError, UsageError
-from coreto.prompt.interpreter.command_definition import Argument, Command, Handler
+from coreto.prompt.interpreter.command_definition import Argument, PromptCommand, Handler
 from coreto.prompt.interpreter.name_suggestions import nearest
 from coreto.prompt.interpreter.parse import arguments_in
 from coreto.texts import N_, _
@@ -33,7 +33,7 @@ from coreto.tools.compose.run import Run
 from coreto.views.event_descriptions import describe_event
 from coreto.wire.names import comparable
 
-ROWS, ROWS_MAX = 20, 200
+ROWS_DEFAULT, ROWS_MAX = 20, 200
 """Lines or messages that a command shows without a number, and at most."""
 MESSAGES_KEPT, NEWS_MAX = 5_000, 100
 SLICE_SECONDS = 0.25
@@ -48,7 +48,7 @@ COORDINATOR = ("coordinator", "coordenador")
 """These words stand for the container that was last announced, unless one has that name."""
 
 
-class Project:
+class TappedProject:
     """What the prompt and the page know of a running project. May be used from any thread."""
 
     def __init__(self, run: Run, summary: Callable[[], Summary]) -> None:
@@ -61,15 +61,15 @@ class Project:
         """Opens the page in the browser, and returns its address."""
         self._messages: deque[Sent] = deque(maxlen=MESSAGES_KEPT)
         self._news: deque[Event] = deque(maxlen=NEWS_MAX)
-        self._reported: set[str] = set()
+        self._reported_findings: set[str] = set()
         self._coordinator = ""
 
     def record(self, event: Event) -> None:
         """Take note of an event; called under the run's lock."""
         if isinstance(event, Sent) and not event.forwarded:
             self._messages.append(event)
-        elif isinstance(event, Found) and event.key not in self._reported:
-            self._reported.add(event.key)
+        elif isinstance(event, Found) and event.key not in self._reported_findings:
+            self._reported_findings.add(event.key)
             self._news.append(event)
         elif isinstance(event, CoordinatorNamed) and event.coordinator != self._coordinator:
             self._coordinator = event.coordinator
@@ -77,7 +77,7 @@ class Project:
 
     def take_news(self) -> list[str]:
         """Return a sentence for each new finding and each change of coordinator."""
-        return [describe_event(self._news.popleft()) for _waiting in range(len(self._news))]
+        return [describe_event(self._news.popleft()) for _number in range(len(self._news))]
 
     def summary(self) -> Summary:
         with self.run.lock:
@@ -85,16 +85,16 @@ class Project:
 
     def execute(self, line: str, *, only_faults: bool = False) -> Result:
         """Execute a line, with or without its slash; raise `ExplainedError` if it fails."""
-        typed, *rest = bare(line).removeprefix("/").split(maxsplit=1) or [""]
-        command = BY_NAME.get(comparable(typed))
-        if command is None and comparable(typed) in {name for fault in BY_CODE.values() for name in _names(fault)}:
-            raise UsageError(_("/{name} does not work on containers: type /help for what does.", name=typed))
+        command_name, *rest = bare(line).removeprefix("/").split(maxsplit=1) or [""]
+        command = BY_NAME.get(comparable(command_name))
+        if command is None and comparable(command_name) in {name for fault in BY_CODE.values() for name in _command_names(fault)}:
+            raise UsageError(_("/{name} does not work on containers: type /help for what does.", name=command_name))
         if command is None:
-            near = nearest(typed, BY_NAME)
-            error = _("There is no command /{name} here: type /help for the list.", name=typed)
-            raise UsageError(_("{error} Did you mean {near}?", error=error, near=f"/{near}") if near else error)
+            similar_name = nearest(command_name, BY_NAME)
+            error = _("There is no command /{name} here: type /help for the list.", name=command_name)
+            raise UsageError(_("{error} Did you mean {near}?", error=error, near=f"/{similar_name}") if similar_name else error)
         if only_faults and command not in FAULT_COMMANDS:
-            raise ChatError(_("You cannot use /{name} on this page.", name=typed))
+            raise ChatError(_("You cannot use /{name} on this page.", name=command_name))
         try:
             return command.handler(self, **arguments_in(command, "".join(rest)))
         except UnreadableError as error:
@@ -122,51 +122,51 @@ class Project:
         return Rows(title, tuple(Column(*column) for column in labels.items()), tuple(rows), footer)
 
     def election(self) -> Done | Rows:
-        announced = self.summary().announcements[-ROWS:]
-        if not announced:
+        announcements = self.summary().announcements[-ROWS_DEFAULT:]
+        if not announcements:
             return Done(_("Coordinator: unknown (no announcement was seen)"))
-        title = _("Coordinator: {name} (by the latest announcement)", name=f"≈ {announced[-1].coordinator}")
+        title = _("Coordinator: {name} (by the latest announcement)", name=f"≈ {announcements[-1].coordinator}")
         columns = _time_column(), Column("from", _("from")), Column("coordinator", _("coordinator"))
-        return Rows(title, columns, tuple((one.time, one.sender, one.coordinator) for one in announced))
+        return Rows(title, columns, tuple((announcement.time, announcement.sender, announcement.coordinator) for announcement in announcements))
 
     def findings(self) -> Done | Rows:
         summary = self.summary()
-        found, coverage = summary.findings, [*describe_examined(summary), *summary.unexamined, *summary.problems]
-        if not found:
+        findings, coverage = summary.findings, [*describe_examined(summary), *summary.unexamined, *summary.problems]
+        if not findings:
             return Done(" ".join([describe_no_finding(summary), *coverage]))
-        rows = tuple((one.time, f"{'≈ ' * one.inferred}{one.text}", one.cure) for one in found)
+        rows = tuple((finding.time, f"{'≈ ' * finding.inferred}{finding.text}", finding.cure) for finding in findings)
         columns = _time_column(), Column("text", _("what happened")), Column("cure", _("what to do"))
         return Rows(_("Findings: {count}", count=len(rows)), columns, rows, " ".join(coverage))
 
     def logs(self, name: str, count: str = "") -> Rows:
-        name, most = self._name_and_count(f"{name} {count}")
-        lines = self.run.log(name)[-most:]
+        name, limit = self._name_and_count(f"{name} {count}")
+        lines = self.run.log(name)[-limit:]
         return Rows(_("The last lines of {name}:", name=name), (Column("text", ""),), tuple((line,) for line in lines))
 
     def messages(self, name: str = "", count: str = "") -> Rows:
-        name, most = self._name_and_count(f"{name} {count}")
+        name, limit = self._name_and_count(f"{name} {count}")
         with self.run.lock:
-            chosen = [one for one in self._messages if name in ("", one.lane, one.peer)][-most:]
+            messages = [message for message in self._messages if name in ("", message.lane, message.peer)][-limit:]
         columns = _time_column(), Column("from", _("from")), Column("to", _("to")), Column("payload", _("message"))
-        rows = tuple((one.time, one.lane, one.peer, f"{one.topic} {one.payload}".strip()) for one in chosen)
+        rows = tuple((message.time, message.lane, message.peer, f"{message.topic} {message.payload}".strip()) for message in messages)
         return Rows(_("The last messages: {count}", count=len(rows)), columns, rows)
 
     def faults(self) -> Rows:
-        told = describe_active_faults(self.run.faults())
-        title = _("Active faults: {count}", count=len(told)) if told else _("No faults are active.")
-        return Rows(title, (Column("where", _("where")), Column("what", _("problem"))), tuple(told))
+        rows = describe_active_faults(self.run.faults())
+        title = _("Active faults: {count}", count=len(rows)) if rows else _("No faults are active.")
+        return Rows(title, (Column("where", _("where")), Column("what", _("problem"))), tuple(rows))
 
-    def strike(self, fault: type[Kill | Restart | Pause | Resume], rest: str) -> Done:
+    def inject_container_fault(self, fault: type[Kill | Restart | Pause | Resume], rest: str) -> Done:
         name, *options = rest.split()
         if options:
             raise UsageError(_("A container takes no option here: write only its name."))
-        wanted: RoleFault = fault(self._named(name))
+        request: RoleFault = fault(self._resolve_coordinator(name))
         {Kill: self.run.kill, Restart: self.run.restart, Pause: self.run.pause, Resume: self.run.resume}[fault](
-            wanted.name
+            request.name
         )
-        return Done(wanted.reply())
+        return Done(request.reply())
 
-    def cut(self, fault: type[Partition | Drop], rest: str) -> Rows:
+    def inject_link_fault(self, fault: type[Partition | Drop], rest: str) -> Rows:
         self.run.inject(fault.read(with_hyphens(rest)))
         return self.faults()
 
@@ -186,7 +186,7 @@ class Project:
         wait(self.run, read_duration(rest))
         return Done("")
 
-    def _named(self, name: str) -> str:
+    def _resolve_coordinator(self, name: str) -> str:
         if name in self.run.containers or comparable(name) not in COORDINATOR:
             return name
         if not self._coordinator:
@@ -194,12 +194,12 @@ class Project:
         return self._coordinator
 
     def _name_and_count(self, rest: str) -> tuple[str, int]:
-        words, count = rest.split(), ROWS
+        words, count = rest.split(), ROWS_DEFAULT
         if words and words[-1].isascii() and words[-1].isdecimal() and words[-1] not in self.run.containers:
             count = int(words.pop()[:9])
         if len(words) > 1 or not 0 < count <= ROWS_MAX:
             raise UsageError(_("Give the name of a container, and a number from 1 to {limit}.", limit=ROWS_MAX))
-        name = self._named(words[0]) if words else ""
+        name = self._resolve_coordinator(words[0]) if words else ""
         if name:
             self.run.state(name)
         return name, count
@@ -208,7 +208,7 @@ class Project:
 def wait(run: Run, seconds: float) -> None:
     """Wait in slices, because Windows delivers no signal during a wait. Return early if the run ends."""
     deadline = time.monotonic() + seconds
-    while (left := deadline - time.monotonic()) > 0 and not run.ended.wait(min(left, SLICE_SECONDS)):
+    while (remaining_seconds := deadline - time.monotonic()) > 0 and not run.ended.wait(min(remaining_seconds, SLICE_SECONDS)):
         pass
 
 
@@ -216,64 +216,64 @@ def _time_column() -> Column:
     return Column("time", _("time"), is_time=True)
 
 
-def _help(_project: Project) -> Rows:
+def _help(_project: TappedProject) -> Rows:
     columns = Column("command", _("command")), Column("help", _("what it does"))
     rows = tuple((command.usage, _(command.help)) for command in COMMANDS)
     return Rows("", columns, rows, _("As a container's name, `coordinator` means the one that was announced last."))
 
 
-def _names(fault: type[Fault]) -> tuple[str, ...]:
+def _command_names(fault: type[Fault]) -> tuple[str, ...]:
     return fault.command(), *fault.aliases.split()
 
 
 def _command(
-    names: Sequence[str], explained: str, handler: Handler, *arguments: Argument, example: str = ""
-) -> Command:
-    return Command(names[0], explained, f"/{names[0]} {example}", handler, arguments, tuple(names[1:]))
+    names: Sequence[str], help_text: str, handler: Handler, *arguments: Argument, example: str = ""
+) -> PromptCommand:
+    return PromptCommand(names[0], help_text, f"/{names[0]} {example}", handler, arguments, tuple(names[1:]))
 
 
-def _rest(label: str, *, optional: bool = False) -> Argument:
+def _rest_argument(label: str, *, optional: bool = False) -> Argument:
     """The rest of the line, as it was typed."""
     return Argument("rest", "file", label, optional, rest=True)
 
 
-def _of_container(fault: type[Kill | Restart | Pause | Resume], explained: str) -> Command:
+def _container_fault_command(fault: type[Kill | Restart | Pause | Resume], help_text: str) -> PromptCommand:
     return _command(
-        _names(fault), explained, lambda project, rest: project.strike(fault, rest), _rest(N_("CONTAINER")),
+        _command_names(fault), help_text, lambda project, rest: project.inject_container_fault(fault, rest), _rest_argument(N_("CONTAINER")),
         example="server-1",
     )  # fmt: skip
 
 
-def _of_links(fault: type[Partition | Drop], explained: str, label: str, example: str) -> Command:
+def _link_fault_command(fault: type[Partition | Drop], help_text: str, label: str, example: str) -> PromptCommand:
     return _command(
-        _names(fault), explained, lambda project, rest: project.cut(fault, rest), _rest(label), example=example
+        _command_names(fault), help_text, lambda project, rest: project.inject_link_fault(fault, rest), _rest_argument(label), example=example
     )
 
 
 _CONTAINER, _COUNT = Argument("name", "role", N_("CONTAINER")), Argument("count", "role", N_("NUMBER"), optional=True)
 FAULT_COMMANDS = (
-    _of_container(Kill, N_("kill a container")),
-    _of_container(Restart, N_("start a container again, with the files that it had")),
-    _of_container(Pause, Pause.help),
-    _of_container(Resume, Resume.help),
-    _of_links(Partition, Partition.help, N_("A | B,C"), "server-1 | server-2,server-3"),
-    _of_links(Drop, N_("drop some of the packets; TCP sends them again, later"), N_("A B PERCENT"), "bot broker 30%"),
-    _command(_names(Heal), Heal.help, Project.heal, _rest(N_("A B"), optional=True)),
-    _command(("faults", "falhas"), N_("list the active faults"), Project.faults),
+    _container_fault_command(Kill, N_("kill a container")),
+    _container_fault_command(Restart, N_("start a container again, with the files that it had")),
+    _container_fault_command(Pause, Pause.help),
+    _container_fault_command(Resume, Resume.help),
+    _link_fault_command(Partition, Partition.help, N_("A | B,C"), "server-1 | server-2,server-3"),
+    _link_fault_command(Drop, N_("drop some of the packets; TCP sends them again, later"), N_("A B PERCENT"), "bot broker 30%"),
+    _command(_command_names(Heal), Heal.help, TappedProject.heal, _rest_argument(N_("A B"), optional=True)),
+    _command(("faults", "falhas"), N_("list the active faults"), TappedProject.faults),
 )
 COMMANDS = (
-    _command(("status", "estado", "servers", "servidores"), N_("list the containers and their roles"), Project.status),
-    _command(("election", "eleicao", *COORDINATOR), N_("list the announcements of a coordinator"), Project.election),
-    _command(("findings", "achados"), N_("list what stands out"), Project.findings),
-    _command(("logs", "log"), N_("show what a container has printed"), Project.logs, _CONTAINER, _COUNT,
+    _command(("status", "estado", "servers", "servidores"), N_("list the containers and their roles"), TappedProject.status),
+    _command(("election", "eleicao", *COORDINATOR), N_("list the announcements of a coordinator"), TappedProject.election),
+    _command(("findings", "achados"), N_("list what stands out"), TappedProject.findings),
+    _command(("logs", "log"), N_("show what a container has printed"), TappedProject.logs, _CONTAINER, _COUNT,
              example="server-1 50"),
-    _command(("messages", "mensagens", "trace"), N_("show the last messages, decoded"), Project.messages,
+    _command(("messages", "mensagens", "trace"), N_("show the last messages, decoded"), TappedProject.messages,
              Argument("name", "role", N_("CONTAINER"), optional=True), _COUNT),
     *FAULT_COMMANDS,
-    _command(("save", "salvar"), N_("save the run: FILE.html for a report, else a journal"), Project.write,
-             _rest(N_("FILE")), example="run.html"),
-    _command(("page", "pagina"), N_("show the project in the browser"), Project.page),
-    _command(("wait", "esperar"), N_("let time pass, in a script"), Project.wait, _rest(N_("DURATION")), example="10s"),
+    _command(("save", "salvar"), N_("save the run: FILE.html for a report, else a journal"), TappedProject.write,
+             _rest_argument(N_("FILE")), example="run.html"),
+    _command(("page", "pagina"), N_("show the project in the browser"), TappedProject.page),
+    _command(("wait", "esperar"), N_("let time pass, in a script"), TappedProject.wait, _rest_argument(N_("DURATION")), example="10s"),
     _command(("help", "ajuda", "?"), N_("list the commands"), _help),
     _command(("quit", "sair", "exit"), N_("stop the project and remove its containers"), lambda project: Leave()),
 )  # fmt: skip

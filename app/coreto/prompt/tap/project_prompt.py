@@ -13,21 +13,21 @@ from coreto.output.control_characters import DUMB_TERMINALS, visible, write_line
 from coreto.output.json_data import as_json, data_of
 from coreto.output.render import render
 from coreto.output.results import Done, Leave
-from coreto.prompt.screen.line_mode import lines_to_execute, prepared, write_failure
-from coreto.prompt.tap.project_commands import COMMANDS, Project
+from coreto.prompt.screen.line_mode import lines_to_execute, prepare_input, write_failure
+from coreto.prompt.tap.project_commands import COMMANDS, TappedProject
 from coreto.texts import ExplainedError
 
 NEWS_SECONDS = 0.25
 """Seconds between two looks for news."""
 
 
-def run_project_prompt(project: Project, *, as_data: bool, is_plain: bool) -> int:
+def run_project_prompt(project: TappedProject, *, as_data: bool, is_plain: bool) -> int:
     """Execute lines until /quit or the end of the input. For a script, return the status of its first failure."""
     is_person = sys.stdin.isatty() and sys.stdout.isatty()
     is_plain = is_plain or as_data or not is_person or os.environ.get("TERM", "").lower() in DUMB_TERMINALS
     columns = shutil.get_terminal_size().columns - 1 if is_person else 0
     status = 0
-    with nullcontext(prepared(sys.stdin)) if is_plain else _typed(project) as lines, telling_news(project):
+    with nullcontext(prepare_input(sys.stdin)) if is_plain else _terminal_lines(project) as lines, printing_news(project):
         for line in lines_to_execute(lines, live=is_person):
             try:
                 result = project.execute(line)
@@ -43,11 +43,11 @@ def run_project_prompt(project: Project, *, as_data: bool, is_plain: bool) -> in
 
 
 @contextmanager
-def telling_news(project: Project) -> Iterator[None]:
+def printing_news(project: TappedProject) -> Iterator[None]:
     """Print findings and changes of coordinator as they come, and why the run has ended."""
     thread = ThreadGroup()
 
-    def tell() -> None:
+    def print_news() -> None:
         has_ended = is_last = False
         while not is_last:
             is_last = thread.stopping.wait(NEWS_SECONDS)
@@ -61,12 +61,12 @@ def telling_news(project: Project) -> Iterator[None]:
                 return
 
     with thread:
-        thread.start("news", tell)
+        thread.start("news", print_news)
         yield
 
 
 @contextmanager
-def _typed(project: Project) -> Iterator[Iterator[str]]:
+def _terminal_lines(project: TappedProject) -> Iterator[Iterator[str]]:
     from prompt_toolkit import PromptSession
     from prompt_toolkit.completion import WordCompleter
     from prompt_toolkit.patch_stdout import patch_stdout
@@ -78,18 +78,18 @@ def _typed(project: Project) -> Iterator[Iterator[str]]:
     def lines() -> Iterator[str]:
         while True:
             try:
-                typed = session.prompt(handle_sigint=False)
-                yield from typed.splitlines()
+                text = session.prompt(handle_sigint=False)
+                yield from text.splitlines()
             except EOFError:
                 return
-            except _Cleared:
+            except _LineCleared:
                 if not session.default_buffer.text:
                     return
 
-    session.interrupt_exception = _Cleared
+    session.interrupt_exception = _LineCleared
     with patch_stdout():
         yield lines()
 
 
-class _Cleared(Exception):  # noqa: N818 -- it is no error
+class _LineCleared(Exception):  # noqa: N818 -- it is no error
     """Raised by Ctrl-C, which clears the line; on an empty line it stops the project, as in `docker compose up`."""
