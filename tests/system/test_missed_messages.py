@@ -47,7 +47,9 @@ def unread(session):
     """Exchange what was read, and return what this window has not."""
     session.take_received()
     session.sync_read_positions()
-    return {item.place: item.count for item in session.unread_counts.unread() if item.place != session.open_conversation}
+    return {
+        item.place: item.count for item in session.unread_counts.unread() if item.place != session.open_conversation
+    }
 
 
 def test_missed_messages_are_reported_in_every_client_until_one_client_has_read_them(town, connect, tmp_path):

@@ -59,15 +59,16 @@ def run_prompt(
         # Loading prompt-toolkit takes time, and line mode does not need it.
         terminal = _open_terminal(stdin, stdout) if is_person and not is_plain else None
         session = ChatSession(chat, interactive=terminal is not None)
-        session.is_host, session.plain_file, session.remote_journal = is_host, plain_file, remote_journal
+        session.is_host = is_host
+        session.plain_file = plain_file
+        session.remote_journal = remote_journal
         if is_person and not as_data:
-            if isinstance(chat, NetworkChat):
-                chat.serve_person()
-            session.name_dialogue.is_with_person = True
-            session.memory, session.start_channel = memory, channel or ""
-            user, channel = user or (memory.latest() if memory else ""), None
+            _prepare_for_person(session, memory, channel or "")
+            channel = None  # the login opens it
+            if not user and memory:
+                user = memory.latest()
         session.asks_name = not user
-        first_commands = [*([f'/login "{user}"'] if user else []), *([f"/join {channel}"] if channel else [])]
+        first_commands = _first_commands(user, channel)
         if control is not None:
             with suppress(ClientError):  # a command that needs it will say so
                 session.attach(control)
@@ -75,7 +76,11 @@ def run_prompt(
             status = _run_terminal(session, terminal, welcome, first_commands, history_file, no_color=no_color)
             if status is not None:
                 return status
-            session.interactive, session.is_watched, welcome, first_commands = False, False, [], []
+            # The user has typed /plain, and goes on in line mode.
+            session.interactive = False
+            session.is_watched = False
+            welcome = []
+            first_commands = []
         name_question = [_("Your name?")] if is_person and session.asks_name and not as_data else []
         write_lines(stderr, map(visible, [*welcome, *name_question]))
         line_mode = LineMode(session, stdout, stderr, as_data=as_data, is_spoken=is_person and not as_data)
@@ -84,7 +89,25 @@ def run_prompt(
         status = line_mode.run(stdin if script is None else script, live=is_person)
         if script is None and not is_person and not line_mode.has_read:
             write_lines(stderr, [if_empty])
-        return RESTART_CLUSTER if line_mode.leave_result is not None and line_mode.leave_result.follow == "up" else status
+        restarts = line_mode.leave_result is not None and line_mode.leave_result.follow == "up"
+        return RESTART_CLUSTER if restarts else status
+
+
+def _prepare_for_person(session: ChatSession, memory: Memory | None, start_channel: str) -> None:
+    if isinstance(session.chat, NetworkChat):
+        session.chat.serve_person()
+    session.name_dialogue.is_with_person = True
+    session.memory = memory
+    session.start_channel = start_channel
+
+
+def _first_commands(user: str | None, channel: str | None) -> list[str]:
+    commands = []
+    if user:
+        commands.append(f'/login "{user}"')
+    if channel:
+        commands.append(f"/join {channel}")
+    return commands
 
 
 def _run_terminal(
@@ -99,8 +122,13 @@ def _run_terminal(
     """Return the exit status, or None if the user switched to line mode (/plain)."""
     from coreto.prompt.screen.terminal import TerminalPrompt
 
+    terminal_input, terminal_output = terminal
     prompt = TerminalPrompt(
-        session, terminal_input=terminal[0], terminal_output=terminal[1], history_file=history_file, no_color=no_color
+        session,
+        terminal_input=terminal_input,
+        terminal_output=terminal_output,
+        history_file=history_file,
+        no_color=no_color,
     )
     status = prompt.run(welcome, first_commands)
     next_step = prompt.leave_result.follow if prompt.leave_result is not None else ""
@@ -116,11 +144,12 @@ def _open_terminal(stdin: TextIO, stdout: TextIO) -> tuple[Input, Output] | None
     from prompt_toolkit.output.vt100 import Vt100_Output
 
     try:
-        terminal = create_input(stdin), create_output(stdout)
+        terminal_input = create_input(stdin)
+        terminal_output = create_output(stdout)
     except Exception:  # each kind of terminal has its own errors; whole lines can be written to all of them
         return None
-    if isinstance(terminal[1], Vt100_Output):
+    if isinstance(terminal_output, Vt100_Output):
         # A terminal might report the position of its cursor after more text was written. Drawing at that old position
         # would scroll the first lines away.
-        terminal[1].enable_cpr = False
-    return terminal
+        terminal_output.enable_cpr = False
+    return terminal_input, terminal_output

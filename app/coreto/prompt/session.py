@@ -7,6 +7,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -168,7 +169,8 @@ class ChatSession:
         """Return the command that repeats a failed login, once the cluster has a coordinator."""
         if self.user or not self.postponed_login or not self.cluster.coordinator:
             return ""
-        user, self.postponed_login = self.postponed_login, ""
+        user = self.postponed_login
+        self.postponed_login = ""
         return f'/login "{user}"'
 
     def require_conversation(self) -> str:
@@ -218,7 +220,9 @@ class ChatSession:
         if not conversation.startswith("@"):
             self.arrivals.begin(conversation, seq=seq)
             self.chat.follow(conversation, after=seq)
-        self.known_names = msgspec.structs.replace(self.known_names, joined=_in_front(self.known_names.joined, [conversation]))
+        self.known_names = msgspec.structs.replace(
+            self.known_names, joined=_in_front(self.known_names.joined, [conversation])
+        )
 
     def without_ignored(self, rows: Sequence[HistoryRow]) -> Sequence[HistoryRow]:
         """Return a history without the messages from ignored users."""
@@ -261,9 +265,12 @@ class ChatSession:
             return
         self.save_user()
         self.read_sync.record_user_action()
-        arguments = self.chat, self.open_conversation, self.known_names.joined, self.ignored
-        thread, cancelled = ThreadGroup(), threading.Event()
-        thread.start("prompt-leaving", lambda: run_cancellable(lambda: self.read_sync.synchronize(*arguments), cancelled))
+        synchronize = partial(
+            self.read_sync.synchronize, self.chat, self.open_conversation, self.known_names.joined, self.ignored
+        )
+        thread = ThreadGroup()
+        cancelled = threading.Event()
+        thread.start("prompt-leaving", lambda: run_cancellable(synchronize, cancelled))
         if not thread.join(LEAVING_SECONDS):
             cancelled.set()
             self.chat.give_up()
@@ -320,32 +327,32 @@ class ChatSession:
         """
         try:
             with self._poll_lock:  # a plain terminal checks from two threads
-                status = self.chat.poll_cluster(lambda first_status: may_have_cut_off(first_status, self._active_faults()))
+                status = self.chat.poll_cluster(
+                    lambda first_status: may_have_cut_off(first_status, self._active_faults())
+                )
         except GivenUpError:
             if is_cancelled():
                 raise  # or the command would show an old state as the current one
             return  # the user is leaving
         except ClientError as error:
-            is_lost = self.cluster.cluster != "" and error.code in (
-                "silence",
-                "unknown",
-                "no_coordinator",
-            )  # so the address is right
-            cause = (
-                _("No server answers. This prompt keeps trying, and says when they are back.")
-                if is_lost
-                else str(error)
-            )
+            has_answered_before = self.cluster.cluster != ""  # so the address is right
+            if has_answered_before and error.code in ("silence", "unknown", "no_coordinator"):
+                cause = _("No server answers. This prompt keeps trying, and says when they are back.")
+            else:
+                cause = str(error)
             self._update_view(unreachable_view(self.cluster, self._active_faults(), self._why_unreachable() or cause))
             return
         self.is_abandoned = False
-        self._formerly_cut_off, self._last_status = cut_off_in(self._last_status), status
+        self._formerly_cut_off = cut_off_in(self._last_status)
+        self._last_status = status
         self._update_view(view_of(status, self._active_faults(), self._formerly_cut_off))
 
     def refresh_faults(self) -> None:
         """Read the active faults now, without waiting for the next check of the cluster."""
         if self._last_status.status:
-            self._update_view(view_of(self._last_status, self._active_faults(), self._formerly_cut_off), is_reported=True)
+            self._update_view(
+                view_of(self._last_status, self._active_faults(), self._formerly_cut_off), is_reported=True
+            )
 
     def latest_cluster_view(self) -> ClusterView:
         """Return the last known state of the cluster. Update it first if no other thread does, or has done so yet."""
@@ -438,7 +445,9 @@ class ChatSession:
     def _switch_to(self, conversation: str) -> None:
         if self.open_conversation and self.open_conversation != conversation:
             self.unread_counts.mark_read(self.open_conversation)
-        self.known_names = msgspec.structs.replace(self.known_names, joined=_in_front([conversation], self.known_names.joined))
+        self.known_names = msgspec.structs.replace(
+            self.known_names, joined=_in_front([conversation], self.known_names.joined)
+        )
         self.open_conversation = conversation
 
     def _leave_direct_chats(self) -> None:
@@ -448,7 +457,8 @@ class ChatSession:
         self.unread_counts.clear()
 
     def _update_view(self, view: ClusterView, *, is_reported: bool = False) -> None:
-        former_view, self.cluster = self.cluster, view
+        former_view = self.cluster
+        self.cluster = view
         if former_view.cluster and view.cluster not in ("", former_view.cluster):
             self._subscribe_again()
         self.notices.compare(former_view, view, is_reported=is_reported)

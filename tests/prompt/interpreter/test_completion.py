@@ -75,7 +75,9 @@ def test_commands_are_suggested_with_their_help():
 
 
 def test_server_names_are_suggested_for_commands_that_take_a_server(monkeypatch):
-    row = PromptCommand("kill", "end a server", "/kill s1", lambda *_: Leave(), (Argument("server", "server", "SERVER"),))
+    row = PromptCommand(
+        "kill", "end a server", "/kill s1", lambda *_: Leave(), (Argument("server", "server", "SERVER"),)
+    )
     monkeypatch.setitem(BY_NAME, "kill", row)
     found = suggest("/kill s", KNOWN, ("s1", "s2", "x"))
     assert [suggestion.insert for suggestion in found] == ["s1", "s2"]

@@ -22,7 +22,7 @@ from coreto.launcher.program.signals import stop_interrupting
 from coreto.page.hosting.journal_page import write_page
 from coreto.page.tools.project_page import ProjectPage
 from coreto.prompt.tap.project_commands import TappedProject, wait
-from coreto.prompt.tap.project_prompt import run_project_prompt, printing_news
+from coreto.prompt.tap.project_prompt import printing_news, run_project_prompt
 from coreto.recording.spool import Spool
 from coreto.texts import _
 from coreto.tools.capture.files import read_corrections, read_protos

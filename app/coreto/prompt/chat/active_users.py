@@ -21,16 +21,19 @@ class ActiveUsers:
     def record_message(self, user: str, written_at: float) -> None:
         """Record the time of a user's message in Unix seconds; a future or missing time counts as now."""
         now = time.time()
-        written_at = written_at if 0 < written_at <= now else now
+        if not 0 < written_at <= now:
+            written_at = now
         with self._lock:
-            written_at = max(written_at, self._last_message_at.pop(user, 0.0))
-            self._last_message_at[user] = written_at
+            former_time = self._last_message_at.pop(user, 0.0)
+            self._last_message_at[user] = max(written_at, former_time)
             if len(self._last_message_at) > KEPT_MAX:
-                del self._last_message_at[min(self._last_message_at, key=self._last_message_at.__getitem__)]
+                least_recent = min(self._last_message_at, key=lambda name: self._last_message_at[name])
+                del self._last_message_at[least_recent]
 
     def active(self) -> list[tuple[str, float]]:
         """Return the active users with the seconds since their last message, the most recently active first."""
         now = time.time()
         with self._lock:
-            ages = [(user, max(0.0, now - written_at)) for user, written_at in self._last_message_at.items()]
-        return sorted(((user, age) for user, age in ages if age <= ACTIVE_SECONDS), key=lambda entry: entry[1])
+            ages = {user: max(0.0, now - written_at) for user, written_at in self._last_message_at.items()}
+        most_recent_first = sorted(ages, key=lambda user: ages[user])
+        return [(user, ages[user]) for user in most_recent_first if ages[user] <= ACTIVE_SECONDS]

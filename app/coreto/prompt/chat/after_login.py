@@ -31,24 +31,35 @@ def resume_conversations(session: ChatSession, login_index: int) -> Done | Messa
     session.ignored = saved_user.ignored if saved_user else ()
     has_old_file = saved_user is not None and bool(saved_user.joined or saved_user.read)
     state = _state_on_servers(session, saved_user) if login_index else None
-    is_new = state is not None and not (state.read or any(conversation.joined or conversation.read for conversation in state.places))
+    is_new = state is not None and _is_blank(state)
     if state is not None:
         if is_new:  # direct messages from before the first login here were read elsewhere
             state = msgspec.structs.replace(state, places=())
             session.unread_counts.mark_all_read(login_index)
-        session.read_sync.begin(session.user, state)
-        for conversation in state.places:
-            if conversation.joined:
-                session.rejoin(conversation.place, conversation.seq)
-        for active_user in state.active:
-            session.active_users.record_message(active_user.user, active_user.timestamp)
+        _restore(session, state)
     elif has_old_file:
         session.memory = None  # the file stays as it is until servers can take it over
     session.save_user()
     is_back = saved_user is not None or (state is not None and not is_new)
     greeting = _greeting(session, is_back=is_back, is_first=is_new or has_old_file)
-    result = _join_or_go_home(session, session.start_channel or next(iter(session.known_names.joined), HOME))
+    latest_conversation = next(iter(session.known_names.joined), HOME)
+    result = _join_or_go_home(session, session.start_channel or latest_conversation)
     return msgspec.structs.replace(result, greeting=greeting)
+
+
+def _is_blank(state: PlacesState) -> bool:
+    """Whether the user has never joined or read anything."""
+    return not state.read and not any(conversation.joined or conversation.read for conversation in state.places)
+
+
+def _restore(session: ChatSession, state: PlacesState) -> None:
+    """Give the session the conversations and the active users that the servers have stored."""
+    session.read_sync.begin(session.user, state)
+    for conversation in state.places:
+        if conversation.joined:
+            session.rejoin(conversation.place, conversation.seq)
+    for active_user in state.active:
+        session.active_users.record_message(active_user.user, active_user.timestamp)
 
 
 def _state_on_servers(session: ChatSession, saved_user: SavedUser | None) -> PlacesState | None:
@@ -72,12 +83,14 @@ def _state_on_servers(session: ChatSession, saved_user: SavedUser | None) -> Pla
 def _import_old_file(session: ChatSession, saved_user: SavedUser) -> None:
     """Send the servers the conversations that an earlier version of Coreto stored on this computer."""
     session.chat.mark_place(session.user, read=max(saved_user.since, 1))
-    read_positions = sorted(saved_user.read.items(), key=lambda entry: entry[1])[-IMPORTED_MAX:]
-    only_read = [conversation for conversation, _position in read_positions if conversation not in saved_user.joined]
+    latest_read = sorted(saved_user.read, key=lambda conversation: saved_user.read[conversation])[-IMPORTED_MAX:]
+    only_read = [conversation for conversation in latest_read if conversation not in saved_user.joined]
     for conversation in (*only_read, *reversed(saved_user.joined[:IMPORTED_MAX])):
         joined = True if conversation in saved_user.joined else None
         try:
-            session.chat.mark_place(session.user, conversation, read=saved_user.read.get(conversation, 0), joined=joined)
+            session.chat.mark_place(
+                session.user, conversation, read=saved_user.read.get(conversation, 0), joined=joined
+            )
         except RefusedError as refusal:
             if not refusal.rule.endswith("_unknown"):
                 raise
@@ -91,7 +104,11 @@ def _greeting(session: ChatSession, *, is_back: bool, is_first: bool) -> str:
         sentences.append(name_notice)
     if not is_back and (lookalikes := _lookalike_users(session)):
         sentences.append(
-            _("{user} is a new user, and not {twin}: if that is you, type /login {twin}.", user=user, twin=lookalikes[0])
+            _(
+                "{user} is a new user, and not {twin}: if that is you, type /login {twin}.",
+                user=user,
+                twin=lookalikes[0],
+            )
         )
     if unread := session.unread_counts.unread():
         sentences.append(_("While you were away: {places}.", places=", ".join(map(_unread_summary, unread))))
@@ -112,7 +129,8 @@ def _lookalike_users(session: ChatSession) -> list[str]:
 
 def _unread_summary(unread: Unread) -> str:
     """Return a conversation with the number of its unread messages, such as `geral 3 (mentions: 2)` or `@bia 1`."""
-    summary = f"{unread.place} {unread.count}{'+' if unread.count >= UNREAD_MAX else ''}"
+    more_sign = "+" if unread.count >= UNREAD_MAX else ""
+    summary = f"{unread.place} {unread.count}{more_sign}"
     if not unread.mentions or unread.place.startswith("@"):
         return summary
     return _("{place} (mentions: {count})", place=summary, count=unread.mentions)

@@ -1,4 +1,4 @@
-"""The forms in which `/export` writes a conversation. The extension of the file chooses one."""
+"""The formats in which `/export` writes a conversation. The extension of the file chooses one."""
 
 from __future__ import annotations
 
@@ -26,7 +26,9 @@ class ExportFormat(NamedTuple):
     """Writes a file in parts, so that only one page of messages is in memory."""
 
     page: Callable[[Iterable[ChatMessage]], str]
+    """Formats one page of messages."""
     begin: Callable[[str], str] = lambda _conversation: ""
+    """Returns the beginning of the file, given the name of the conversation."""
 
 
 def format_of(path: Path) -> ExportFormat:
@@ -58,9 +60,12 @@ def _html_heading(conversation: str) -> str:
 
 
 def _as_html(message: ChatMessage) -> str:
-    user, text = html.escape(visible(message.user)), html.escape("\n".join(visible_lines(message.message)))
+    user = html.escape(visible(message.user))
+    text = html.escape("\n".join(visible_lines(message.message)))
     return f"<p><time>{with_zone(message.time)}</time> <b>{user}</b>\n{text}</p>"
 
 
 def _as_csv(messages: Iterable[ChatMessage]) -> str:
-    return table_csv((with_zone(message.time), message.conversation, message.user, visible(message.message)) for message in messages)
+    return table_csv(
+        (with_zone(message.time), message.conversation, message.user, visible(message.message)) for message in messages
+    )

@@ -26,21 +26,27 @@ def history_page(session: ChatSession, conversation: str, limit: int, after: int
 
 
 def all_pages(session: ChatSession, conversation: str) -> Iterator[tuple[Sequence[HistoryRow], float]]:
-    """Yield every message that a conversation has now, in pages and in order, and the share that is done."""
+    """Yield every message that a conversation has now, in pages and in order, and the fraction that is done."""
     latest_rows = history_page(session, conversation, 1)
-    end_position = (_position(session, conversation, latest_rows[-1]) or 0) if latest_rows else 0
+    end_position = _last_position(session, conversation, latest_rows)
     after = 0
     while after < end_position:
-        rows = [row for row in history_page(session, conversation, HISTORY_ROWS_MAX, after) if row.index <= latest_rows[-1].index]
-        reached_position = (_position(session, conversation, rows[-1]) or 0) if rows else 0
+        page = history_page(session, conversation, HISTORY_ROWS_MAX, after)
+        rows = [row for row in page if row.index <= latest_rows[-1].index]
+        reached_position = _last_position(session, conversation, rows)
         if reached_position <= after:
             raise ChatError(_("The history of {place} changed while it was being read: try again.", place=conversation))
         after = reached_position
         yield rows, after / end_position
 
 
-def _position(session: ChatSession, conversation: str, row: HistoryRow) -> int | None:
-    return row.index if conversation.startswith("@") and conversation[1:] != session.user else row.seq
+def _last_position(session: ChatSession, conversation: str, rows: Sequence[HistoryRow]) -> int:
+    """Return the `after` that asks for the page that follows these rows, or 0 if there are none."""
+    if not rows:
+        return 0
+    is_with_other_user = conversation.startswith("@") and conversation[1:] != session.user
+    position = rows[-1].index if is_with_other_user else rows[-1].seq
+    return position or 0
 
 
 def _row_as_spoken(user: str, conversation: str, row: HistoryRow) -> ChatMessage:

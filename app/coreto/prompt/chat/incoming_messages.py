@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from collections import deque
 from collections.abc import Iterable
-from typing import Any, Protocol
+from typing import Protocol
 
 import msgspec
 
@@ -67,18 +67,22 @@ class Arrivals:
 
     def begin(self, conversation: str, *, index: int = 0, seq: int = 0) -> None:
         """Record the log index and the number of the latest message that the prompt has of a conversation."""
-        self._last_indexes[conversation], self._last_seqs[conversation] = index, seq
+        self._last_indexes[conversation] = index
+        self._last_seqs[conversation] = seq
 
     def clear(self) -> None:
         """Forget all positions, because another cluster has other ones."""
-        self._last_indexes, self._last_seqs = {}, {}
+        self._last_indexes = {}
+        self._last_seqs = {}
 
     def take(self, limit: int | None = None) -> list[ChatMessage]:
         """Process up to `limit` received messages, and return those that should be shown now."""
         with self._lock:
             self._backlog.extend(self._session.chat.arrivals())
-            self._process(len(self._backlog) if limit is None else min(limit, len(self._backlog)))
-            messages, self._to_show = self._to_show, []
+            count = len(self._backlog)
+            self._process(count if limit is None else min(limit, count))
+            messages = self._to_show
+            self._to_show = []
         return messages
 
     @property
@@ -114,7 +118,8 @@ class Arrivals:
             self._record_authors([arrival for arrival in arrivals if not isinstance(arrival, ChannelChange)])
 
     def _on_channel_change(self, change: ChannelChange) -> None:
-        channel, text = change.channel, change.text
+        channel = change.channel
+        text = change.text  # the new name, or the new topic
         if channel == self.entering:
             self._held_back.append(change)
         elif channel not in self._session.known_names.joined:
@@ -132,16 +137,17 @@ class Arrivals:
             self._session.notices.add(topic_sentence(channel, text, change.author))
 
     def _announce(self, notice: str, change: ChannelChange) -> None:
-        author = [_("{user} did that.", user=change.author)] if change.author else []
-        self._session.notices.add(" ".join([notice, *author]))
+        if change.author:
+            notice += " " + _("{user} did that.", user=change.author)
+        self._session.notices.add(notice)
 
     def _rename(self, channel: str, new_name: str) -> None:
         def renamed(names: tuple[str, ...]) -> tuple[str, ...]:
             return tuple(dict.fromkeys(new_name if name == channel else name for name in names))
 
-        self._last_indexes[new_name] = max(
-            self._last_indexes.get(new_name, 0) if new_name in self._session.known_names.joined else 0, self._last_indexes.pop(channel, 0)
-        )
+        is_joined = new_name in self._session.known_names.joined
+        index_under_new_name = self._last_indexes.get(new_name, 0) if is_joined else 0
+        self._last_indexes[new_name] = max(index_under_new_name, self._last_indexes.pop(channel, 0))
         self._last_seqs[new_name] = self._last_seqs.pop(channel, 0)
         self._session.unread_counts.rename(channel, new_name)
         self._session.read_sync.rename(channel, new_name)
@@ -157,9 +163,8 @@ class Arrivals:
         name may belong to another channel by now."""
         self._session.read_sync.rename(channel, "")
         self._last_indexes.pop(channel, None)
-        self._session.known_names = msgspec.structs.replace(
-            self._session.known_names, channels=tuple(name for name in self._session.known_names.channels if name != channel)
-        )
+        channels = tuple(name for name in self._session.known_names.channels if name != channel)
+        self._session.known_names = msgspec.structs.replace(self._session.known_names, channels=channels)
         self._session.forget(channel)
 
     def _on_message(self, message: ReceivedMessage) -> ChatMessage | None:
@@ -174,18 +179,22 @@ class Arrivals:
         self._last_seqs[conversation] = max(self._last_seqs.get(conversation, 0), message.seq or 0)
         if message.user in self._session.ignored:
             return None
-        is_by_user = message.user == self._session.user and message.confirmed
-        was_sent_here = self._session.own_messages.recognise(message.topic, message.seq or 0, message.message) if is_by_user else False
-        if was_sent_here and self._session.last_sent is not None:
-            self._session.last_sent = msgspec.structs.replace(self._session.last_sent, clock=message.clock)
-        is_mention = not is_by_user and not message.direct and mentions(message.message, self._session.user)
-        self._session.unread_counts.on_message(conversation, message.index, counts=not is_by_user, mention=is_mention or message.direct)
-        if was_sent_here is None or not (
-            self._session.view.all or was_sent_here or is_mention or message.direct or conversation == self._session.open_conversation
-        ):
+        session = self._session
+        is_by_user = message.user == session.user and message.confirmed
+        was_sent_here: bool | None = False
+        if is_by_user:
+            was_sent_here = session.own_messages.recognise(message.topic, message.seq or 0, message.message)
+        if was_sent_here and session.last_sent is not None:
+            session.last_sent = msgspec.structs.replace(session.last_sent, clock=message.clock)
+        is_mention = not is_by_user and not message.direct and mentions(message.message, session.user)
+        is_for_user = is_mention or message.direct
+        session.unread_counts.on_message(conversation, message.index, counts=not is_by_user, mention=is_for_user)
+        if was_sent_here is None:
+            return None  # it was shown when it was sent
+        if not (session.view.all or was_sent_here or is_for_user or conversation == session.open_conversation):
             return None
-        spoken = _as_spoken(message, is_own=bool(was_sent_here), mention=is_mention)
-        self._session.shown_messages.append(spoken)
+        spoken = _as_spoken(message, is_own=was_sent_here, mention=is_mention)
+        session.shown_messages.append(spoken)
         return spoken
 
     def _is_new(self, message: ReceivedMessage, conversation: str) -> bool:
@@ -211,7 +220,7 @@ def topic_sentence(channel: str, topic: str, author: str) -> str:
     return _("The topic of {channel} is: {topic}", channel=channel, topic=topic)
 
 
-def _as_spoken(message: ReceivedMessage, **marks: Any) -> ChatMessage:  # noqa: ANN401 -- the marks of a message
+def _as_spoken(message: ReceivedMessage, *, is_own: bool, mention: bool) -> ChatMessage:
     return ChatMessage(
         message.topic,
         message.user,
@@ -223,5 +232,6 @@ def _as_spoken(message: ReceivedMessage, **marks: Any) -> ChatMessage:  # noqa: 
         index=message.index,
         by_teacher=message.by_teacher,
         private=message.private,
-        **marks,
+        is_own=is_own,
+        mention=mention,
     )

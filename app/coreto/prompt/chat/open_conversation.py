@@ -36,15 +36,24 @@ def join(session: ChatSession, conversation: str) -> Done | Messages:
             raise
         new_name = session.chat.renamed_channels().get(conversation)
         return join(session, new_name) if new_name else _create_channel(session, conversation)
-    topic = session.chat.channel_topics().get(conversation) if session.interactive and not conversation.startswith("@") else None
-    author = session.chat.topic_authors().get(conversation) if topic else None
-    heading = f"{conversation} ({author}: {topic})" if author else f"{conversation} ({topic})" if topic else conversation
+    heading = _with_topic(session, conversation)
     if not rows:
         return Done(_("You are in {channel}, where nobody has written yet.", channel=heading))
     rows = session.without_ignored(rows)
     messages = as_spoken(session, conversation, rows)
     is_new = [read_position is not None and row.index > read_position and row.user != session.user for row in rows]
     return Messages(_("You are in {channel}. The last messages:", channel=heading), _mark_first_new(messages, is_new))
+
+
+def _with_topic(session: ChatSession, conversation: str) -> str:
+    """Return the name of a conversation. At an interactive prompt, add the topic of a channel, and who has set it."""
+    if not session.interactive or conversation.startswith("@"):
+        return conversation
+    topic = session.chat.channel_topics().get(conversation)
+    if not topic:
+        return conversation
+    author = session.chat.topic_authors().get(conversation)
+    return f"{conversation} ({author}: {topic})" if author else f"{conversation} ({topic})"
 
 
 def _create_channel(session: ChatSession, channel: str) -> Done | Messages:
@@ -58,7 +67,9 @@ def _create_channel(session: ChatSession, channel: str) -> Done | Messages:
             raise
     session.enter(channel, JOIN_MESSAGES)
     message = _("You are in {channel}, a new channel.", channel=channel)
-    return Done(" ".join([message, *([_("If you meant {near}, type /join {near}.", near=similar_name)] if similar_name else [])]))
+    if similar_name:
+        message += " " + _("If you meant {near}, type /join {near}.", near=similar_name)
+    return Done(message)
 
 
 def _require_existing_user(session: ChatSession, user: str) -> None:

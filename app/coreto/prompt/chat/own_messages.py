@@ -34,16 +34,20 @@ class OwnMessages:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._sending: tuple[str, str] | None = None
+        """The message whose request has no reply yet: the channel or the recipient, and the text."""
         self._arrived_before_reply: MessageKey | None = None
         self._awaited: dict[MessageKey, _AwaitedMessage] = {}
+        """Messages that are stored, but have not arrived yet."""
         self._already_shown: dict[MessageKey, None] = {}
+        """Messages that were shown before they arrived. Like `_maybe_stored`, this is a set that keeps its order."""
         self._maybe_stored: dict[tuple[str, str], None] = {}
         """Messages that may have been stored: the channel or the recipient, and the text."""
 
     def begin(self, topic: str, text: str) -> None:
         """Record that a message is being sent."""
         with self._lock:
-            self._sending, self._arrived_before_reply = (topic, text), None
+            self._sending = (topic, text)
+            self._arrived_before_reply = None
 
     def end(self, topic: str, seq: int | None, spoken: ChatMessage, *, follows: bool) -> None:
         """Record that the servers have stored the message.
@@ -79,7 +83,10 @@ class OwnMessages:
             if self._sending == (topic, text) and self._arrived_before_reply is None:
                 self._arrived_before_reply = (topic, seq)
                 return True
-            return self._maybe_stored.pop((topic, text), False) is None
+            if (topic, text) in self._maybe_stored:
+                del self._maybe_stored[topic, text]
+                return True
+            return False
 
     def overdue(self) -> list[ChatMessage]:
         """Return the messages that did not arrive in time."""

@@ -43,7 +43,9 @@ class ReadPositionSync:
 
     def begin(self, user: str, state: PlacesState) -> None:
         """Start synchronizing. `state`: the user's conversations, as stored on the servers."""
-        self._user, self._index, self._last_action_at = user, state.index, float("-inf")
+        self._user = user
+        self._index = state.index
+        self._last_action_at = float("-inf")
         self._joined = tuple(conversation.place for conversation in state.places if conversation.joined)
         for conversation in state.places:
             self._unread_counts.update(conversation, state.index)
@@ -54,19 +56,23 @@ class ReadPositionSync:
 
     def rename(self, channel: str, new_name: str) -> None:
         """Record that the servers know a joined channel by another name now, or by none if `new_name` is empty."""
-        self._joined = tuple(filter(None, (new_name if conversation == channel else conversation for conversation in self._joined)))
+        names = (new_name if conversation == channel else conversation for conversation in self._joined)
+        self._joined = tuple(name for name in names if name)
 
     def record_user_action(self) -> None:
         """Record that the user is active at this prompt."""
         self._last_action_at = time.monotonic()
 
-    def synchronize(self, servers: ConversationStore, open_conversation: str, joined: tuple[str, ...], ignored: tuple[str, ...]) -> None:
-        """Send this prompt's changes, and apply the changes made at other prompts. `open_conversation`: the open conversation."""
+    def synchronize(
+        self, servers: ConversationStore, open_conversation: str, joined: tuple[str, ...], ignored: tuple[str, ...]
+    ) -> None:
+        """Send this prompt's changes, and apply the changes made at other prompts."""
         user = self._user
         if not user:
             return
+        is_reading = time.monotonic() < self._last_action_at + READING_SECONDS
         try:
-            self._send_changes(servers, user, open_conversation if time.monotonic() < self._last_action_at + READING_SECONDS else "", joined)
+            self._send_changes(servers, user, open_conversation if is_reading else "", joined)
             state = servers.places(user, after=self._index, ignored=ignored)
         except ClientError as error:
             if error.rule in ("name_protected", "name_freed") and user == self._user:
@@ -79,15 +85,20 @@ class ReadPositionSync:
         if all(were_applied):
             self._index = state.index
 
-    def _send_changes(self, servers: ConversationStore, user: str, open_conversation: str, joined: tuple[str, ...]) -> None:
+    def _send_changes(
+        self, servers: ConversationStore, user: str, open_conversation: str, joined: tuple[str, ...]
+    ) -> None:
         read_positions = self._unread_counts.unstored_positions(open_conversation)
+        # True for each conversation that was joined or opened, and False for each that was left.
         join_changes = {conversation: False for conversation in self._joined if conversation not in joined}
-        join_changes |= {
-            conversation: True for conversation in reversed(joined) if conversation not in self._joined or self._was_opened(conversation, joined)
-        }
+        for conversation in reversed(joined):
+            if conversation not in self._joined or self._was_opened(conversation, joined):
+                join_changes[conversation] = True
         for conversation in dict.fromkeys([*read_positions, *join_changes]):
             try:
-                servers.mark_place(user, conversation, read=read_positions.get(conversation, 0), joined=join_changes.get(conversation))
+                servers.mark_place(
+                    user, conversation, read=read_positions.get(conversation, 0), joined=join_changes.get(conversation)
+                )
             except RefusedError as refusal:
                 if not refusal.rule.endswith("_unknown"):  # the conversation was removed
                     raise
@@ -96,4 +107,4 @@ class ReadPositionSync:
 
     def _was_opened(self, conversation: str, joined: tuple[str, ...]) -> bool:
         """Whether the user has switched to this conversation since the last synchronization."""
-        return conversation == joined[0] != self._joined[0]
+        return conversation == joined[0] and conversation != self._joined[0]

@@ -38,7 +38,7 @@ class Unread(msgspec.Struct, frozen=True):
 
 
 class UnreadCounts:
-    """The conversations of one user."""
+    """The read position and the unread messages in each conversation of one user. Any thread may call the methods."""
 
     def __init__(self) -> None:
         self._states: dict[str, ReadState] = {}
@@ -72,7 +72,9 @@ class UnreadCounts:
         """Mark every message in the conversation `conversation` as read; return how many were unread."""
         with self._lock:
             state = self._states.setdefault(conversation, ReadState())
-            count, state.unread, state.mentions = state.unread, 0, 0
+            count = state.unread
+            state.unread = 0
+            state.mentions = 0
             state.read = max(state.last_index, state.counted_up_to)
             return count
 
@@ -94,7 +96,11 @@ class UnreadCounts:
     def unread(self) -> list[Unread]:
         """Return the conversations with unread messages, beginning with those that have `mentions`."""
         with self._lock:
-            unread = [Unread(conversation, state.unread, state.mentions) for conversation, state in self._states.items() if state.unread]
+            unread = [
+                Unread(conversation, state.unread, state.mentions)
+                for conversation, state in self._states.items()
+                if state.unread
+            ]
         return sorted(unread, key=lambda entry: not entry.mentions)
 
     # What the servers have.
@@ -115,8 +121,10 @@ class UnreadCounts:
                 return False
             state.stored = max(state.stored, server_state.read)
             if server_state.read >= (state.read or 0):
-                state.read, state.counted_up_to = server_state.read, index
-                state.unread, state.mentions = server_state.unread, server_state.mentions
+                state.read = server_state.read
+                state.counted_up_to = index
+                state.unread = server_state.unread
+                state.mentions = server_state.mentions
             return True
 
     def unstored_positions(self, open_conversation: str) -> dict[str, int]:
@@ -124,9 +132,15 @@ class UnreadCounts:
 
         `open_conversation`: the conversation on the screen; all its messages count as read.
         """
+        positions = {}
         with self._lock:
-            positions = {conversation: max(state.read or 0, state.last_index if conversation == open_conversation else 0) for conversation, state in self._states.items()}
-            return {conversation: position for conversation, position in positions.items() if position > self._states[conversation].stored}
+            for conversation, state in self._states.items():
+                position = state.read or 0
+                if conversation == open_conversation:
+                    position = max(position, state.last_index)
+                if position > state.stored:
+                    positions[conversation] = position
+        return positions
 
     def mark_stored(self, positions: Mapping[str, int]) -> None:
         """Record that the servers have stored these read positions."""

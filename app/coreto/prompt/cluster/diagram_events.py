@@ -23,8 +23,8 @@ PAGES_MAX = 10
 
 
 def events_around(journal: JournalClient, subject: str) -> tuple[list[Event], Window]:
-    """Return the events around the latest election (if `subject` is `coordinator`) or around the latest kill or crash (if
-    it is `kill`). Also return all earlier events except messages, and the time span to show.
+    """Return the events around the latest election (if `subject` is `coordinator`) or around the latest kill or crash
+    (if it is `kill`). Also return all earlier events except messages, and the time span to show.
 
     Raise `ChatError` if the journal has no such election, kill or crash.
     """
@@ -46,7 +46,9 @@ def events_of_entry(journal: JournalClient, entry: int) -> tuple[list[Event], Wi
     event_times = [event.time for event in journal.events(index=entry) if not isinstance(event, RoleChanged)]
     if not event_times:
         raise ChatError(_("The journal has no message about entry {index}.", index=entry))
-    window = Window(min(event_times) - MESSAGE_SECONDS, max(event_times) + MARGIN_AFTER, _("path of entry {index}", index=entry))
+    window = Window(
+        min(event_times) - MESSAGE_SECONDS, max(event_times) + MARGIN_AFTER, _("path of entry {index}", index=entry)
+    )
     return _events_between(journal, window.since, window.until), window
 
 

@@ -52,8 +52,9 @@ def health_of(view: ClusterView, surveyed: Iterable[SurveyedServer]) -> Health:
     progress = _replication_progress(reports.get(view.coordinator))
     servers = tuple(_server_health(view, name, progress) for name in view.voters or ())
     learners = reports[view.coordinator].status.get("learners", ()) if view.coordinator in reports else ()
-    problems = (view.trouble, *(_problem_of(server, learners) for server in servers), *view.warnings)
-    return Health(view.coordinator, view.epoch, servers, tuple(filter(None, problems)))
+    server_problems = [_problem_of(server, learners) for server in servers]
+    problems = tuple(problem for problem in (view.trouble, *server_problems, *view.warnings) if problem)
+    return Health(view.coordinator, view.epoch, servers, problems)
 
 
 def health_table(health: Health) -> Rows:
@@ -65,7 +66,8 @@ def health_table(health: Health) -> Rows:
         Column("behind", _("missing entries")),
     )
     rows = tuple(
-        (server.name, _(ROLE_LABELS[server.part]), _(STANDING_LABELS[server.state]), server.behind) for server in health.servers
+        (server.name, _(ROLE_LABELS[server.part]), _(STANDING_LABELS[server.state]), server.behind)
+        for server in health.servers
     )
     return Rows(verdict(health), columns, rows)
 
@@ -76,10 +78,10 @@ def verdict(health: Health) -> str:
         return " ".join(problem if problem.endswith(".") else f"{problem}." for problem in health.problems)
     total = len(health.servers)
     if lagging_names := [server.name for server in health.servers if server.behind]:
-        problem = N_(
+        template = N_(
             "{count} of {total} servers are working; the newest log entries are still being copied to {names}."
         )
-        return _(problem, count=total, total=total, names=", ".join(lagging_names))
+        return _(template, count=total, total=total, names=", ".join(lagging_names))
     return plural(
         total,
         N_("The only server has the whole log."),

@@ -25,7 +25,8 @@ def invite(control: ControlClient, guest: str, host: str) -> Facts:
     access = control.open(host, terminals=guest in ("terminal", "server"))
     if guest == "teacher":
         return _for_teacher(control, access)
-    title, facts = {"screen": _for_screen, "server": _for_server}.get(guest, _for_chat)(control, access)
+    describe_invitation = {"screen": _for_screen, "server": _for_server}.get(guest, _for_chat)
+    title, facts = describe_invitation(control, access)
     if access.is_open and not former_access.is_open:
         facts.append(Fact("opened", _("from now on"), _("anybody on this network can connect, until Coreto ends")))
     if other_addresses := control.other_addresses(access):

@@ -75,15 +75,17 @@ class Notices:
                 is_shown=not is_reported,
             )
         baseline = self._before_trouble or old_view
-        former_coordinator, former_epoch = (old_view.coordinator, old_view.epoch) if old_view.coordinator else self._last_coordinator
-        self._last_coordinator = former_coordinator, former_epoch
+        if old_view.coordinator:
+            self._last_coordinator = (old_view.coordinator, old_view.epoch)
+        former_coordinator, former_epoch = self._last_coordinator
         if new_view.trouble:
             self._before_trouble = new_view if is_reported else baseline
             return
         self._before_trouble = None
         for text in _change_notices(baseline, new_view):
             self._record(text, is_shown=not is_reported)
-        if former_coordinator and new_view.coordinator not in ("", former_coordinator) and new_view.epoch == former_epoch and not _is_other_cluster(old_view, new_view):
+        has_new_coordinator = former_coordinator and new_view.coordinator not in ("", former_coordinator)
+        if has_new_coordinator and new_view.epoch == former_epoch and not _is_other_cluster(old_view, new_view):
             self.add(explain_equal_epoch_numbers(former_coordinator, new_view.coordinator, new_view.epoch or 0))
 
     def _compare_trouble(self, old_view: ClusterView, new_view: ClusterView, *, is_reported: bool) -> None:
@@ -91,14 +93,21 @@ class Notices:
         it: right after a repair, the servers may describe a problem that is about to end differently."""
         if is_reported:
             is_confirmed = new_view.trouble != old_view.trouble
+        elif self._trouble:
+            is_confirmed = new_view.trouble == old_view.trouble
         else:
-            is_confirmed = new_view.trouble == old_view.trouble if self._trouble else old_view.trouble != ""
+            is_confirmed = old_view.trouble != ""
         if new_view.trouble == self._trouble or (new_view.trouble and not is_confirmed):
             return
         is_shown = not is_reported and (new_view.trouble != "" or self._was_trouble_shown)
-        text = _("Problem: {trouble}", trouble=new_view.trouble) if new_view.trouble else _("The problem has been resolved.")
+        text = (
+            _("Problem: {trouble}", trouble=new_view.trouble)
+            if new_view.trouble
+            else _("The problem has been resolved.")
+        )
         self._record(text, is_shown=is_shown)
-        self._trouble, self._was_trouble_shown = new_view.trouble, is_shown
+        self._trouble = new_view.trouble
+        self._was_trouble_shown = is_shown
 
     def _record(self, text: str, *, is_shown: bool) -> None:
         if is_shown:
@@ -117,7 +126,11 @@ def _change_notices(old_view: ClusterView, new_view: ClusterView) -> list[str]:
         return changes
     if new_view.coordinator and (old_view.coordinator, old_view.epoch) != (new_view.coordinator, new_view.epoch):
         changes.append(
-            _("{coordinator} is the coordinator now, in epoch {epoch}.", coordinator=new_view.coordinator, epoch=new_view.epoch)
+            _(
+                "{coordinator} is the coordinator now, in epoch {epoch}.",
+                coordinator=new_view.coordinator,
+                epoch=new_view.epoch,
+            )
         )
     if new_view.is_closed != old_view.is_closed:
         open_notice = N_("The class is open: everybody can write.")

@@ -79,13 +79,16 @@ class ScenarioPlayer:
         return next(self._parts, None)
 
     def _generate_parts(self) -> Iterator[LessonPart]:
-        scenario, lang = self._scenario, language()
+        scenario = self._scenario
+        lang = language()
         watch_lines = (_("Watch:"), *(f"- {text}" for text in scenario.watch.in_language(lang)))
         start_hint = _(
             "During the scenario, send messages to the channel and watch what happens to them. To begin the first "
             "step, type /learn."
         )
-        yield LessonPart(scenario.title.in_language(lang), (scenario.explanation.in_language(lang), *watch_lines, start_hint))
+        yield LessonPart(
+            scenario.title.in_language(lang), (scenario.explanation.in_language(lang), *watch_lines, start_hint)
+        )
         for number, lines in enumerate(self._steps, 1):
             self._servers = self._servers or names_of(tuple(self.cluster.voters or ()), self.cluster.coordinator)
             servers = self._servers | {"coordinator": self.cluster.coordinator}
@@ -102,7 +105,8 @@ class ScenarioPlayer:
 
     def write_page(self, journal: JournalClient) -> list[str]:
         """Save the page about this lesson in the current folder; return a message with its path."""
-        lang, name = language(), f"lab-{self._name}"
+        lang = language()
+        name = f"lab-{self._name}"
         state_events = [event for event in journal.events() if event.time >= self._started_at]
         try:
             events, window = events_around(journal, "coordinator")

@@ -43,7 +43,12 @@ ROLE_LABELS = {
 ABSENT = N_("down, or cannot reach the reference")
 """The state of a member that is not in the reference's list."""
 
-_STANDING_OF_STATE: dict[RunState, Standing] = {"running": "alive", "paused": "paused", "killed": "killed", "down": "down"}
+_STANDING_OF_STATE: dict[RunState, Standing] = {
+    "running": "alive",
+    "paused": "paused",
+    "killed": "killed",
+    "down": "down",
+}
 _RUNNING_STANDINGS = ("alive", "cut_off")
 
 
@@ -88,20 +93,26 @@ class ClusterView(msgspec.Struct, frozen=True):
         return {name: standing for name, standing in (self.voters or {}).items() if standing != "alive"}
 
 
-def view_of(cluster_status: ClusterStatus, faults: FaultsInForce | None = None, formerly_cut_off: Collection[str] = ()) -> ClusterView:
+def view_of(
+    cluster_status: ClusterStatus, faults: FaultsInForce | None = None, formerly_cut_off: Collection[str] = ()
+) -> ClusterView:
     """Combine the status of the cluster with the report of its supervisor.
 
-    `formerly_cut_off`: voters that were cut off at the previous check. A voter is shown as cut off only if two checks in a row
-    find it cut off: a single check might happen during an election.
+    `formerly_cut_off`: voters that were cut off at the previous check. A voter is shown as cut off only if two checks
+    in a row find it cut off: a single check might happen during an election.
     """
     status = cluster_status.status
     voter_names = _voter_names(status.get("voters"))
     listed_names = None if cluster_status.servers is None else {str(row.get("name")) for row in cluster_status.servers}
     cut_off = {name for name in cut_off_in(cluster_status) if name in formerly_cut_off}
     role_states = {role.name: role.state for role in faults.roles} if faults else {}
-    # Without the reference, the voters that have answered are the live ones.
-    voters = _standings(voter_names, cluster_status.coordinator_contacts.keys() or None if listed_names is None else listed_names, cut_off, role_states)
-    coordinator, epoch = str(status.get("coordinator") or ""), status.get("epoch")
+    live_names: Collection[str] | None = listed_names
+    if listed_names is None and cluster_status.coordinator_contacts:
+        # Without the reference, the voters that have answered are the live ones.
+        live_names = cluster_status.coordinator_contacts.keys()
+    voters = _standings(voter_names, live_names, cut_off, role_states)
+    coordinator = str(status.get("coordinator") or "")
+    epoch = status.get("epoch")
     if voters and voters.get(coordinator, "alive") not in _RUNNING_STANDINGS:
         coordinator = ""
     view = ClusterView(
@@ -141,7 +152,12 @@ def _is_closed(moderation: object) -> bool:
 
 def may_have_cut_off(cluster_status: ClusterStatus, faults: FaultsInForce | None) -> bool:
     """Whether it is worth asking each voter whom it hears. It is not if all run on this computer, without any fault."""
-    if faults is None or faults.links or cluster_status.servers is None or cluster_status.status.get("quorum") is not True:
+    if (
+        faults is None
+        or faults.links
+        or cluster_status.servers is None
+        or cluster_status.status.get("quorum") is not True
+    ):
         return True
     local_names = {server.name for server in read_list(cluster_status.servers) if not is_open(server.address)}
     faultless_names = {role.name for role in faults.roles if role.state == "running" and not role.faults}
@@ -152,11 +168,18 @@ def cut_off_in(cluster_status: ClusterStatus) -> set[str]:
     """Return the voters that receive no heartbeats from the coordinator, although other voters do."""
     if cluster_status.status.get("quorum") is not True:
         return set()
-    return {name for name in _voter_names(cluster_status.status.get("voters")) if cluster_status.coordinator_contacts.get(name) is False}
+    return {
+        name
+        for name in _voter_names(cluster_status.status.get("voters"))
+        if cluster_status.coordinator_contacts.get(name) is False
+    }
 
 
 def _standings(
-    names: tuple[str, ...], listed_names: Collection[str] | None, cut_off: Collection[str], role_states: Mapping[str, RunState]
+    names: tuple[str, ...],
+    listed_names: Collection[str] | None,
+    cut_off: Collection[str],
+    role_states: Mapping[str, RunState],
 ) -> dict[str, Standing] | None:
     """Return the state of each voter, or None if not all states are known.
 
@@ -181,9 +204,11 @@ def _voter_names(value: object) -> tuple[str, ...]:
     return tuple(dict.fromkeys(map(str, value))) if isinstance(value, list | tuple) else ()
 
 
-def _describe_trouble(cluster_status: ClusterStatus, view: ClusterView, role_states: Mapping[str, RunState], *, has_supervisor: bool) -> str:
-    """`has_supervisor`: whether the supervisor reported which roles are running. If not, we rely on the reference's list,
-    which is incomplete just after the reference has started."""
+def _describe_trouble(
+    cluster_status: ClusterStatus, view: ClusterView, role_states: Mapping[str, RunState], *, has_supervisor: bool
+) -> str:
+    """`has_supervisor`: whether the supervisor reported which roles are running. If not, we rely on the reference's
+    list, which is incomplete just after the reference has started."""
     total = len(_voter_names(cluster_status.status.get("voters")))
     if view.voters and view.alive * 2 <= total and (has_supervisor or cluster_status.status.get("quorum") is False):
         return _no_quorum_text(view.alive, total)
@@ -192,11 +217,14 @@ def _describe_trouble(cluster_status: ClusterStatus, view: ClusterView, role_sta
             # The servers that form a majority cannot be reached by the broker.
             return _no_quorum_text(view.alive - connected_count, total)
         return _("no quorum: the servers that can reach each other are not a majority; new messages are refused")
-    if cluster_status.status.get("quorum") is False or ("coordinator" in cluster_status.status and not view.coordinator):
+    if cluster_status.status.get("quorum") is False or (
+        "coordinator" in cluster_status.status and not view.coordinator
+    ):
         return _("no coordinator: the servers are electing one, and new messages wait for it")
     if cluster_status.entry_server or role_states.get("broker", "running") != "running":
         return _("the broker does not answer: only Coreto's own clients can write")
-    if role_states.get("proxy", "running" if cluster_status.has_proxy else "down") != "running":
+    assumed_proxy_state = "running" if cluster_status.has_proxy else "down"
+    if role_states.get("proxy", assumed_proxy_state) != "running":
         return _("the proxy does not answer: only Coreto's own clients get new messages")
     if cluster_status.servers is None:
         return _("the reference does not answer: the chat works, but no server can join")

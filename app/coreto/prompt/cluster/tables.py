@@ -92,14 +92,11 @@ CLOCK_HEADINGS = {
 
 def status_facts(status: Mapping[str, Any]) -> tuple[Fact, ...]:
     """Return the status of a server as named values. Values about the whole cluster are left out."""
-    hidden_keys = (
-        "copies",
-        "silences",
-        "older_forms",
-        "moderation",
-        *(() if status.get("role") == "coordinator" else ("learners",)),
-    )
-    status = {**status, "conflict": conflict_of(status)} if "conflict" in status else status
+    hidden_keys = {"copies", "silences", "older_forms", "moderation"}
+    if status.get("role") != "coordinator":
+        hidden_keys.add("learners")
+    if "conflict" in status:
+        status = {**status, "conflict": conflict_of(status)}
     return tuple(Fact(key, _label(key), value) for key, value in status.items() if key not in hidden_keys)
 
 
@@ -110,7 +107,9 @@ def _label(key: str) -> str:
 # All servers.
 
 
-def servers_table(listed_servers: Sequence[Mapping[str, Any]], reports: Sequence[SurveyedServer], view: ClusterView) -> Rows:
+def servers_table(
+    listed_servers: Sequence[Mapping[str, Any]], reports: Sequence[SurveyedServer], view: ClusterView
+) -> Rows:
     """Return the table of /servers: each server that the reference lists or that votes, with its state and its log."""
     listed_by_name = {str(server.get("name")): server for server in listed_servers}
     details = {row["name"]: row for row in server_rows((), reports, view)}
@@ -122,20 +121,16 @@ def servers_table(listed_servers: Sequence[Mapping[str, Any]], reports: Sequence
         Column("address", _("address")),
         Column("coordinator", _("coordinator"), is_shown=not any(row.get("part") for row in details.values())),
     )
-    rows = tuple(
-        (
-            name,
-            _(STANDING_LABELS[view.standing(name)]),
-            listed_by_name.get(name, {}).get("rank"),
-            *(_server_cell(key, details.get(name, {}).get(key)) for key in _DETAIL_COLUMNS),
-            read_address(listed_by_name.get(name, {})) or None,
-            listed_by_name.get(name, {}).get("coordinator", False),
-        )
-        for name in names
-    )
+    rows = []
+    for name in names:
+        listing = listed_by_name.get(name, {})
+        detail_cells = [_server_cell(key, details.get(name, {}).get(key)) for key in _DETAIL_COLUMNS]
+        state = _(STANDING_LABELS[view.standing(name)])
+        address = read_address(listing) or None
+        rows.append((name, state, listing.get("rank"), *detail_cells, address, listing.get("coordinator", False)))
     alive_count = sum(name in listed_by_name and view.standing(name) == "alive" for name in names)
     title = _("Servers: {alive} of {total} alive", alive=alive_count, total=len(rows))
-    return Rows(title, columns, rows, " ".join(view.warnings))
+    return Rows(title, columns, tuple(rows), " ".join(view.warnings))
 
 
 def server_table(rows: Sequence[Mapping[str, object]]) -> Rows:
@@ -143,14 +138,15 @@ def server_table(rows: Sequence[Mapping[str, object]]) -> Rows:
     keys = [key for key in SERVER_HEADINGS if key == "name" or any(row.get(key) not in (None, "") for row in rows)]
     columns = tuple(Column(key, _(SERVER_HEADINGS[key])) for key in keys)
     title = _("Servers: {count} (behind: log entries; /s: log entries per second; clock: ms)", count=len(rows))
-    return Rows(title, columns, tuple(tuple(_server_cell(key, row.get(key)) for key in keys) for row in rows))
+    cells = tuple(tuple(_server_cell(key, row.get(key)) for key in keys) for row in rows)
+    return Rows(title, columns, cells)
 
 
 def server_rows(
     earlier_survey: Sequence[SurveyedServer], survey: Sequence[SurveyedServer], view: ClusterView = EMPTY_VIEW
 ) -> list[dict[str, object]]:
-    """Return a row for each server in the survey `survey`. The field `rate` is the number of log entries that the server
-    committed per second between the surveys `earlier_survey` and `survey`.
+    """Return a row for each server in `survey`. The field `rate` is the number of log entries that the server committed
+    per second since `earlier_survey`.
 
     A server that did not answer also gets a row, with its state from `view`.
     """
@@ -160,7 +156,10 @@ def server_rows(
     rows = [_server_row(report, earlier_reports.get(report.name), newest_index, memberships) for report in survey]
     answering_names = {report.name for report in survey}
     missing_names = [name for name in memberships if name not in answering_names]
-    rows += [{"name": name, "part": memberships[name], "error": _absence_reason(view.standing(name))} for name in missing_names]
+    rows += [
+        {"name": name, "part": memberships[name], "error": _absence_reason(view.standing(name))}
+        for name in missing_names
+    ]
     return rows
 
 
@@ -171,11 +170,14 @@ def _absence_reason(standing: Standing) -> str:
 def _memberships(reports: Sequence[SurveyedServer]) -> dict[str, str]:
     """Return `voter` or `learner` for each server. The voters are those in the report with the newest epoch."""
     statuses = [report.status for report in reports if isinstance(report.status.get("voters"), list)]
-    newest_status = max(statuses, key=lambda status: (int(status.get("epoch") or 0), int(status.get("commit") or 0)), default={})
+    newest_status = max(
+        statuses, key=lambda status: (int(status.get("epoch") or 0), int(status.get("commit") or 0)), default={}
+    )
     self_reported = [report.name for report in reports if report.status.get("role") == "learner"]
     reported_by_others = [name for status in statuses for name in status.get("learners") or ()]
-    learners = {str(name): "learner" for name in (*self_reported, *reported_by_others)}
-    return {**learners, **{str(name): "voter" for name in newest_status.get("voters", [])}}
+    memberships = {str(name): "learner" for name in (*self_reported, *reported_by_others)}
+    memberships |= {str(name): "voter" for name in newest_status.get("voters", [])}
+    return memberships
 
 
 def _server_row(
@@ -202,13 +204,19 @@ def _server_row(
 
 def _role_of(report: SurveyedServer, memberships: Mapping[str, str]) -> str | None:
     role = str(report.status.get("role"))
-    return role if role in ("coordinator", "candidate") else memberships.get(report.name, "foreign" if memberships else None)
+    if role in ("coordinator", "candidate"):
+        return role
+    if not memberships:
+        return None
+    return memberships.get(report.name, "foreign")
 
 
 def _commit_rate(earlier_report: SurveyedServer | None, report: SurveyedServer) -> int | None:
     if earlier_report is None or earlier_report.error or report.received_at <= earlier_report.received_at:
         return None
-    return max(0, round((_status_number(report, "commit") - _status_number(earlier_report, "commit")) / (report.received_at - earlier_report.received_at)))
+    entries = _status_number(report, "commit") - _status_number(earlier_report, "commit")
+    seconds = report.received_at - earlier_report.received_at
+    return max(0, round(entries / seconds))
 
 
 def _status_number(report: SurveyedServer, key: str) -> int:
@@ -227,7 +235,7 @@ def members_table(members: Members) -> Rows:
     rows = member_rows(members)
     keys = [key for key in MEMBER_HEADINGS if any(row[key] is not None for row in rows)]
     columns = tuple(Column(key, _(MEMBER_HEADINGS[key])) for key in keys)
-    cells = tuple(tuple(_(ROLE_LABELS[str(row[key])]) if key == "part" else row[key] for key in keys) for row in rows)
+    cells = tuple(tuple(_server_cell(key, row[key]) for key in keys) for row in rows)
     counts = {"voters": len(members.voters), "learners": len(members.learners)}
     return Rows(_("Members of the cluster: voters {voters}, learners {learners}", **counts), columns, cells)
 
@@ -263,21 +271,27 @@ def risk_of(voters: Sequence[str], members: Members) -> str:
         return _(
             "With {total} voters on {machines} machines, everybody can write as long as this machine is on. Other "
             "machines that may be off at the same time: {count}.",
-            total=len(voters), machines=len(machines), count=spare_count,
-        )  # fmt: skip
-    essential_hosts = [host for host, its_voters in machines.items() if 2 * (len(voters) - len(its_voters)) <= len(voters)]
+            total=len(voters),
+            machines=len(machines),
+            count=spare_count,
+        )
+    essential_machines = []
+    for host, its_voters in machines.items():
+        other_voters = len(voters) - len(its_voters)
+        if 2 * other_voters <= len(voters):
+            essential_machines.append(f"{host} ({', '.join(its_voters)})")
     return _(
         "With {total} voters, nobody can write while one of these machines is off or disconnected: {places}.",
-        total=len(voters), places="; ".join(f"{host} ({', '.join(machines[host])})" for host in essential_hosts),
-    )  # fmt: skip
+        total=len(voters),
+        places="; ".join(essential_machines),
+    )
 
 
 def _with_risk(message: str, members: Members) -> str:
-    return (
-        message
-        if may_fail(members.machines(members.voters))
-        else " ".join(filter(None, [message, risk_of(members.voters, members)]))
-    )
+    if may_fail(members.machines(members.voters)):
+        return message
+    risk = risk_of(members.voters, members)
+    return f"{message} {risk}" if risk else message
 
 
 def _member_rows(members: Members) -> Iterator[dict[str, str | int | None]]:
@@ -304,7 +318,7 @@ def _milliseconds(seconds: float) -> str:
 
 
 def _drift(ppm: float) -> str:
-    return f"{round(ppm) + 0:+d} ppm"
+    return f"{round(ppm):+d} ppm"
 
 
 def _ago(seconds: float) -> str:

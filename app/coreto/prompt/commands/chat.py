@@ -115,10 +115,14 @@ def _next_unread(session: ChatSession) -> str:
 def _send_to_open_conversation(session: ChatSession, text: str) -> Sent:
     session.require_user()
     conversation = session.require_conversation()
-    return _message(session, conversation[1:], text) if conversation.startswith("@") else _publish(session, conversation, text)
+    if conversation.startswith("@"):
+        return _message(session, conversation[1:], text)
+    return _publish(session, conversation, text)
 
 
-PLAIN_TEXT = PromptCommand("", N_("send a message to the open chat"), "oi", _send_to_open_conversation, arguments_of("TEXT", ("text",)))
+PLAIN_TEXT = PromptCommand(
+    "", N_("send a message to the open chat"), "oi", _send_to_open_conversation, arguments_of("TEXT", ("text",))
+)
 """The command for a line without a slash."""
 
 
@@ -146,8 +150,10 @@ def _publish(session: ChatSession, channel: str, text: str) -> Sent:
 def _message(session: ChatSession, user: str, text: str) -> Sent:
     session.require_user()
     sent = _send(session, user, text, lambda: send_with_warning(session, user, text), direct=True)
-    if not sent.message.private and session.open_conversation != f"@{user}" and (privacy := privacy_of(session, user)):
-        session.notices.add(privacy)
+    if not sent.message.private and session.open_conversation != f"@{user}":
+        privacy_notice = privacy_of(session, user)
+        if privacy_notice:
+            session.notices.add(privacy_notice)
     session.unread_counts.mark_read(f"@{user}")
     session.remember(users=[user])
     return sent
@@ -175,8 +181,9 @@ def _send(
             message = _("No answer from the servers. If the message was stored, it will appear here with a ✓.")
             raise type(error)(message, error.code, error.rule) from error
         raise
-    seq = reply.get("seq") if isinstance(reply.get("seq"), int) else None
-    clock, index = (value if isinstance(value, int) else 0 for value in (reply.get("clock"), reply.get("index")))
+    seq = _integer_in(reply, "seq")
+    clock = _integer_in(reply, "clock") or 0
+    index = _integer_in(reply, "index") or 0
     spoken = ChatMessage(
         topic,
         session.user,
@@ -196,6 +203,11 @@ def _send(
     will_arrive = is_subscribed and session.interactive and seq is not None
     session.own_messages.end(topic, seq if is_subscribed else None, spoken, follows=will_arrive)
     return Sent(_sent_confirmation(topic, seq, direct=direct), spoken, seq, will_arrive)
+
+
+def _integer_in(reply: Mapping[str, Any], key: str) -> int | None:
+    value = reply.get(key)
+    return value if isinstance(value, int) else None
 
 
 def _sent_confirmation(topic: str, seq: int | None, *, direct: bool) -> str:
@@ -230,12 +242,15 @@ def _history(session: ChatSession, place: str = "", count: str = "") -> Done | M
 def _search(session: ChatSession, text: str) -> Done | Messages:
     """Find the newest messages that contain all the words, ignoring case and accents."""
     session.require_conversation()
-    conversations = list(dict.fromkeys([*session.known_names.joined, *(unread.place for unread in session.unread_counts.unread())]))
+    unread_conversations = [unread.place for unread in session.unread_counts.unread()]
+    conversations = list(dict.fromkeys([*session.known_names.joined, *unread_conversations]))
 
     def report_progress(fraction: float) -> None:
         session.progress = _("searching the history ({percent} %)", percent=int(fraction * 100))
 
-    matches = session.chat.search(session.user, text, places=conversations, limit=SEARCH_RESULTS_MAX + 1, progress=report_progress)
+    matches = session.chat.search(
+        session.user, text, places=conversations, limit=SEARCH_RESULTS_MAX + 1, progress=report_progress
+    )
     conversation_names = ", ".join(conversations)
     if not matches:
         return Done(_("No message in {place} contains these words.", place=conversation_names))
@@ -247,7 +262,9 @@ def _search(session: ChatSession, text: str) -> Done | Messages:
             count=SEARCH_RESULTS_MAX,
         )
         return Messages(title, newest_matches)
-    return Messages(_("Messages found in {place}: {count}", place=conversation_names, count=len(newest_matches)), newest_matches)
+    return Messages(
+        _("Messages found in {place}: {count}", place=conversation_names, count=len(newest_matches)), newest_matches
+    )
 
 
 @command("/unread", N_("list chats with unread messages"), "/unread", also="pendentes")

@@ -78,7 +78,8 @@ def _topic(session: ChatSession, text: str = "") -> Done | Sent:
 
 @command("/rename CHANNEL", N_("rename the open channel"), "/rename estudo", "/rename turma-b", also="renomear")
 def _rename(session: ChatSession, name: str) -> Done | Messages:
-    former_name, user = _open_channel(session), session.require_user()
+    former_name = _open_channel(session)
+    user = session.require_user()
     if name in [*session.chat.channels(), *session.chat.users()]:
         raise ChatError(_("The name {name} is taken: choose another name.", name=name))
     if _has_older_forms(session):  # older windows stay with the former name, so they must get this first
@@ -106,7 +107,7 @@ def _delete(session: ChatSession, channel: str) -> Done:
 
 
 def _has_older_forms(session: ChatSession) -> bool:
-    """Whether the cluster serves windows of 048bf916, which learn of a change only through a message."""
+    """Whether the cluster serves prompts of release 048bf916, which learn of a change only through a message."""
     return session.chat.status().get("older_forms") is True
 
 
@@ -132,7 +133,8 @@ def _read(session: ChatSession, place: str = "") -> Done:
 )
 def _export(session: ChatSession, file: str, place: str = "") -> Done:
     """Save the whole conversation, or nothing. Only one page of it is in memory at a time."""
-    path, place = Path(file).expanduser(), place or session.require_conversation()
+    path = Path(file).expanduser()
+    place = place or session.require_conversation()
     export_format = format_of(path)
     count = 0
 

@@ -51,9 +51,17 @@ HEARTBEAT_WAIT = 0.4
 MEASURE_SECONDS = 1.0
 """Seconds between the two measurements that give a rate."""
 CLOCK_COLUMNS = (
-    "name", "offset", "cluster_offset", "drift", "cluster_round_trip", "error_bound", "adjustment", "age", "lamport",
+    "name",
+    "offset",
+    "cluster_offset",
+    "drift",
+    "cluster_round_trip",
+    "error_bound",
+    "adjustment",
+    "age",
+    "lamport",
     "error",
-)  # fmt: skip
+)
 """The columns of /clocks."""
 LOG_DEFAULT = 20
 """Notices shown by /log without a number."""
@@ -90,7 +98,8 @@ def _top(session: ChatSession) -> Rows:
     first_survey = session.chat.survey()
     session.progress = _("measuring for {seconds} s", seconds=MEASURE_SECONDS)
     threading.Event().wait(MEASURE_SECONDS)
-    return _explain_if_empty(server_table(server_rows(first_survey, session.chat.survey(), session.latest_cluster_view())), session)
+    rows = server_rows(first_survey, session.chat.survey(), session.latest_cluster_view())
+    return _explain_if_empty(server_table(rows), session)
 
 
 def _explain_if_empty(table: Rows, session: ChatSession) -> Rows:
@@ -111,7 +120,8 @@ def _status(session: ChatSession, server: str = "") -> Rows | Facts:
     status = _report_of(session, server).status
     known_keys = [key for key in STATUS_LABELS if key in status]
     other_keys = [key for key in status if key not in STATUS_LABELS]
-    return Facts(_("Status of {name}", name=server), status_facts({key: status[key] for key in (*known_keys, *other_keys)}))
+    ordered_status = {key: status[key] for key in (*known_keys, *other_keys)}
+    return Facts(_("Status of {name}", name=server), status_facts(ordered_status))
 
 
 def _report_of(session: ChatSession, name_or_rank: str) -> SurveyedServer:
@@ -142,7 +152,8 @@ def _promote(session: ChatSession, server: str, now: str = "") -> Done:
         session.control.wake(server)
     if session.interactive and not now:
         name, members = session.chat.find_member(server)
-        if risk := risk_of(tuple(dict.fromkeys((*members.voters, name))), members):
+        future_voters = tuple(dict.fromkeys((*members.voters, name)))
+        if risk := risk_of(future_voters, members):
             session.pending_command = f'/promote "{name}" now'
             return Done(" ".join([risk, _("Type yes to let {name} vote.", name=name)]))
     name, members = session.chat.promote(server)
@@ -167,7 +178,8 @@ def _remove(session: ChatSession, server: str) -> Done:
 @command("/clocks", N_("compare the clocks of the servers"), "/clocks", also="relogios")
 def _clocks(session: ChatSession) -> Rows:
     footer = "" if session.control is None else _left_out_clocks_footer(session.control)
-    return _explain_if_empty(msgspec.structs.replace(clock_table(session.chat.clocks(), CLOCK_COLUMNS), footer=footer), session)
+    table = clock_table(session.chat.clocks(), CLOCK_COLUMNS)
+    return _explain_if_empty(msgspec.structs.replace(table, footer=footer), session)
 
 
 def _left_out_clocks_footer(journal: JournalClient) -> str:
@@ -231,7 +243,8 @@ def _why(session: ChatSession, topic: str = "coordinator") -> Rows:
         return _why_order(session.need_journal(), index_of(session, topic.strip(QUOTES)))
     first_word, _space, rest = topic.partition(" ")
     topic = PORTUGUESE.get(comparable(first_word), first_word.lower())
-    journal, rest = session.need_journal(), rest.strip()
+    journal = session.need_journal()
+    rest = rest.strip()
     if topic == "coordinator" and not rest:
         title, chain = why_coordinator(journal.events())
         return _event_table(title, _without_middle([(event, describe_event(event)) for event in chain]))
@@ -279,7 +292,11 @@ def index_of(session: ChatSession, text: str = "") -> int:
             raise ChatError(_("You have not sent anything from this prompt yet."))
         return session.last_sent.index
     search_text = comparable(text)
-    indexes = [spoken.index for spoken in tuple(session.shown_messages) if spoken.index and search_text in comparable(spoken.message)]
+    indexes = [
+        spoken.index
+        for spoken in tuple(session.shown_messages)
+        if spoken.index and search_text in comparable(spoken.message)
+    ]
     if not indexes:
         raise ChatError(_("No message shown here contains '{text}'. To search older ones, type /search.", text=text))
     return indexes[-1]
@@ -290,13 +307,14 @@ def _without_middle(steps: list[tuple[Event, str]]) -> list[tuple[Event, str]]:
     if len(hidden_steps) < 2:
         return steps
     gap_text = plural(len(hidden_steps), N_("… one more step is not shown"), N_("… {count} more steps are not shown"))
-    gap = hidden_steps[0][0], gap_text
-    return [*steps[:FIRST_STEPS_SHOWN], gap, *steps[-LAST_STEPS_SHOWN:]]
+    first_hidden_event, _description = hidden_steps[0]
+    return [*steps[:FIRST_STEPS_SHOWN], (first_hidden_event, gap_text), *steps[-LAST_STEPS_SHOWN:]]
 
 
 @command("/trace [NUMBER] [messages]", N_("show the last events"), "/trace 20 messages", also="rastro")
 def _trace(session: ChatSession, count: str = "", what: str = "") -> Rows:
-    journal, limit = session.need_journal(), int(count or TRACE_DEFAULT)
+    journal = session.need_journal()
+    limit = int(count or TRACE_DEFAULT)
     events = journal.events(limit, traffic=bool(what))
     if what and not heartbeat_positions([event for event in events if event.time > time.time() - HEARTBEAT_WAIT]):
         threading.Event().wait(HEARTBEAT_WAIT)  # that request has begun their recording
@@ -307,7 +325,8 @@ def _trace(session: ChatSession, count: str = "", what: str = "") -> Rows:
 
 def _event_table(title: str, steps: Iterable[tuple[Event, str]]) -> Rows:
     columns = Column("when", _("when")), Column("lamport", _("Lamport")), Column("what", _("what happened"))
-    return Rows(title, columns, tuple((_event_time(event.time), event.clock or "", description) for event, description in steps))
+    rows = tuple((_event_time(event.time), event.clock or "", description) for event, description in steps)
+    return Rows(title, columns, rows)
 
 
 def _event_time(seconds: float) -> str:
@@ -330,10 +349,10 @@ def _diagram(session: ChatSession, what: str = "", file: str = "") -> Drawing | 
     entry = index_of(session) if what == MESSAGE else 0
     if entry:
         events, window = events_of_entry(journal, entry)
+    elif what in AROUND:
+        events, window = events_around(journal, what)
     else:
-        events, window = (
-            events_around(journal, what) if what in AROUND else last_events(journal, int(what or LAST_EVENTS))
-        )
+        events, window = last_events(journal, int(what or LAST_EVENTS))
     filters = DiagramFilter(window=window, max_events=max(EVENTS_MAX, window.last), entry=entry)
     if not events:
         return Drawing(_("There is nothing to draw in the journal yet."), ())
@@ -347,16 +366,19 @@ def _diagram(session: ChatSession, what: str = "", file: str = "") -> Drawing | 
 
 
 def _picture_and_file(subject: str, file: str) -> tuple[str, Path | None]:
+    """Check the arguments of /diagram; return what to draw, and the file for it, if there is one."""
     if is_picture(subject) and not file:
-        subject, file = "", subject
+        file = subject
+        subject = ""
     subject = PORTUGUESE.get(comparable(subject), subject.lower())
-    if (
-        subject in (*AROUND, MESSAGE)
-        or not subject
-        or (subject.isascii() and subject.isdigit() and 0 < int(subject) <= EVENTS_PER_REPLY_MAX)
-    ):
-        if not file or is_picture(file):
-            return subject, Path(file).expanduser() if file else None
+    is_event_count = subject.isascii() and subject.isdigit() and 0 < int(subject) <= EVENTS_PER_REPLY_MAX
+    if subject not in ("", *AROUND, MESSAGE) and not is_event_count:
+        usage = _(
+            "`coordinator`, `kill`, `message`, or a number of events (at most {limit})", limit=EVENTS_PER_REPLY_MAX
+        )
+        raise UsageError(_("I can't draw '{text}'. Use {usage}.", text=subject, usage=usage))
+    if not file:
+        return subject, None
+    if not is_picture(file):
         raise UsageError(_("Pictures are SVG files: write a name such as election.svg, not '{file}'.", file=file))
-    usage = _("`coordinator`, `kill`, `message`, or a number of events (at most {limit})", limit=EVENTS_PER_REPLY_MAX)
-    raise UsageError(_("I can't draw '{text}'. Use {usage}.", text=subject, usage=usage))
+    return subject, Path(file).expanduser()

@@ -14,7 +14,7 @@ from coreto.launcher.admin.requests import ShowPage
 from coreto.output.results import Column, Done, Rows
 from coreto.prompt.commands.prompt import tour
 from coreto.prompt.errors import ChatError, UsageError
-from coreto.prompt.interpreter.command_definition import Argument, PromptCommand, Handler, command, register
+from coreto.prompt.interpreter.command_definition import Argument, Handler, PromptCommand, command, register
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _, language
 from coreto.texts.quantities import UnreadableError
@@ -60,7 +60,8 @@ def _learn(session: ChatSession, lesson: str = "") -> Rows | Done:
         return _learning_path_table()
     part = session.lesson.next_part(session.latest_cluster_view())
     if part is None:
-        messages, session.lesson = session.lesson.write_page(session.need_journal()), None
+        messages = session.lesson.write_page(session.need_journal())
+        session.lesson = None
         return Done(" ".join(messages))
     session.queued_commands.extend(part.commands)
     return Rows(part.title, (Column("text", ""),), tuple((text,) for text in part.sentences))
@@ -97,11 +98,16 @@ def _faults(session: ChatSession) -> Rows:
 def request_of(name: str, arguments: Mapping[str, str]) -> ControlRequest | None:
     """Return what a command would ask of the cluster, or None if it is no fault. Raise `UsageError` if its arguments
     cannot be read."""
-    return _parse_request(lambda: _REQUEST_PARSERS[name](**arguments)) if name in _REQUEST_PARSERS else None
+    if name not in _REQUEST_PARSERS:
+        return None
+    return _parse_request(lambda: _REQUEST_PARSERS[name](**arguments))
 
 
-def _register_fault(fault: type[Fault], handler: Handler, parse_request: Callable[..., ControlRequest], *arguments: Argument) -> None:
-    name, aliases = fault.command(), tuple(fault.aliases.split())
+def _register_fault(
+    fault: type[Fault], handler: Handler, parse_request: Callable[..., ControlRequest], *arguments: Argument
+) -> None:
+    name = fault.command()
+    aliases = tuple(fault.aliases.split())
     _REQUEST_PARSERS[name] = parse_request
     register(PromptCommand(name, fault.help, fault.example, handler, arguments, aliases, "lab", fault.second_example))
 
@@ -124,8 +130,12 @@ def _register_role_fault(fault: type[AnyRoleFault]) -> None:
     def inject(session: ChatSession, role: str, amount: str = "", options: str = "") -> Done:
         if options == BLANK_FLAG and (role in ALL or "," in role):
             raise UsageError(_("Blank one disk at a time: without a majority of the disks, the cluster cannot go on."))
-        names = _resolve_all(session, fault) if role in ALL and role not in session.known_names.roles else _resolve_coordinator(session, role)
-        return Done(_send_request(session, lambda: read(names, amount, options)).reply())
+        if role in ALL and role not in session.known_names.roles:
+            names = _resolve_all(session, fault)
+        else:
+            names = _resolve_coordinator(session, role)
+        request = _send_request(session, lambda: read(names, amount, options))
+        return Done(request.reply())
 
     role = Argument("role", "role", N_("ROLE"))
     if fault.argument_label.startswith("--"):
@@ -161,11 +171,9 @@ def _heal(session: ChatSession, roles: str = "") -> Done | Rows:
                 names=", ".join(stopped_names),
             )
         )
-    return Done(
-        _("No network fault is active any more.")
-        if "down" in session.cluster.unhealthy_voters.values()
-        else _(Heal.injected_reply)
-    )
+    if "down" in session.cluster.unhealthy_voters.values():
+        return Done(_("No network fault is active any more."))
+    return Done(_(Heal.injected_reply))
 
 
 def _resolve_coordinator(session: ChatSession, text: str) -> str:
@@ -181,7 +189,8 @@ def _resolve_coordinator(session: ChatSession, text: str) -> str:
 
 
 def _resolve_all(session: ChatSession, fault: type[AnyRoleFault]) -> str:
-    """Return what `all` means: every program that a cure helps, or every server that a fault can still hit."""
+    """Return what `all` means: for /restart and /resume, every program that they help. For another fault, every server
+    that still runs."""
     roles = session.need_control().in_force().roles
     if fault in (Restart, Resume):
         states = ("paused",) if fault is Resume else ("paused", "killed", "down")

@@ -131,7 +131,9 @@ def _overview() -> Rows:
     rows: list[tuple[str, str]] = []
     for heading, commands in FIRST_SCREEN.items():
         rows.append((f"{_(heading)}:", " "))
-        rows += [(_short_usage(BY_NAME[name]), _(text or BY_NAME[name].help)) for name, text in commands.items()]
+        for name, short_help in commands.items():
+            definition = BY_NAME[name]
+            rows.append((_short_usage(definition), _(short_help or definition.help)))
     return Rows(
         _("Text goes to the open chat. To begin with /, type //."),
         (Column("usage", _("command")), Column("help", _("what it does"))),
@@ -174,7 +176,10 @@ def _command_help(name: str) -> Facts:
 def _plain(session: ChatSession, state: str = "on") -> Done | Leave:
     if session.plain_file is not None:
         with suppress(OSError):  # then the choice is not remembered at the next start
-            session.plain_file.touch() if state == "on" else session.plain_file.unlink(missing_ok=True)
+            if state == "on":
+                session.plain_file.touch()
+            else:
+                session.plain_file.unlink(missing_ok=True)
     if state == "off":
         return Done(_("Coreto will use the full prompt again the next time you start it."))
     text = _(

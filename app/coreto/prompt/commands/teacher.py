@@ -126,7 +126,8 @@ def _user_name(text: str) -> str:
 
 def _current_rules(session: ChatSession) -> Facts:
     moderation = session.chat.status().get("moderation") or {}
-    slow_seconds, muted = moderation.get("slow"), moderation.get("muted") or {}
+    slow_seconds = moderation.get("slow")
+    muted = moderation.get("muted") or {}
     muted_labels = [f"{name} ({machine})" if machine else name for name, machine in muted.items()]
     for name, machines in moderation.get("muted_authors", {}).items():
         muted_labels.append(_("{machines} (wrote as {user})", machines=", ".join(machines) or "?", user=name))
@@ -134,7 +135,11 @@ def _current_rules(session: ChatSession) -> Facts:
         _("The class"),
         (
             Fact("writing", _("who can write"), _("only the teacher") if moderation.get("closed") else _("everybody")),
-            Fact("slow", _("slow mode"), _("one message every {seconds} s", seconds=slow_seconds) if slow_seconds else _("off")),
+            Fact(
+                "slow",
+                _("slow mode"),
+                _("one message every {seconds} s", seconds=slow_seconds) if slow_seconds else _("off"),
+            ),
             Fact("muted", _("muted"), ", ".join(muted_labels) or _("nobody")),
         ),
     )
@@ -152,7 +157,8 @@ def _mute(session: ChatSession, user: str) -> str:
 
 
 def _mute_confirmation(session: ChatSession, user: str, reply: Mapping[str, Any]) -> str:
-    machine, affected_users = reply.get("machine", ""), ", ".join(reply.get("affected", ()))
+    machine = reply.get("machine", "")
+    affected_users = ", ".join(reply.get("affected", ()))
     if reply.get("name_muted", True):
         confirmation = _name_muted_text(session, user, machine)
     else:
@@ -162,7 +168,11 @@ def _mute_confirmation(session: ChatSession, user: str, reply: Mapping[str, Any]
             user=user,
             machine=machine,
         )
-    return " ".join([confirmation, _("This also affects: {users}.", users=affected_users)]) if affected_users else confirmation
+    return (
+        " ".join([confirmation, _("This also affects: {users}.", users=affected_users)])
+        if affected_users
+        else confirmation
+    )
 
 
 def _name_muted_text(session: ChatSession, user: str, machine: str) -> str:

@@ -152,14 +152,20 @@ class PromptCommand(msgspec.Struct, frozen=True):
     def brief(self) -> str:
         """The command's usage, shortened: `…` stands for all optional arguments."""
         required = [placeholder(argument) for argument in self.arguments if not argument.optional]
-        return " ".join([f"/{self.name}", *required, *(["[…]"] if len(required) < len(self.arguments) else [])])
+        words = [f"/{self.name}", *required]
+        if len(required) < len(self.arguments):
+            words.append("[…]")
+        return " ".join(words)
 
     @property
     def examples(self) -> tuple[str, ...]:
         """Two examples of the command."""
         required_count = sum(not argument.optional for argument in self.arguments)
-        short_example = self.example if required_count == len(self.arguments) else " ".join(self.example.split()[: required_count + 1])
-        return tuple(dict.fromkeys([self.example, self.another or short_example]))
+        short_example = self.example
+        if required_count < len(self.arguments):
+            short_example = " ".join(self.example.split()[: required_count + 1])
+        second_example = self.another or short_example
+        return (self.example,) if second_example == self.example else (self.example, second_example)
 
 
 COMMANDS: list[PromptCommand] = []
@@ -176,7 +182,8 @@ def command(
 
     def add(handler: AnyHandler) -> AnyHandler:
         name, _space, argument_usage = usage[1:].partition(" ")
-        parameters = handler.__code__.co_varnames[1 : handler.__code__.co_argcount]
+        code = handler.__code__
+        parameters = code.co_varnames[1 : code.co_argcount]  # all but the session
         arguments = arguments_of(argument_usage, parameters)
         module = handler.__module__.rpartition(".")[2]
         group = GROUP_OF_MODULE.get(module, module)
@@ -200,16 +207,20 @@ def command_named(name: str) -> PromptCommand | None:
 def arguments_of(usage: str, names: tuple[str, ...]) -> tuple[Argument, ...]:
     """Parse the arguments in a usage line, such as `CHANNEL [NUMBER]`. `names`: the parameter names of the command's
     function."""
-    return tuple(
-        _argument(name, optional_word or phrase or word, optional=bool(optional_word), is_last=name == names[-1])
-        for name, (optional_word, phrase, word) in zip(names, _WORDS.findall(usage), strict=True)
-    )
+    arguments = []
+    for name, (optional_word, phrase, word) in zip(names, _WORDS.findall(usage), strict=True):
+        label = optional_word or phrase or word
+        arguments.append(_argument(name, label, optional=bool(optional_word), is_last=name == names[-1]))
+    return tuple(arguments)
 
 
 def _argument(name: str, label: str, *, optional: bool, is_last: bool) -> Argument:
-    kind = KINDS.get(label) or ("choice" if label.islower() and " " not in label else "phrase")
+    kind = KINDS.get(label)
+    if kind is None:
+        kind = "choice" if label.islower() and " " not in label else "phrase"
     choices = tuple(label.split("|")) if kind in ("choice", "phrase") else ()
-    return Argument(name, kind, label, optional, rest=is_last and kind in ("text", "phrase", "moment"), choices=choices)
+    takes_rest = is_last and kind in ("text", "phrase", "moment")
+    return Argument(name, kind, label, optional, rest=takes_rest, choices=choices)
 
 
 def placeholder(argument: Argument) -> str:

@@ -62,9 +62,9 @@ def _last_word(before_cursor: str) -> str:
 
 def _complete_command(typed: str) -> list[Suggestion]:
     prefix = comparable(typed[1:])
-    matches = [command for command in COMMANDS if command.name.startswith(prefix)] or [
-        command for command in COMMANDS if any(name.startswith(prefix) for name in command.names)
-    ]
+    matches = [command for command in COMMANDS if command.name.startswith(prefix)]
+    if not matches:  # try the aliases
+        matches = [command for command in COMMANDS if any(name.startswith(prefix) for name in command.names)]
     return [Suggestion(f"/{command.name}", len(typed), _(command.help)) for command in matches]
 
 
@@ -80,33 +80,46 @@ def _complete_user(typed: str, known_names: KnownNames) -> list[Suggestion]:
     ]
 
 
-def _complete_last_argument(argument: Argument, words: list[str], known_names: KnownNames, servers: Sequence[str]) -> list[Suggestion]:
+def _complete_last_argument(
+    argument: Argument, words: list[str], known_names: KnownNames, servers: Sequence[str]
+) -> list[Suggestion]:
     *earlier_words, typed = words
     if argument.kind == "text":
         return _complete_user(typed, known_names)
     if argument.choices:
         return _starting_with(_next_words(argument.choices, earlier_words, known_names), typed)
     if argument.kind == "roles" and (typed.startswith("-") or KIND_FLAG in earlier_words):
-        return _starting_with(sorted(message_kinds()) if earlier_words[-1:] == [KIND_FLAG] else [KIND_FLAG], typed)
+        is_after_flag = earlier_words[-1:] == [KIND_FLAG]
+        return _starting_with(sorted(message_kinds()) if is_after_flag else [KIND_FLAG], typed)
     return _complete_value(argument, typed.rpartition(",")[2], known_names, servers)
 
 
 def _next_words(phrases: Sequence[str], earlier_words: list[str], known_names: KnownNames) -> Iterable[str]:
-    candidates: dict[str, None] = {}
+    """Return the words with which these phrases go on after `earlier_words`."""
+    names_by_placeholder = {
+        "ROLE": known_names.roles,
+        "USER": known_names.users,
+        "@USER": tuple(f"@{user}" for user in known_names.users),
+    }
+    candidates: list[str] = []
     for phrase in phrases:
         words = phrase.split()
         if words[: len(earlier_words)] == earlier_words and len(words) > len(earlier_words):
             next_word = words[len(earlier_words)]
-            names_by_placeholder = {"ROLE": known_names.roles, "USER": known_names.users, "@USER": tuple(f"@{user}" for user in known_names.users)}
-            candidates |= dict.fromkeys(names_by_placeholder.get(next_word) or ([next_word] if next_word.islower() else ()))
-    return list(candidates)
+            if next_word.islower():
+                candidates.append(next_word)
+            else:
+                candidates.extend(names_by_placeholder.get(next_word, ()))
+    return list(dict.fromkeys(candidates))
 
 
 def _starting_with(names: Iterable[str], typed: str) -> list[Suggestion]:
     return [Suggestion(name, len(typed)) for name in names if name.startswith(typed.lower())]
 
 
-def _complete_value(argument: Argument, typed: str, known_names: KnownNames, servers: Sequence[str]) -> list[Suggestion]:
+def _complete_value(
+    argument: Argument, typed: str, known_names: KnownNames, servers: Sequence[str]
+) -> list[Suggestion]:
     prefix = comparable(typed)
     return [
         Suggestion(_quoted(name), len(typed))

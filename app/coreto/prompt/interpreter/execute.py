@@ -32,7 +32,8 @@ def execute(session: ChatSession, line: str) -> Result:
     """Execute a line and return the result; raise one of `FAILURES` if it fails."""
     session.read_sync.record_user_action()
     session.arrivals.follow_changes()
-    pending_command, session.pending_command = session.pending_command, ""
+    pending_command = session.pending_command
+    session.pending_command = ""
     answer = comparable(line.strip().rstrip(".!"))
     if pending_command and answer in YES:
         line = pending_command
@@ -82,10 +83,10 @@ def _call(session: ChatSession, parsed: Parsed) -> Result:
             cause = _("The cluster cannot store anything yet.") if isinstance(error, RefusedError) else str(error)
             raise _with_message(error, " ".join([cause, _("You will be logged in as soon as it works.")])) from None
         if session.is_watched and session.cluster.is_unreachable and name not in SENDING_COMMANDS:
-            doubt = (
-                _("The command may still be carried out.") if error.code == "unknown" and name not in READ_ONLY_COMMANDS else ""
-            )
-            raise _with_message(error, f"{session.cluster.trouble.removesuffix('.')}. {doubt}".strip()) from None
+            message = session.cluster.trouble.removesuffix(".") + "."
+            if error.code == "unknown" and name not in READ_ONLY_COMMANDS:
+                message += " " + _("The command may still be carried out.")
+            raise _with_message(error, message.strip()) from None
         if name in READ_ONLY_COMMANDS and isinstance(error, RefusedError):
             raise _with_message(
                 error,
@@ -109,14 +110,15 @@ def unsent_warnings(line: str, error: Exception) -> list[str]:
     if is_command(line) or not line.strip() or isinstance(error, CodeError) or has_stray_code(line):
         return []
     text = line.strip()
-    is_unknown = isinstance(error, ClientError) and error.code == "unknown"
-    return [
-        _("This message may not have been sent: {text}", text=text) if is_unknown else _("Not sent: {text}", text=text)
-    ]
+    if isinstance(error, ClientError) and error.code == "unknown":
+        return [_("This message may not have been sent: {text}", text=text)]
+    return [_("Not sent: {text}", text=text)]
 
 
 def _follow_rename(session: ChatSession) -> bool:
-    former_name, new_name = session.open_conversation, session.chat.renamed_channels().get(session.open_conversation)
+    """If the open channel was renamed, switch to its new name; return whether that happened."""
+    former_name = session.open_conversation
+    new_name = session.chat.renamed_channels().get(former_name)
     if new_name is None:
         return False
     session.arrivals.follow_rename(former_name, new_name)
@@ -141,8 +143,8 @@ def _guess_intent(session: ChatSession, parsed: Parsed) -> Parsed:
 
 def _explain_refusal(error: RefusedError, session: ChatSession, arguments: dict[str, str]) -> RefusedError:
     """Return a server's error in the user's language. If a name was mistyped, suggest the right one."""
-    conversation = arguments.get("channel") or arguments.get("place", "")
-    typed_name = error.name or arguments.get("user") or arguments.get("server") or (conversation or session.open_conversation).removeprefix("@")
+    conversation = arguments.get("channel") or arguments.get("place") or session.open_conversation
+    typed_name = error.name or arguments.get("user") or arguments.get("server") or conversation.removeprefix("@")
     name = session.user if error.rule == "sender_unknown" else typed_name
     refusal = translated_refusal(error, name)
     if error.rule == "channel_unknown":
@@ -161,7 +163,8 @@ def _explain_refusal(error: RefusedError, session: ChatSession, arguments: dict[
         )
         refusal = RefusedError(message, error.code, error.rule)
     # We may still know the refused name, if somebody else has just renamed or deleted that channel.
-    similar_name = nearest(typed_name, (candidate for candidate in names_by_rule.get(error.rule, ()) if candidate != typed_name))
+    candidates = [candidate for candidate in names_by_rule.get(error.rule, ()) if candidate != typed_name]
+    similar_name = nearest(typed_name, candidates)
     if not similar_name:
         return refusal
     return RefusedError(_("{error} Did you mean {near}?", error=refusal, near=similar_name), error.code, error.rule)

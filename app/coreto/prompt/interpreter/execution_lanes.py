@@ -65,7 +65,9 @@ class Lanes:
         with self._lock:
             earlier_lines = [queue[-1] for other_lane, queue in self._queues.items() if other_lane != lane and queue]
             pending_line = PendingLine(self._deadline_for(lane))
-            future = self._executors[lane].submit(self._run_after, pending_line, earlier_lines, run, to_the_end=lane == "leave")
+            future = self._executors[lane].submit(
+                self._run_after, pending_line, earlier_lines, run, to_the_end=lane == "leave"
+            )
             pending_line.future = future
             self._queues[lane].append(pending_line)
         future.add_done_callback(lambda _future: self._drop_finished(lane))
@@ -74,7 +76,7 @@ class Lanes:
     def wait_for_pending(self) -> None:
         """Wait for each unfinished line, at most until its `PendingLine.until`. Raise `StopRequested` at a stop."""
         with self._lock:
-            last_lines = [pending[-1] for pending in self._queues.values() if pending]
+            last_lines = [queue[-1] for queue in self._queues.values() if queue]
         for pending in last_lines:
             stop_request.wait_for(pending.future, pending.until - time.monotonic())
 
@@ -87,7 +89,8 @@ class Lanes:
         than `WAITING_SECONDS`."""
         cutoff = time.monotonic() - WAITING_SECONDS
         with self._lock:
-            return sum(len(queue) for queue in self._queues.values() if queue and queue[0].submitted_at < cutoff)
+            blocked_queues = [queue for queue in self._queues.values() if queue and queue[0].submitted_at < cutoff]
+            return sum(len(queue) for queue in blocked_queues)
 
     def cancel(self, *lanes: Lane) -> int:
         """Cancel the unfinished lines of these lanes; return the number of those that had not begun."""
@@ -113,7 +116,14 @@ class Lanes:
         queue = self._queues[lane]
         return queue[0].until if queue else time.monotonic() + self._max_wait
 
-    def _run_after(self, pending_line: PendingLine, earlier_lines: Sequence[PendingLine], run: Callable[[], Outcome], *, to_the_end: bool) -> Outcome:
+    def _run_after(
+        self,
+        pending_line: PendingLine,
+        earlier_lines: Sequence[PendingLine],
+        run: Callable[[], Outcome],
+        *,
+        to_the_end: bool,
+    ) -> Outcome:
         for earlier_line in earlier_lines:
             earlier_line.wait(to_the_end=to_the_end)
         with self._lock:

@@ -29,8 +29,8 @@ QUOTED_INPUT_MAX = 40
 
 
 Lane = Literal["chat", "cluster", "here", "leave"]
-"""The lane of a command (see `execution_lanes`): `chat` needs a majority of the servers, `cluster` any server, `here` none;
-`leave` ends the prompt."""
+"""The lane of a command (see `execution_lanes`): `chat` needs a majority of the servers, `cluster` any server, `here`
+none; `leave` ends the prompt."""
 _LANES: dict[str, Lane] = {
     **dict.fromkeys(("who", "unread", "read", "log"), "here"),
     "invite": "cluster",
@@ -49,8 +49,10 @@ class Parsed(msgspec.Struct, frozen=True):
 
 def is_command(line: str) -> bool:
     """Whether a line is a command. Lines such as `//` and `/home/ana` are messages."""
-    first = bare(line).split(maxsplit=1)[:1]
-    return bool(first) and first[0].startswith("/") and "/" not in first[0][1:]
+    words = bare(line).split(maxsplit=1)
+    if not words:
+        return False
+    return words[0].startswith("/") and "/" not in words[0][1:]
 
 
 def separate(text: str) -> list[str]:
@@ -61,7 +63,10 @@ def separate(text: str) -> list[str]:
 
 def lane_of(line: str) -> Lane:
     """Return the lane that executes a line (see the module `execution_lanes`)."""
-    command = command_named(bare(line).split(maxsplit=1)[0][1:]) if is_command(line) else PLAIN_TEXT
+    command: PromptCommand | None = PLAIN_TEXT
+    if is_command(line):
+        first_word = bare(line).split(maxsplit=1)[0]
+        command = command_named(first_word.removeprefix("/"))
     if command is None:
         return "here"
     return _LANES.get(command.name) or _LANES_OF_GROUPS.get(command.group, "here")
@@ -85,10 +90,13 @@ def parse(line: str) -> Parsed:
 def _split(line: str) -> tuple[str, str, str]:
     """Like `str.partition`, but at any white space."""
     match = re.search(r"\s+", line)
-    return (line, "", "") if match is None else (line[: match.start()], match.group(), line[match.end() :])
+    if match is None:
+        return line, "", ""
+    return line[: match.start()], match.group(), line[match.end() :]
 
 
 def arguments_in(command: PromptCommand, rest: str) -> dict[str, str]:
+    """Parse what follows the name of a command; return the values by parameter name, or raise `ChatError`."""
     arguments = {}
     for argument, next_argument in zip_longest(command.arguments, command.arguments[1:]):
         if next_argument is not None and _is_left_out(argument, next_argument, rest):
@@ -134,11 +142,13 @@ def _is_whole_name(argument: Argument, rest: str) -> bool:
 
 
 def _take_word(rest: str) -> tuple[str, str]:
+    """Return the first word or quoted name, and what follows it."""
     match = _WORD.match(rest)
     if match is None:
         return "", rest
     at_sign, quoted, unquoted = match.groups()
-    return (unquoted or at_sign + quoted).strip(HIDDEN), rest[match.end() :].lstrip()
+    word = unquoted or at_sign + quoted
+    return word.strip(HIDDEN), rest[match.end() :].lstrip()
 
 
 def _cleaned(argument: Argument, value: str) -> str:

@@ -56,6 +56,7 @@ class NameDialogue:
         self.message_to_confirm: tuple[str, str] = ("", "")
         """The receiver and the text of the message that is sent without a warning if the next line sends it."""
         self.offered_users: set[str] = set()
+        """The users who have been asked whether to protect their name."""
         self.command_to_confirm = ""
         """The command that shows a code if it is the next line too."""
 

@@ -28,19 +28,24 @@ ASK = ("ask", "pedir", "?")
 
 def answer_banner(session: ChatSession, line: str) -> str | Done:
     """Close the banner. Return the line to execute, without any code, or the result if the line was only an answer."""
-    dialogue, answer = session.name_dialogue, line.strip()
-    banner, awaits_code_of, is_offering, postponed_command = dialogue.banner, dialogue.awaits_code_of, dialogue.is_offering, dialogue.postponed_command
+    dialogue = session.name_dialogue
+    answer = line.strip()
+    # Keep what the banner has asked, because closing it clears that.
+    banner = dialogue.banner
+    awaits_code_of = dialogue.awaits_code_of
+    is_offering = dialogue.is_offering
+    postponed_command = dialogue.postponed_command
     dialogue.close()
     if answer != dialogue.command_to_confirm:
         dialogue.command_to_confirm = ""
     if is_offering and comparable(answer) in ("", *YES, *NO):
-        result = Done(_unprotected_notice()) if comparable(answer) in NO else protect(session)
-        session.queued_commands.extend([postponed_command] if postponed_command else [])
-        return result
+        return _answer_offer(session, is_accepted=comparable(answer) not in NO, postponed_command=postponed_command)
     if is_offering:
         session.notices.add(_unprotected_notice())
     if banner and not answer:
-        return Done(_("You can choose another name with /login.") if awaits_code_of else _("The code is no longer shown."))
+        return Done(
+            _("You can choose another name with /login.") if awaits_code_of else _("The code is no longer shown.")
+        )
     if awaits_code_of and comparable(answer) in ASK:
         return _ask_teacher(session, awaits_code_of)
     if awaits_code_of and not answer.startswith("/"):
@@ -50,6 +55,13 @@ def answer_banner(session: ChatSession, line: str) -> str | Done:
         dialogue.typed_code = code_in(answer)
         return login_line(awaits_code_of)
     return _take_code(session, answer) if resembles_code(answer) else line
+
+
+def _answer_offer(session: ChatSession, *, is_accepted: bool, postponed_command: str) -> Done:
+    result = protect(session) if is_accepted else Done(_unprotected_notice())
+    if postponed_command:
+        session.queued_commands.append(postponed_command)
+    return result
 
 
 def login_line(user: str) -> str:
@@ -94,9 +106,14 @@ def _unprotected_notice() -> str:
 
 def log_in(session: ChatSession, user: str) -> Mapping[str, Any]:
     """Log in with the typed or remembered code, if there is one. If the name needs another, ask for it."""
-    chat, memory = session.chat, session.memory
-    typed_code, session.name_dialogue.typed_code = session.name_dialogue.typed_code, ""
-    if code := typed_code or chat.codes.of(user) or (memory.code_of(user) if memory else ""):
+    chat = session.chat
+    memory = session.memory
+    typed_code = session.name_dialogue.typed_code
+    session.name_dialogue.typed_code = ""
+    code = typed_code or chat.codes.of(user)
+    if not code and memory:
+        code = memory.code_of(user)
+    if code:
         try:
             _save_code(session, user, chat.protect(user, code))  # the teacher may have freed the name
         except RefusedError as refusal:
@@ -141,9 +158,10 @@ def name_greeting(session: ChatSession, *, is_first: bool) -> str:
         return _("Your name is protected; on a shared machine, leave with /logout.")
     with suppress(ClientError):
         protected_names = session.chat.protected_names()
-        if user in protected_names or (
-            session.name_dialogue.is_with_person and (protected_names or _is_reachable(session)) and offer_protection(session)
-        ):
+        if user in protected_names:
+            return ""
+        is_worth_asking = session.name_dialogue.is_with_person and (protected_names or _is_reachable(session))
+        if is_worth_asking and offer_protection(session):
             return ""
     if not is_first:
         return ""
@@ -156,7 +174,8 @@ def _is_reachable(session: ChatSession) -> bool:
 
 def offer_protection(session: ChatSession, postponed: str = "") -> bool:
     """Ask a person once whether to protect their name; return whether the question is asked now."""
-    dialogue, user = session.name_dialogue, session.user
+    dialogue = session.name_dialogue
+    user = session.user
     if not dialogue.is_with_person or not user or user in dialogue.offered_users:
         return False
     try:
@@ -165,14 +184,16 @@ def offer_protection(session: ChatSession, postponed: str = "") -> bool:
     except ClientError:
         return False  # an invitation must not depend on a majority
     dialogue.offered_users.add(user)
-    dialogue.is_offering, dialogue.postponed_command = True, postponed
+    dialogue.is_offering = True
+    dialogue.postponed_command = postponed
     dialogue.banner = _("Protect the name {user}, so that only you can use it? Enter for yes, n for no.", user=user)
     return True
 
 
 def protect(session: ChatSession) -> Done:
     """Protect the user's name. If it is protected already, show its code."""
-    user, chat = session.require_user(), session.chat
+    user = session.require_user()
+    chat = session.chat
     was_protected = user in chat.protected_names()
     try:
         code = chat.protect(user)
@@ -237,7 +258,11 @@ def forget_code(session: ChatSession, user: str) -> None:
 def _projector_warning(session: ChatSession, line: str) -> Done | None:
     """In the teacher's window, ask before `line` shows a code."""
     dialogue = session.name_dialogue
-    if session.control is None or not (dialogue.is_with_person or session.interactive) or dialogue.command_to_confirm == line:
+    if (
+        session.control is None
+        or not (dialogue.is_with_person or session.interactive)
+        or dialogue.command_to_confirm == line
+    ):
         dialogue.command_to_confirm = ""
         return None
     session.pending_command = dialogue.command_to_confirm = line
@@ -253,8 +278,10 @@ def _show_code(session: ChatSession, user: str, code: str) -> Done:
 
 def send_with_warning(session: ChatSession, user: str, text: str) -> Mapping[str, Any]:
     """Send a direct message. If the name `user` may have changed hands, raise `RefusedError`, and let a yes send it."""
-    dialogue, sender = session.name_dialogue, session.require_user()
-    is_confirmed, dialogue.message_to_confirm = dialogue.message_to_confirm == (user, text), ("", "")
+    dialogue = session.name_dialogue
+    sender = session.require_user()
+    is_confirmed = dialogue.message_to_confirm == (user, text)
+    dialogue.message_to_confirm = ("", "")
     try:
         return session.chat.message(sender, user, text, warn=not is_confirmed)
     except RefusedError as refusal:
@@ -275,4 +302,8 @@ def privacy_of(session: ChatSession, peer: str) -> str:
         return ""
     if peer in protected_names:
         return _("Messages to {user} are private.", user=peer)
-    return _("Messages to {user} are not private, because that name is not protected.", user=peer) if protected_names else ""
+    return (
+        _("Messages to {user} are not private, because that name is not protected.", user=peer)
+        if protected_names
+        else ""
+    )

@@ -14,6 +14,7 @@ import socket
 import sys
 from contextlib import suppress
 from pathlib import Path
+from typing import NamedTuple
 
 from coreto.store.files import make_folder, write_whole
 from coreto.wire.name_codes import code_in
@@ -21,6 +22,13 @@ from coreto.wire.name_codes import code_in
 FILE_CHARACTERS_MAX = 256
 _MOUNTS = Path("/proc/self/mounts")
 _NETWORK_FILE_SYSTEMS = ("nfs", "cifs", "smb", "afs", "ceph", "lustre", "9p", "virtiofs", "vboxsf", "fuse.")
+
+
+class _CodeFile(NamedTuple):
+    """The two lines of a file; either may be empty."""
+
+    code: str
+    cluster: str
 
 
 class SavedCodes:
@@ -31,8 +39,14 @@ class SavedCodes:
 
     def code_of(self, user: str, cluster: str = "") -> str:
         """Return the code that was stored for this address or, if `cluster` is given, for that cluster at another."""
-        files = self._files_at_other_addresses(user, cluster) if cluster else [self._folder / name for name in self._file_names(user)]
-        return next(filter(None, (code_in(_read(file)[0]) for file in files)), "")
+        if cluster:
+            files = self._files_at_other_addresses(user, cluster)
+        else:
+            files = [self._folder / name for name in self._file_names(user)]
+        for file in files:
+            if code := code_in(_read(file).code):
+                return code
+        return ""
 
     def keep(self, user: str, code: str, cluster: str = "") -> None:
         """Store a code in place of all others for this name in this cluster. An empty code deletes them."""
@@ -41,7 +55,9 @@ class SavedCodes:
             if code:
                 make_folder(self._folder)
                 write_whole(current_file, f"{code}\n{cluster}".encode())
-            for file in (*(() if code else (current_file,)), *older_files, *self._files_at_other_addresses(user, cluster)):
+            else:
+                current_file.unlink(missing_ok=True)
+            for file in (*older_files, *self._files_at_other_addresses(user, cluster)):
                 file.unlink(missing_ok=True)
 
     def _file_names(self, user: str) -> list[str]:
@@ -52,28 +68,39 @@ class SavedCodes:
         return [f"{hashlib.sha256(key.encode()).hexdigest()[:32]}.code" for key in keys]
 
     def _files_at_other_addresses(self, user: str, cluster: str) -> list[Path]:
+        if not cluster:
+            return []
         with suppress(OSError):
-            files = self._folder.parent.glob(f"*/{self._file_names(user)[0]}") if cluster else ()
-            return [file for file in sorted(files) if file.parent != self._folder and _read(file)[1] == cluster]
+            file_name = self._file_names(user)[0]
+            files = sorted(self._folder.parent.glob(f"*/{file_name}"))
+            return [file for file in files if file.parent != self._folder and _read(file).cluster == cluster]
         return []
 
 
-def _read(path: Path) -> tuple[str, str]:
-    """Return the code and the cluster in a file; either may be empty."""
+def _read(path: Path) -> _CodeFile:
     with suppress(OSError), path.open(encoding="ascii", errors="replace") as file:
-        code, _break, cluster = file.read(FILE_CHARACTERS_MAX).partition("\n")
-        return code, cluster.strip()
-    return "", ""
+        code, _newline, cluster = file.read(FILE_CHARACTERS_MAX).partition("\n")
+        return _CodeFile(code, cluster.strip())
+    return _CodeFile("", "")
 
 
 def is_on_own_disk(folder: Path) -> bool:
     """Whether a folder, which need not exist yet, is known to be on a disk of this computer."""
     with suppress(OSError):
-        existing_folder = next(ancestor for ancestor in (folder.resolve(), *folder.resolve().parents) if ancestor.exists())
+        existing_folder = next(
+            ancestor for ancestor in (folder.resolve(), *folder.resolve().parents) if ancestor.exists()
+        )
         if sys.platform == "darwin":
             return existing_folder.stat().st_dev == Path("/private/var").stat().st_dev
         mounts = [line.split()[1:3] for line in _MOUNTS.read_text("utf-8", "replace").splitlines()]
         file_systems = {Path(mount_point.replace("\\040", " ")): file_system for mount_point, file_system in mounts}
-        file_system = next((file_systems[ancestor] for ancestor in (existing_folder, *existing_folder.parents) if ancestor in file_systems), "")
+        file_system = next(
+            (
+                file_systems[ancestor]
+                for ancestor in (existing_folder, *existing_folder.parents)
+                if ancestor in file_systems
+            ),
+            "",
+        )
         return file_system != "" and not file_system.startswith(_NETWORK_FILE_SYSTEMS)
     return False  # Windows, where no network changes the host name

@@ -15,7 +15,8 @@ def list_requests(session: ChatSession) -> Done | Rows:
     if "requests" not in status:
         raise ChatError(_(SENTENCES["teacher_only"]))
     labels = {"user": _("user"), "digits": _("digits"), "machine": _("machine"), "contested": _("contested")}
-    rows = tuple(tuple(str(request[key]) if key == "digits" else request[key] for key in labels) for request in status["requests"])
+    requests = [{**request, "digits": str(request["digits"])} for request in status["requests"]]
+    rows = tuple(tuple(request[key] for key in labels) for request in requests)
     advice = _(
         "Compare the digits on the person's screen, and type /class confirm USER DIGITS. Or type /class admit for all "
         "that are not contested: they get no earlier private messages."
@@ -33,12 +34,12 @@ def confirm(session: ChatSession, user: str, digits: int) -> Done:
 
 def admit(session: ChatSession) -> Done:
     admitted = session.chat.moderate("admit")["admitted"]
-    sentences = [
-        _("Admitted, without earlier private messages: {users}.", users=", ".join(admitted))
-        if admitted
-        else _("Nobody was admitted.")
-    ]
-    if still_waiting := dict.fromkeys(request["user"] for request in session.chat.status().get("requests", ())):
+    if admitted:
+        sentences = [_("Admitted, without earlier private messages: {users}.", users=", ".join(admitted))]
+    else:
+        sentences = [_("Nobody was admitted.")]
+    still_waiting = dict.fromkeys(request["user"] for request in session.chat.status().get("requests", ()))
+    if still_waiting:
         sentences.append(
             _("Still waiting: {users}. To compare their digits, type /class requests.", users=", ".join(still_waiting))
         )

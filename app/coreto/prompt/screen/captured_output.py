@@ -44,7 +44,9 @@ class CapturedOutput(io.TextIOBase):
     def take(self) -> list[str]:
         """Return the complete lines printed since the last call."""
         with self._lock:
-            lines = [*([lines_skipped(self._skipped_lines)] if self._skipped_lines else []), *self._lines]
+            lines = list(self._lines)
+            if self._skipped_lines:
+                lines.insert(0, lines_skipped(self._skipped_lines))
             self._skipped_lines = 0
             self._lines.clear()
             return lines

@@ -30,8 +30,10 @@ class EarlierCommands(AutoSuggest):
     def get_suggestion(self, buffer: Buffer, document: Document) -> Suggestion | None:
         if not document.text.startswith("/"):
             return None
-        lines = reversed(buffer.history.get_strings()[-HISTORY_SEARCHED_MAX:])
-        return next((Suggestion(line[len(document.text) :]) for line in lines if line.startswith(document.text)), None)
+        for line in reversed(buffer.history.get_strings()[-HISTORY_SEARCHED_MAX:]):
+            if line.startswith(document.text):
+                return Suggestion(line.removeprefix(document.text))
+        return None
 
 
 class NameCompleter(Completer):
@@ -41,7 +43,9 @@ class NameCompleter(Completer):
         self._session = session
 
     def get_completions(self, document: Document, complete_event: CompleteEvent) -> Iterable[Completion]:
-        for suggestion in suggest(document.text_before_cursor, self._session.known_names, self._session.cluster.servers):
+        for suggestion in suggest(
+            document.text_before_cursor, self._session.known_names, self._session.cluster.servers
+        ):
             yield Completion(suggestion.insert, -suggestion.replaces, display_meta=suggestion.note)
 
 

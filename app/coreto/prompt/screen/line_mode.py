@@ -119,9 +119,11 @@ class LineMode:
         return self.status
 
     def _read_lines(self, source: TextIO) -> Iterator[str]:
+        """Yield the lines of `source`, and record meanwhile whether the prompt waits for input."""
         self._awaits_line = True
         for line in source:
-            self.has_read, self._awaits_line = True, False
+            self.has_read = True
+            self._awaits_line = False
             if self._session.name_dialogue.banner and not bare(line):  # Enter is an answer
                 self.submit("")
             yield line
@@ -152,7 +154,9 @@ class LineMode:
         except Exception as failure:  # of any kind: only this line fails
             error = explain(failure)
             with self._output_lock:
-                write_failure(error, self._stdout, self._stderr, as_data=self._as_data, before=unsent_warnings(line, error))
+                write_failure(
+                    error, self._stdout, self._stderr, as_data=self._as_data, before=unsent_warnings(line, error)
+                )
             self.status = self.status or error.status
         else:
             self._show(result)
@@ -181,7 +185,9 @@ class LineMode:
     def _show_received(self, limit: int | None = None) -> None:
         with self._output_lock:
             messages = self._session.take_received()
-            if self._session.view.bell and any((spoken.mention or spoken.direct) and not spoken.is_own for spoken in messages):
+            if self._session.view.bell and any(
+                (spoken.mention or spoken.direct) and not spoken.is_own for spoken in messages
+            ):
                 self._stdout.write("\a")
             if self._as_data:
                 write_lines(self._stdout, [as_json({"message": message_data(spoken)}) for spoken in messages])
@@ -211,7 +217,9 @@ class LineMode:
 
 def lines_to_execute(lines: Iterable[str], *, live: bool) -> Iterator[str]:
     """Skip blank lines and comments. `live`: whether a user types the lines; a script may be copied from a page."""
-    return (line for line in (lines if live else script_lines(lines)) if bare(line) and not bare(line).startswith("#"))
+    if not live:
+        lines = script_lines(lines)
+    return (line for line in lines if bare(line) and not bare(line).startswith("#"))
 
 
 def write_failure(

@@ -22,12 +22,15 @@ _GET_SCREEN_READER = 0x46
 
 
 def prefers_plain(plain_file: Path | None, history_file: Path | None, stdin: TextIO, stderr: TextIO) -> bool:
-    """Return whether the user prefers line mode. If a screen reader is on and there is no `history_file` yet, ask the user.
+    """Return whether the user prefers line mode. At the first start (no `history_file` yet), ask the user if a screen
+    reader is on.
 
-    The file `plain_file` exists if the user has chosen line mode.
+    `plain_file` exists if the user has chosen line mode.
     """
-    if plain_file is None or plain_file.exists():
-        return plain_file is not None
+    if plain_file is None:
+        return False
+    if plain_file.exists():
+        return True
     if (history_file and history_file.exists()) or not is_screen_reader_on():
         return False
     write_lines(

@@ -20,11 +20,12 @@ def status_line(session: ChatSession, columns: int = 0, waiting: int = 0) -> str
     `columns`: the available width, or 0 for no limit. If the line is too long, details of the cluster are left out.
     `waiting`: the number of commands without a reply.
     """
+    waiting_text = _("waiting for the servers ({count})", count=waiting) if waiting else ""
     leading_parts = [
         "" if session.user else _("not logged in"),
         session.open_conversation or _("no channel"),
         _("class closed") if session.cluster.is_closed else "",
-        session.progress or (_("waiting for the servers ({count})", count=waiting) if waiting else ""),
+        session.progress or waiting_text,
     ]
     cluster_parts = _cluster_parts(session)
     unread = _unread_summary(session.unread_counts.unread(), session.open_conversation)
@@ -38,8 +39,10 @@ def status_line(session: ChatSession, columns: int = 0, waiting: int = 0) -> str
 def _cluster_parts(session: ChatSession) -> list[str]:
     cluster = session.cluster
     if cluster.trouble:
-        # They belong together even if there is little room: restarting a server may be the remedy.
-        return [SEPARATOR.join([cluster.trouble, *([_alive_summary(cluster)] if cluster.unhealthy_voters else [])])]
+        if not cluster.unhealthy_voters:
+            return [cluster.trouble]
+        # One part, so that a narrow line keeps both: restarting a server may be the remedy.
+        return [cluster.trouble + SEPARATOR + _alive_summary(cluster)]
     if cluster.epoch is None and not cluster.coordinator:
         return []
     parts = [_("coordinator {coordinator}", coordinator=cluster.coordinator or _("none"))]
@@ -65,6 +68,11 @@ def _unread_summary(all_unread: list[Unread], open_conversation: str) -> str:
     unread_elsewhere = [unread for unread in all_unread if unread.place != open_conversation]
     if not unread_elsewhere:
         return ""
-    labels = [f"{unread.place} {unread.count}{'!' if unread.mentions else ''}" for unread in unread_elsewhere[:CONVERSATIONS_MAX]]
+    labels = []
+    for unread in unread_elsewhere[:CONVERSATIONS_MAX]:
+        mention_sign = "!" if unread.mentions else ""
+        labels.append(f"{unread.place} {unread.count}{mention_sign}")
     remaining_count = sum(unread.count for unread in unread_elsewhere[CONVERSATIONS_MAX:])
-    return _("unread: {places}", places=", ".join([*labels, *([f"+{remaining_count}"] if remaining_count else [])]))
+    if remaining_count:
+        labels.append(f"+{remaining_count}")
+    return _("unread: {places}", places=", ".join(labels))

@@ -1,7 +1,7 @@
 """The prompt in a terminal: messages appear above the input line, and nothing blocks typing.
 
 Theory of operation. The event loop of prompt-toolkit only handles the terminal. Commands are executed in separate
-threads (see the module `execution_lanes`). Another thread checks the cluster regularly, and one more synchronizes the read
+threads (see `execution_lanes`). Another thread checks the cluster regularly, and one more synchronizes the read
 positions with other prompts.
 
 When there is something new, but at most ten times a second, the input line is removed, the new messages are written,
@@ -146,13 +146,19 @@ class TerminalPrompt:
         self._prompt = self._make_prompt()
         self._write_sentences("", *first_lines)
         with ExitStack() as stack:
-            threads = {name: stack.enter_context(ThreadPoolExecutor(1, f"prompt-{name}")) for name in BACKGROUND_THREADS}
+            threads = {
+                name: stack.enter_context(ThreadPoolExecutor(1, f"prompt-{name}")) for name in BACKGROUND_THREADS
+            }
             try:
                 async with asyncio.TaskGroup() as self._tasks:
                     self._line_tasks: set[asyncio.Task[None]] = set()
                     for command in first_commands:
                         self._submit(command, is_shown=False)
-                    coroutines = [self._paint_loop(), self._refresh_loop(threads["look"]), self._sync_loop(threads["places"])]
+                    coroutines = [
+                        self._paint_loop(),
+                        self._refresh_loop(threads["look"]),
+                        self._sync_loop(threads["places"]),
+                    ]
                     background_tasks = [self._tasks.create_task(job) for job in coroutines]
                     await self._read_loop()
                     while self._line_tasks:
@@ -184,7 +190,7 @@ class TerminalPrompt:
                     self._cancel_commands()
                 return
             for part in separate(line):
-                if bare(part) or (self._session.name_dialogue.banner):
+                if bare(part) or self._session.name_dialogue.banner:  # Enter alone answers a banner
                     self._submit(part)
 
     def _submit(self, line: str, *, is_shown: bool = True) -> None:
@@ -241,9 +247,13 @@ class TerminalPrompt:
                 self._prompt.app.exit(exception=EOFError)
 
     def _lines_of(self, outcome: Result) -> list[Line]:
-        view, conversation, columns = self._session.view, self._session.open_conversation, self._columns()
+        view = self._session.view
+        conversation = self._session.open_conversation
+        columns = self._columns()
         if isinstance(outcome, Sent) and outcome.message.direct and not outcome.arrives_by_subscription:
-            return paint_message(outcome.message, view, conversation, columns)  # it does not arrive through the subscription
+            return paint_message(
+                outcome.message, view, conversation, columns
+            )  # it does not arrive through the subscription
         return paint(outcome, view, conversation, columns, self._days)
 
     # Received messages.
@@ -256,7 +266,8 @@ class TerminalPrompt:
 
     async def _paint_loop(self) -> None:
         assert self._needs_paint is not None
-        waiting, attentive_until = 0, self._loop.time() + ATTENTIVE_SECONDS
+        shown_waiting_count = 0
+        attentive_until = self._loop.time() + ATTENTIVE_SECONDS
         while True:
             if self._loop.time() >= attentive_until:
                 await self._needs_paint.wait()
@@ -265,7 +276,9 @@ class TerminalPrompt:
             self._needs_paint.clear()
             if self._paint() or is_busy:
                 attentive_until = self._loop.time() + ATTENTIVE_SECONDS
-            if waiting != (waiting := self._lanes.waiting()):  # the status line shows it
+            waiting_count = self._lanes.waiting()
+            if waiting_count != shown_waiting_count:  # the status line shows it
+                shown_waiting_count = waiting_count
                 self._prompt.app.invalidate()
 
     def _paint(self) -> bool:
@@ -274,14 +287,20 @@ class TerminalPrompt:
         received = session.take_received(ARRIVALS_MAX)
         if session.view.bell and any((spoken.mention or spoken.direct) and not spoken.is_own for spoken in received):
             self._output.bell()
-        notices, printed_lines = session.notices.take_news(), self._captured.take()
+        notices = session.notices.take_news()
+        printed_lines = self._captured.take()
         if not (received or notices or printed_lines):
             return self._session.arrivals.has_backlog
         columns = self._columns()
-        self._write(paint_burst(received, BURST_MESSAGES_MAX, session.view, session.open_conversation, columns, self._days))
+        self._write(
+            paint_burst(received, BURST_MESSAGES_MAX, session.view, session.open_conversation, columns, self._days)
+        )
         self._write_sentences("warning", *notices)
-        printed = [part for line in printed_lines for part in fold_line(_parse_ansi(line), columns, INDENT)]
-        self._write_fragments([fragment for line in printed for fragment in (*line, ("", "\n"))])
+        fragments: StyleAndTextTuples = []
+        for line in printed_lines:
+            for row in fold_line(_parse_ansi(line), columns, INDENT):
+                fragments += [*row, ("", "\n")]
+        self._write_fragments(fragments)
         return True
 
     async def _refresh_loop(self, executor: ThreadPoolExecutor) -> None:
@@ -296,7 +315,9 @@ class TerminalPrompt:
                 self._wake()
             if login := self._session.take_postponed_login():
                 self._submit(login, is_shown=False)
-            if self._drawn_prompt != self._current_prompt():  # drawing costs more than anything else that an idle prompt does
+            if (
+                self._drawn_prompt != self._current_prompt()
+            ):  # drawing costs more than anything else that an idle prompt does
                 self._prompt.app.invalidate()
             await asyncio.sleep(REFRESH_SECONDS)
 
@@ -355,13 +376,18 @@ class TerminalPrompt:
 
     def _current_prompt(self) -> FormattedText:
         cluster = self._session.cluster
-        style = "class:status.trouble" if cluster.trouble or cluster.warnings or cluster.unhealthy_voters else "class:status"
+        style = (
+            "class:status.trouble"
+            if cluster.trouble or cluster.warnings or cluster.unhealthy_voters
+            else "class:status"
+        )
         columns = self._columns()
         text = status_line(self._session, columns - 1, waiting=self._lanes.waiting())
-        status_rows = _status_rows(text, columns)
-        banner = self._session.name_dialogue.banner
-        banner_lines = [("class:warning", f"{line}\n") for line in wrap_text(visible(banner), columns)] if banner else []
-        return FormattedText([*((style, f"{row}\n") for row in status_rows), *banner_lines, ("class:question", self._input_label())])
+        fragments = [(style, f"{row}\n") for row in _status_rows(text, columns)]
+        if banner := self._session.name_dialogue.banner:
+            fragments += [("class:warning", f"{line}\n") for line in wrap_text(visible(banner), columns)]
+        fragments.append(("class:question", self._input_label()))
+        return FormattedText(fragments)
 
     def _input_label(self) -> str:
         if self._session.name_dialogue.awaits_code_of:
@@ -394,7 +420,9 @@ def _find_folded_rows(app: Application[str]) -> None:
     erase = renderer.erase
 
     def correct_cursor_row(_app: object = None) -> None:
-        screen, cursor, columns = renderer.last_rendered_screen, renderer._cursor_pos, app.output.get_size().columns
+        screen = renderer.last_rendered_screen
+        cursor = renderer._cursor_pos
+        columns = app.output.get_size().columns
         if screen is not None and columns > 0:
             widths = [max(screen.data_buffer[row], default=0) for row in range(cursor.y)]
             extra_rows = sum(width // columns for width in [*widths, cursor.x])
@@ -409,6 +437,7 @@ def _find_folded_rows(app: Application[str]) -> None:
 
 
 def _parse_ansi(line: str) -> Line:
+    """Turn the colour codes in a line into styles, and join neighbouring characters that have the same one."""
     characters = [(style, text) for style, text, *_mouse in to_formatted_text(ANSI(line))]
     return [(style, "".join(text for _style, text in run)) for style, run in groupby(characters, itemgetter(0))]
 

@@ -21,7 +21,7 @@ from coreto.journal.events import CoordinatorNamed, Found, Sent
 from coreto.journal.tapped_sentences import ROLE_NAMES
 from coreto.output.results import Column, Done, Leave, Result, Rows
 from coreto.prompt.errors import ChatError, UsageError
-from coreto.prompt.interpreter.command_definition import Argument, PromptCommand, Handler
+from coreto.prompt.interpreter.command_definition import Argument, Handler, PromptCommand
 from coreto.prompt.interpreter.name_suggestions import nearest
 from coreto.prompt.interpreter.parse import arguments_in
 from coreto.texts import N_, _
@@ -35,7 +35,8 @@ from coreto.wire.names import comparable
 
 ROWS_DEFAULT, ROWS_MAX = 20, 200
 """Lines or messages that a command shows without a number, and at most."""
-MESSAGES_KEPT, NEWS_MAX = 5_000, 100
+MESSAGES_KEPT = 5_000
+NEWS_MAX = 100
 SLICE_SECONDS = 0.25
 STATES = {
     "created": N_("not started"),
@@ -87,12 +88,15 @@ class TappedProject:
         """Execute a line, with or without its slash; raise `ExplainedError` if it fails."""
         command_name, *rest = bare(line).removeprefix("/").split(maxsplit=1) or [""]
         command = BY_NAME.get(comparable(command_name))
-        if command is None and comparable(command_name) in {name for fault in BY_CODE.values() for name in _command_names(fault)}:
+        fault_names = {name for fault in BY_CODE.values() for name in _command_names(fault)}
+        if command is None and comparable(command_name) in fault_names:
             raise UsageError(_("/{name} does not work on containers: type /help for what does.", name=command_name))
         if command is None:
             similar_name = nearest(command_name, BY_NAME)
             error = _("There is no command /{name} here: type /help for the list.", name=command_name)
-            raise UsageError(_("{error} Did you mean {near}?", error=error, near=f"/{similar_name}") if similar_name else error)
+            raise UsageError(
+                _("{error} Did you mean {near}?", error=error, near=f"/{similar_name}") if similar_name else error
+            )
         if only_faults and command not in FAULT_COMMANDS:
             raise ChatError(_("You cannot use /{name} on this page.", name=command_name))
         try:
@@ -106,8 +110,12 @@ class TappedProject:
         summary = self.summary()
         hosts = {host.name: host for host in summary.hosts}
         labels = {
-            "name": _("container"), "state": _("state"), "role": _("role"), "sent": _("sent"), "received": _("received")
-        }  # fmt: skip
+            "name": _("container"),
+            "state": _("state"),
+            "role": _("role"),
+            "sent": _("sent"),
+            "received": _("received"),
+        }
         rows = []
         for name in sorted(self.run.containers):
             host = hosts.get(name)
@@ -127,11 +135,16 @@ class TappedProject:
             return Done(_("Coordinator: unknown (no announcement was seen)"))
         title = _("Coordinator: {name} (by the latest announcement)", name=f"≈ {announcements[-1].coordinator}")
         columns = _time_column(), Column("from", _("from")), Column("coordinator", _("coordinator"))
-        return Rows(title, columns, tuple((announcement.time, announcement.sender, announcement.coordinator) for announcement in announcements))
+        return Rows(
+            title,
+            columns,
+            tuple((announcement.time, announcement.sender, announcement.coordinator) for announcement in announcements),
+        )
 
     def findings(self) -> Done | Rows:
         summary = self.summary()
-        findings, coverage = summary.findings, [*describe_examined(summary), *summary.unexamined, *summary.problems]
+        findings = summary.findings
+        coverage = [*describe_examined(summary), *summary.unexamined, *summary.problems]
         if not findings:
             return Done(" ".join([describe_no_finding(summary), *coverage]))
         rows = tuple((finding.time, f"{'≈ ' * finding.inferred}{finding.text}", finding.cure) for finding in findings)
@@ -148,7 +161,10 @@ class TappedProject:
         with self.run.lock:
             messages = [message for message in self._messages if name in ("", message.lane, message.peer)][-limit:]
         columns = _time_column(), Column("from", _("from")), Column("to", _("to")), Column("payload", _("message"))
-        rows = tuple((message.time, message.lane, message.peer, f"{message.topic} {message.payload}".strip()) for message in messages)
+        rows = tuple(
+            (message.time, message.lane, message.peer, f"{message.topic} {message.payload}".strip())
+            for message in messages
+        )
         return Rows(_("The last messages: {count}", count=len(rows)), columns, rows)
 
     def faults(self) -> Rows:
@@ -161,9 +177,8 @@ class TappedProject:
         if options:
             raise UsageError(_("A container takes no option here: write only its name."))
         request: RoleFault = fault(self._resolve_coordinator(name))
-        {Kill: self.run.kill, Restart: self.run.restart, Pause: self.run.pause, Resume: self.run.resume}[fault](
-            request.name
-        )
+        actions = {Kill: self.run.kill, Restart: self.run.restart, Pause: self.run.pause, Resume: self.run.resume}
+        actions[fault](request.name)
         return Done(request.reply())
 
     def inject_link_fault(self, fault: type[Partition | Drop], rest: str) -> Rows:
@@ -194,22 +209,25 @@ class TappedProject:
         return self._coordinator
 
     def _name_and_count(self, rest: str) -> tuple[str, int]:
-        words, count = rest.split(), ROWS_DEFAULT
+        words = rest.split()
+        count = ROWS_DEFAULT
         if words and words[-1].isascii() and words[-1].isdecimal() and words[-1] not in self.run.containers:
             count = int(words.pop()[:9])
         if len(words) > 1 or not 0 < count <= ROWS_MAX:
             raise UsageError(_("Give the name of a container, and a number from 1 to {limit}.", limit=ROWS_MAX))
         name = self._resolve_coordinator(words[0]) if words else ""
         if name:
-            self.run.state(name)
+            self.run.state(name)  # raises an error for an unknown container
         return name, count
 
 
 def wait(run: Run, seconds: float) -> None:
     """Wait in slices, because Windows delivers no signal during a wait. Return early if the run ends."""
     deadline = time.monotonic() + seconds
-    while (remaining_seconds := deadline - time.monotonic()) > 0 and not run.ended.wait(min(remaining_seconds, SLICE_SECONDS)):
-        pass
+    while True:
+        remaining_seconds = deadline - time.monotonic()
+        if remaining_seconds <= 0 or run.ended.wait(min(remaining_seconds, SLICE_SECONDS)):
+            return
 
 
 def _time_column() -> Column:
@@ -229,7 +247,8 @@ def _command_names(fault: type[Fault]) -> tuple[str, ...]:
 def _command(
     names: Sequence[str], help_text: str, handler: Handler, *arguments: Argument, example: str = ""
 ) -> PromptCommand:
-    return PromptCommand(names[0], help_text, f"/{names[0]} {example}", handler, arguments, tuple(names[1:]))
+    name, *aliases = names
+    return PromptCommand(name, help_text, f"/{name} {example}", handler, arguments, tuple(aliases))
 
 
 def _rest_argument(label: str, *, optional: bool = False) -> Argument:
@@ -239,42 +258,78 @@ def _rest_argument(label: str, *, optional: bool = False) -> Argument:
 
 def _container_fault_command(fault: type[Kill | Restart | Pause | Resume], help_text: str) -> PromptCommand:
     return _command(
-        _command_names(fault), help_text, lambda project, rest: project.inject_container_fault(fault, rest), _rest_argument(N_("CONTAINER")),
+        _command_names(fault),
+        help_text,
+        lambda project, rest: project.inject_container_fault(fault, rest),
+        _rest_argument(N_("CONTAINER")),
         example="server-1",
-    )  # fmt: skip
+    )
 
 
 def _link_fault_command(fault: type[Partition | Drop], help_text: str, label: str, example: str) -> PromptCommand:
     return _command(
-        _command_names(fault), help_text, lambda project, rest: project.inject_link_fault(fault, rest), _rest_argument(label), example=example
+        _command_names(fault),
+        help_text,
+        lambda project, rest: project.inject_link_fault(fault, rest),
+        _rest_argument(label),
+        example=example,
     )
 
 
-_CONTAINER, _COUNT = Argument("name", "role", N_("CONTAINER")), Argument("count", "role", N_("NUMBER"), optional=True)
+_CONTAINER = Argument("name", "role", N_("CONTAINER"))
+_COUNT = Argument("count", "role", N_("NUMBER"), optional=True)
 FAULT_COMMANDS = (
     _container_fault_command(Kill, N_("kill a container")),
     _container_fault_command(Restart, N_("start a container again, with the files that it had")),
     _container_fault_command(Pause, Pause.help),
     _container_fault_command(Resume, Resume.help),
     _link_fault_command(Partition, Partition.help, N_("A | B,C"), "server-1 | server-2,server-3"),
-    _link_fault_command(Drop, N_("drop some of the packets; TCP sends them again, later"), N_("A B PERCENT"), "bot broker 30%"),
+    _link_fault_command(
+        Drop, N_("drop some of the packets; TCP sends them again, later"), N_("A B PERCENT"), "bot broker 30%"
+    ),
     _command(_command_names(Heal), Heal.help, TappedProject.heal, _rest_argument(N_("A B"), optional=True)),
     _command(("faults", "falhas"), N_("list the active faults"), TappedProject.faults),
 )
 COMMANDS = (
-    _command(("status", "estado", "servers", "servidores"), N_("list the containers and their roles"), TappedProject.status),
-    _command(("election", "eleicao", *COORDINATOR), N_("list the announcements of a coordinator"), TappedProject.election),
+    _command(
+        ("status", "estado", "servers", "servidores"), N_("list the containers and their roles"), TappedProject.status
+    ),
+    _command(
+        ("election", "eleicao", *COORDINATOR), N_("list the announcements of a coordinator"), TappedProject.election
+    ),
     _command(("findings", "achados"), N_("list what stands out"), TappedProject.findings),
-    _command(("logs", "log"), N_("show what a container has printed"), TappedProject.logs, _CONTAINER, _COUNT,
-             example="server-1 50"),
-    _command(("messages", "mensagens", "trace"), N_("show the last messages, decoded"), TappedProject.messages,
-             Argument("name", "role", N_("CONTAINER"), optional=True), _COUNT),
+    _command(
+        ("logs", "log"),
+        N_("show what a container has printed"),
+        TappedProject.logs,
+        _CONTAINER,
+        _COUNT,
+        example="server-1 50",
+    ),
+    _command(
+        ("messages", "mensagens", "trace"),
+        N_("show the last messages, decoded"),
+        TappedProject.messages,
+        Argument("name", "role", N_("CONTAINER"), optional=True),
+        _COUNT,
+    ),
     *FAULT_COMMANDS,
-    _command(("save", "salvar"), N_("save the run: FILE.html for a report, else a journal"), TappedProject.write,
-             _rest_argument(N_("FILE")), example="run.html"),
+    _command(
+        ("save", "salvar"),
+        N_("save the run: FILE.html for a report, else a journal"),
+        TappedProject.write,
+        _rest_argument(N_("FILE")),
+        example="run.html",
+    ),
     _command(("page", "pagina"), N_("show the project in the browser"), TappedProject.page),
-    _command(("wait", "esperar"), N_("let time pass, in a script"), TappedProject.wait, _rest_argument(N_("DURATION")), example="10s"),
+    _command(
+        ("wait", "esperar"),
+        N_("let time pass, in a script"),
+        TappedProject.wait,
+        _rest_argument(N_("DURATION")),
+        example="10s",
+    ),
     _command(("help", "ajuda", "?"), N_("list the commands"), _help),
     _command(("quit", "sair", "exit"), N_("stop the project and remove its containers"), lambda project: Leave()),
-)  # fmt: skip
+)
 BY_NAME = {name: command for command in COMMANDS for name in command.names}

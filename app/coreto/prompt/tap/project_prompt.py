@@ -18,7 +18,7 @@ from coreto.prompt.tap.project_commands import COMMANDS, TappedProject
 from coreto.texts import ExplainedError
 
 NEWS_SECONDS = 0.25
-"""Seconds between two looks for news."""
+"""Seconds between two checks for news."""
 
 
 def run_project_prompt(project: TappedProject, *, as_data: bool, is_plain: bool) -> int:
@@ -27,7 +27,8 @@ def run_project_prompt(project: TappedProject, *, as_data: bool, is_plain: bool)
     is_plain = is_plain or as_data or not is_person or os.environ.get("TERM", "").lower() in DUMB_TERMINALS
     columns = shutil.get_terminal_size().columns - 1 if is_person else 0
     status = 0
-    with nullcontext(prepare_input(sys.stdin)) if is_plain else _terminal_lines(project) as lines, printing_news(project):
+    line_source = nullcontext(prepare_input(sys.stdin)) if is_plain else _terminal_lines(project)
+    with line_source as lines, printing_news(project):
         for line in lines_to_execute(lines, live=is_person):
             try:
                 result = project.execute(line)
