@@ -140,7 +140,7 @@ def test_missing_answer_from_the_cluster_gives_an_error_and_a_nonzero_exit_statu
 
 @every_command
 def test_completion_offers_every_command_and_argument(command, inside):
-    known, servers = inside.known, inside.cluster.servers
+    known, servers = inside.known_names, inside.cluster.servers
     assert f"/{command.name}" in [item.insert for item in suggest(f"/{command.name}", known)]
     for place, argument in enumerate(command.arguments):
         offered = suggest(f"/{command.name} {'geral ' * place}", known, servers)

@@ -28,7 +28,7 @@ def town(new_cluster):
     cluster.wait_ready()
     with ExitStack() as stack:
         ana, _greeting = window(cluster, stack, None)
-        ana.stop_sharing()
+        ana.stop_syncing()
     with Client(cluster.broker) as bia:
         bia.login("bia")
     return cluster
@@ -74,9 +74,9 @@ def test_missed_messages_are_reported_in_every_client_until_one_client_has_read_
         assert unread(lab) == {"@bia": 1}
         execute(laptop, "/join @bia")
         execute(laptop, "/read @bia")
-        laptop.share()
+        laptop.sync_read_positions()
         wait_until(lambda: unread(lab) == {}, "what was read on the laptop is read in the lab")
-        laptop.stop_sharing()
+        laptop.stop_syncing()
     town.kill()
     town.begin()
     town.wait_ready()

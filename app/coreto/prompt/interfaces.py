@@ -262,13 +262,13 @@ class ChatConnection(ConversationStore, Protocol):
     def members(self) -> Members:
         """Return the voters and the learners."""
 
-    def find_member(self, wanted: str) -> tuple[str, Members]:
+    def find_member(self, name_or_rank: str) -> tuple[str, Members]:
         """Find a member by its name or rank; return its name, and the list of all members."""
 
-    def promote(self, wanted: str) -> tuple[str, Members]:
+    def promote(self, name_or_rank: str) -> tuple[str, Members]:
         """Promote the learner with this name or rank to voter. Return its name and the new list of members."""
 
-    def remove(self, wanted: str) -> tuple[str, Members]:
+    def remove(self, name_or_rank: str) -> tuple[str, Members]:
         """Demote the voter with this name or rank to learner. Return its name and the new list of members."""
 
     def moderate(self, action: str, *, user: str = "", number: int = 0) -> Mapping[str, Any]:
@@ -308,7 +308,7 @@ class ChatConnection(ConversationStore, Protocol):
         """Return the clock of every live server: `time`, `offset`, `drift`, `adjustment` and more. Unknown values are
         None."""
 
-    def set_clock(self, wanted: str, moment: float) -> tuple[str, float]:
+    def set_clock(self, name_or_rank: str, moment: float) -> tuple[str, float]:
         """Set the clock of the server with this name or rank to `moment` (Unix seconds). Return the server's name and
         its new time."""
 

@@ -132,7 +132,7 @@ def test_channel_that_no_longer_exists_is_not_joined_again_at_the_next_login(win
     del chat.rooms["lab"]
     again = window()
     assert "You are in geral" in shown(again, "ana")
-    assert again.known.joined == ("geral",)
+    assert again.known_names.joined == ("geral",)
 
 
 @pytest.mark.parametrize(
@@ -186,7 +186,7 @@ def test_ignored_user_stays_ignored_after_a_restart(window, chat):
     chat.publish("bia", "geral", "more noise, ana")
     again = window()
     assert "noise" not in shown(again, "ana")
-    assert again.places.unread() == []
+    assert again.unread_counts.unread() == []
     assert shown(again, "/ignore") == "You are ignoring: bia."
     shown(again, "/ignore bia")
     assert "more noise" in shown(again, "/history")
@@ -224,38 +224,38 @@ def test_message_read_at_one_prompt_is_marked_as_read_at_the_others(window, chat
         shown(session, "ana")
         session.sync_read_positions()
     shown(two, "/join lab")
-    two.share()
+    two.sync_read_positions()
     chat.publish("bia", "geral", "ana?")
     chat.message("bia", "ana", "psst")
     arrived = chat.arrived
     for session in (one, two):
         chat.arrived = list(arrived)
         session.take_received()
-    assert {item.place: item.mentions for item in two.places.unread()} == {"geral": 1, "@bia": 1}
-    one.share()
-    two.share()
-    assert len(two.places.unread()) == 2, "nobody has done anything in the first window yet"
+    assert {item.place: item.mentions for item in two.unread_counts.unread()} == {"geral": 1, "@bia": 1}
+    one.sync_read_positions()
+    two.sync_read_positions()
+    assert len(two.unread_counts.unread()) == 2, "nobody has done anything in the first window yet"
     shown(one, "/who")
-    one.share()
-    two.share()
-    assert [item.place for item in two.places.unread()] == ["@bia"]
+    one.sync_read_positions()
+    two.sync_read_positions()
+    assert [item.place for item in two.unread_counts.unread()] == ["@bia"]
     shown(one, "/read @bia")
-    one.share()
-    two.share()
-    assert two.places.unread() == []
+    one.sync_read_positions()
+    two.sync_read_positions()
+    assert two.unread_counts.unread() == []
 
 
 def test_read_position_in_a_busy_channel_is_stored_once_in_each_interval(window, chat):
     ana = window()
     shown(ana, "ana")
     shown(ana, "/who")
-    ana.share()
+    ana.sync_read_positions()
     chat.marked.clear()
     for number in range(50):
         chat.publish("bia", "geral", str(number))
         ana.take_received()
-    ana.share()
-    ana.share()
+    ana.sync_read_positions()
+    ana.sync_read_positions()
     assert len(chat.marked) == 1
 
 
@@ -263,21 +263,21 @@ def test_message_shown_while_the_user_is_away_stays_unread(window, chat, monkeyp
     ana = window()
     shown(ana, "ana")
     shown(ana, "/who")
-    ana.share()
+    ana.sync_read_positions()
     monkeypatch.setattr("coreto.prompt.chat.read_position_sync.READING_SECONDS", 0.0)
     chat.publish("bia", "geral", "ana?")
     ana.take_received()
-    ana.share()
+    ana.sync_read_positions()
     assert "geral 1 (mentions: 1)" in shown(window(), "ana")
 
 
 def test_login_opens_the_conversation_that_was_last_open_at_any_prompt(window, chat):
     one, two = window(), window()
     shown(one, "ana")
-    one.share()
+    one.sync_read_positions()
     shown(two, "ana")
     shown(two, "/join lab")
-    two.share()
+    two.sync_read_positions()
     close(one)
     assert "You are in lab" in shown(window(), "ana")
 
@@ -286,12 +286,12 @@ def test_channel_that_was_left_is_not_joined_again(window, chat):
     ana = window()
     shown(ana, "ana")
     shown(ana, "/join lab")
-    ana.share()
+    ana.sync_read_positions()
     shown(ana, "/leave lab")
     close(ana)
     again = window()
     shown(again, "ana")
-    assert again.known.joined == ("geral",)
+    assert again.known_names.joined == ("geral",)
 
 
 def test_conversations_stored_locally_by_an_earlier_version_are_sent_to_the_servers_once(window, chat, tmp_path):
@@ -334,8 +334,8 @@ def test_user_is_warned_once_if_the_servers_run_an_earlier_version(window, chat,
     again = window()
     assert "You are in geral" in shown(again, "ana")
     assert len(again.notices.take_news()) == 1
-    assert not again.sharing.is_on
-    again.stop_sharing()
+    assert not again.read_sync.is_on
+    again.stop_syncing()
     assert file.read_text() == old, "the next servers can take it over"
 
 

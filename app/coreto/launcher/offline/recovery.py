@@ -66,10 +66,12 @@ def survivor(offline: OfflineFolder, name: str | None) -> Survivor:
     raise no_usable_server_error(offline.path, problems)
 
 
-def recover(offline: OfflineFolder, chosen: FileSummary, progress: Progress) -> tuple[list[BootstrapRecord], int]:
-    """Replace the cluster in a folder with a new one that continues the log of the server `chosen`. Return the new
+def recover(
+    offline: OfflineFolder, chosen_server: FileSummary, progress: Progress
+) -> tuple[list[BootstrapRecord], int]:
+    """Replace the cluster in a folder with a new one that continues the log of `chosen_server`. Return the new
     servers and the length of their log."""
-    source = chosen.folder / FILE_NAME
+    source = chosen_server.folder / FILE_NAME
     try:
         if offline.is_single:
             return _recover_single(offline.path, source, progress)

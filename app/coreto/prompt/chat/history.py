@@ -12,9 +12,9 @@ from coreto.texts import _
 from coreto.wire.limits import HISTORY_ROWS_MAX
 
 
-def as_spoken(session: ChatSession, conversation: str, rows: Sequence[HistoryRow]) -> tuple[ChatMessage, ...]:
+def as_chat_messages(session: ChatSession, conversation: str, rows: Sequence[HistoryRow]) -> tuple[ChatMessage, ...]:
     """Convert stored messages for display."""
-    return tuple(_row_as_spoken(session.user, conversation, row) for row in rows)
+    return tuple(_row_as_chat_message(session.user, conversation, row) for row in rows)
 
 
 def history_page(session: ChatSession, conversation: str, limit: int, after: int | None = None) -> Sequence[HistoryRow]:
@@ -49,15 +49,15 @@ def _last_position(session: ChatSession, conversation: str, rows: Sequence[Histo
     return position or 0
 
 
-def _row_as_spoken(user: str, conversation: str, row: HistoryRow) -> ChatMessage:
+def _row_as_chat_message(user: str, conversation: str, row: HistoryRow) -> ChatMessage:
     if not conversation.startswith("@"):
-        return spoken_of(row, conversation, direct=False)
+        return chat_message_of(row, conversation, direct=False)
     peer = conversation[1:]
     receiver = user if peer == user or row.user != user else peer
-    return spoken_of(row, receiver, direct=True)
+    return chat_message_of(row, receiver, direct=True)
 
 
-def spoken_of(row: HistoryRow, conversation: str, *, direct: bool) -> ChatMessage:
+def chat_message_of(row: HistoryRow, conversation: str, *, direct: bool) -> ChatMessage:
     return ChatMessage(
         conversation,
         row.user,

@@ -112,8 +112,8 @@ class Arrivals:
         for arrival in arrivals:
             if isinstance(arrival, ChannelChange):
                 self._on_channel_change(arrival)
-            elif (spoken := self._on_message(arrival)) is not None:
-                self._to_show.append(spoken)
+            elif (chat_message := self._on_message(arrival)) is not None:
+                self._to_show.append(chat_message)
         if arrivals:
             self._record_authors([arrival for arrival in arrivals if not isinstance(arrival, ChannelChange)])
 
@@ -193,9 +193,9 @@ class Arrivals:
             return None  # it was shown when it was sent
         if not (session.view.all or was_sent_here or is_for_user or conversation == session.open_conversation):
             return None
-        spoken = _as_spoken(message, is_own=was_sent_here, mention=is_mention)
-        session.shown_messages.append(spoken)
-        return spoken
+        chat_message = _as_chat_message(message, is_own=was_sent_here, mention=is_mention)
+        session.shown_messages.append(chat_message)
+        return chat_message
 
     def _is_new(self, message: ReceivedMessage, conversation: str) -> bool:
         """Return whether a message arrives for the first time, and record that it has arrived."""
@@ -220,7 +220,7 @@ def topic_sentence(channel: str, topic: str, author: str) -> str:
     return _("The topic of {channel} is: {topic}", channel=channel, topic=topic)
 
 
-def _as_spoken(message: ReceivedMessage, *, is_own: bool, mention: bool) -> ChatMessage:
+def _as_chat_message(message: ReceivedMessage, *, is_own: bool, mention: bool) -> ChatMessage:
     return ChatMessage(
         message.topic,
         message.user,

@@ -6,7 +6,7 @@ import msgspec
 
 from coreto.client.errors import RefusedError
 from coreto.output.results import ChatMessage, Done, Messages
-from coreto.prompt.chat.history import as_spoken
+from coreto.prompt.chat.history import as_chat_messages
 from coreto.prompt.interpreter.name_suggestions import nearest
 from coreto.prompt.names.protection import privacy_of
 from coreto.prompt.session import ChatSession
@@ -40,7 +40,7 @@ def join(session: ChatSession, conversation: str) -> Done | Messages:
     if not rows:
         return Done(_("You are in {channel}, where nobody has written yet.", channel=heading))
     rows = session.without_ignored(rows)
-    messages = as_spoken(session, conversation, rows)
+    messages = as_chat_messages(session, conversation, rows)
     is_new = [read_position is not None and row.index > read_position and row.user != session.user for row in rows]
     return Messages(_("You are in {channel}. The last messages:", channel=heading), _mark_first_new(messages, is_new))
 

@@ -24,7 +24,7 @@ MessageKey = tuple[str, int]
 
 
 class _AwaitedMessage(msgspec.Struct):
-    spoken: ChatMessage
+    message: ChatMessage
     deadline: float
 
 
@@ -49,7 +49,7 @@ class OwnMessages:
             self._sending = (topic, text)
             self._arrived_before_reply = None
 
-    def end(self, topic: str, seq: int | None, spoken: ChatMessage, *, follows: bool) -> None:
+    def end(self, topic: str, seq: int | None, message: ChatMessage, *, follows: bool) -> None:
         """Record that the servers have stored the message.
 
         `follows`: whether the message will be shown later, when it arrives through the subscription.
@@ -59,7 +59,7 @@ class OwnMessages:
             if seq is None or self._arrived_before_reply == (topic, seq):
                 return
             if follows:
-                self._awaited[topic, seq] = _AwaitedMessage(spoken, time.monotonic() + ARRIVAL_TIMEOUT)
+                self._awaited[topic, seq] = _AwaitedMessage(message, time.monotonic() + ARRIVAL_TIMEOUT)
             else:
                 self._remember_shown((topic, seq))
 
@@ -92,10 +92,10 @@ class OwnMessages:
         """Return the messages that did not arrive in time."""
         now = time.monotonic()
         with self._lock:
-            overdue_keys = [key for key, awaited in self._awaited.items() if awaited.deadline <= now]
+            overdue_keys = [key for key, entry in self._awaited.items() if entry.deadline <= now]
             for key in overdue_keys:
                 self._remember_shown(key)
-            return [self._awaited.pop(key).spoken for key in overdue_keys]
+            return [self._awaited.pop(key).message for key in overdue_keys]
 
     def _remember_shown(self, key: MessageKey) -> None:
         self._already_shown[key] = None

@@ -10,7 +10,7 @@ import msgspec
 from coreto.client.cluster_state import SurveyedServer
 from coreto.journal.event_sentences import write_span
 from coreto.output.results import Column, Rows
-from coreto.prompt.cluster.state import ROLE_LABELS, STANDING_LABELS, ClusterView, Standing
+from coreto.prompt.cluster.state import ROLE_LABELS, STATE_LABELS, ClusterView, VoterState
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _, plural
 
@@ -24,7 +24,7 @@ class ServerHealth(msgspec.Struct, frozen=True):
     """The state of one voter."""
 
     name: str
-    state: Standing
+    state: VoterState
     part: str
     behind: int | None = None
     """Log entries that the server's disk lacks, or None if no coordinator reports it."""
@@ -66,7 +66,7 @@ def health_table(health: Health) -> Rows:
         Column("behind", _("missing entries")),
     )
     rows = tuple(
-        (server.name, _(ROLE_LABELS[server.part]), _(STANDING_LABELS[server.state]), server.behind)
+        (server.name, _(ROLE_LABELS[server.part]), _(STATE_LABELS[server.state]), server.behind)
         for server in health.servers
     )
     return Rows(verdict(health), columns, rows)
@@ -99,15 +99,15 @@ def _replication_progress(report: SurveyedServer | None) -> dict[str, tuple[int,
 
 def _server_health(view: ClusterView, name: str, progress: dict[str, tuple[int, float]]) -> ServerHealth:
     if name == view.coordinator:
-        return ServerHealth(name, view.standing(name), "coordinator", 0, 0.0)
+        return ServerHealth(name, view.state_of(name), "coordinator", 0, 0.0)
     behind, silent = progress.get(name, (None, None))
-    return ServerHealth(name, view.standing(name), "voter", behind, silent)
+    return ServerHealth(name, view.state_of(name), "voter", behind, silent)
 
 
 def _problem_of(server: ServerHealth, learners: Collection[str]) -> str:
     if server.name in learners:
         return _("{name} came back without its data, and does not vote yet: type /promote {name}", name=server.name)
-    state = _(STANDING_LABELS[server.state])
+    state = _(STATE_LABELS[server.state])
     if server.silent is not None and server.silent >= COPY_TIMEOUT:
         time = write_span(server.silent)
         if server.state == "alive":

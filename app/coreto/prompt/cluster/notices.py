@@ -8,7 +8,7 @@ from collections import deque
 
 import msgspec
 
-from coreto.prompt.cluster.state import ClusterView, Standing
+from coreto.prompt.cluster.state import ClusterView, VoterState
 from coreto.texts import N_, SENTENCES, _
 from coreto.views.why import explain_equal_epoch_numbers
 
@@ -56,9 +56,9 @@ class Notices:
     def take_news(self) -> list[str]:
         """Return the notices that were added for display since the last call."""
         with self._lock:
-            news = list(self._unshown)
+            notices = list(self._unshown)
             self._unshown.clear()
-            return news
+            return notices
 
     def compare(self, old_view: ClusterView, new_view: ClusterView, *, is_reported: bool = False) -> None:
         """Add notices about the changes between two checks.
@@ -138,7 +138,7 @@ def _change_notices(old_view: ClusterView, new_view: ClusterView) -> list[str]:
     return changes + _voter_notices(old_view, new_view)
 
 
-_STANDING_NOTICES: dict[Standing, str] = {
+_STATE_NOTICES: dict[VoterState, str] = {
     "alive": N_("{name} is back: {alive} of {total} servers are alive now."),
     "killed": N_("{name} was killed: {alive} of {total} servers are alive now."),
     "down": N_("{name} is down: {alive} of {total} servers are alive now."),
@@ -152,12 +152,12 @@ def _voter_notices(old_view: ClusterView, new_view: ClusterView) -> list[str]:
         return []
     counts = {"alive": new_view.alive, "total": new_view.total}
     notices = []
-    for name, standing in sorted(new_view.voters.items()):
-        former_standing = old_view.voters.get(name, "alive")
-        if (former_standing, standing) == ("cut_off", "alive"):
+    for name, state in sorted(new_view.voters.items()):
+        former_state = old_view.voters.get(name, "alive")
+        if (former_state, state) == ("cut_off", "alive"):
             notices.append(_("{name} is no longer cut off.", name=name))
-        elif former_standing != standing:
-            notices.append(_(_STANDING_NOTICES[standing], name=name, **counts))
+        elif former_state != state:
+            notices.append(_(_STATE_NOTICES[state], name=name, **counts))
     if notices or new_view.alive == old_view.alive:
         return notices
     return [_("{alive} of {total} servers are alive now.", **counts)]

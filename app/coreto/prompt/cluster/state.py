@@ -20,10 +20,10 @@ from coreto.launcher.monitoring.notices import notice
 from coreto.net.security import is_open
 from coreto.texts import N_, _
 
-Standing = Literal["alive", "killed", "down", "paused", "cut_off"]
+VoterState = Literal["alive", "killed", "down", "paused", "cut_off"]
 """`down`: stopped by itself, or unreachable; `cut_off`: running, but without heartbeats from the coordinator."""
 
-STANDING_LABELS: dict[Standing, str] = {
+STATE_LABELS: dict[VoterState, str] = {
     "alive": N_("alive"),
     "killed": N_("killed"),
     "down": N_("down"),
@@ -43,13 +43,13 @@ ROLE_LABELS = {
 ABSENT = N_("down, or cannot reach the reference")
 """The state of a member that is not in the reference's list."""
 
-_STANDING_OF_STATE: dict[RunState, Standing] = {
+_VOTER_STATE_OF_ROLE: dict[RunState, VoterState] = {
     "running": "alive",
     "paused": "paused",
     "killed": "killed",
     "down": "down",
 }
-_RUNNING_STANDINGS = ("alive", "cut_off")
+_RUNNING_STATES = ("alive", "cut_off")
 
 
 class ClusterView(msgspec.Struct, frozen=True):
@@ -57,7 +57,7 @@ class ClusterView(msgspec.Struct, frozen=True):
 
     coordinator: str = ""
     epoch: int | None = None
-    voters: dict[str, Standing] | None = None
+    voters: dict[str, VoterState] | None = None
     """The state of each voter, or None if it is unknown."""
     servers: tuple[str, ...] = ()
     offset: float | None = None
@@ -81,16 +81,16 @@ class ClusterView(msgspec.Struct, frozen=True):
     @property
     def alive(self) -> int:
         """Number of running voters."""
-        return sum(standing in _RUNNING_STANDINGS for standing in (self.voters or {}).values())
+        return sum(state in _RUNNING_STATES for state in (self.voters or {}).values())
 
-    def standing(self, name: str) -> Standing:
+    def state_of(self, name: str) -> VoterState:
         """Return the state of a voter. For any other server, return `alive`."""
         return (self.voters or {}).get(name, "alive")
 
     @property
-    def unhealthy_voters(self) -> dict[str, Standing]:
+    def unhealthy_voters(self) -> dict[str, VoterState]:
         """The voters whose state is not `alive`, each with its state."""
-        return {name: standing for name, standing in (self.voters or {}).items() if standing != "alive"}
+        return {name: state for name, state in (self.voters or {}).items() if state != "alive"}
 
 
 def view_of(
@@ -110,10 +110,10 @@ def view_of(
     if listed_names is None and cluster_status.coordinator_contacts:
         # Without the reference, the voters that have answered are the live ones.
         live_names = cluster_status.coordinator_contacts.keys()
-    voters = _standings(voter_names, live_names, cut_off, role_states)
+    voters = _voter_states(voter_names, live_names, cut_off, role_states)
     coordinator = str(status.get("coordinator") or "")
     epoch = status.get("epoch")
-    if voters and voters.get(coordinator, "alive") not in _RUNNING_STANDINGS:
+    if voters and voters.get(coordinator, "alive") not in _RUNNING_STATES:
         coordinator = ""
     view = ClusterView(
         coordinator=coordinator,
@@ -138,7 +138,7 @@ def view_of(
 def unreachable_view(former_view: ClusterView, faults: FaultsInForce | None, trouble: str) -> ClusterView:
     """Return what is still known while no server answers."""
     role_states = {role.name: role.state for role in faults.roles} if faults else {}
-    voters = _standings(tuple(former_view.voters or ()), None, (), role_states) or None
+    voters = _voter_states(tuple(former_view.voters or ()), None, (), role_states) or None
     return msgspec.structs.replace(former_view, coordinator="", voters=voters, trouble=trouble, is_unreachable=True)
 
 
@@ -175,27 +175,27 @@ def cut_off_in(cluster_status: ClusterStatus) -> set[str]:
     }
 
 
-def _standings(
+def _voter_states(
     names: tuple[str, ...],
     listed_names: Collection[str] | None,
     cut_off: Collection[str],
     role_states: Mapping[str, RunState],
-) -> dict[str, Standing] | None:
+) -> dict[str, VoterState] | None:
     """Return the state of each voter, or None if not all states are known.
 
     The supervisor's report takes precedence over the reference's list.
     """
     if listed_names is None and not set(names) <= role_states.keys():
         return None
-    standings: dict[str, Standing] = {}
+    voter_states: dict[str, VoterState] = {}
     for name in names:
-        standing = _STANDING_OF_STATE[role_states.get(name, "running")]
-        if standing == "alive" and name in cut_off:
-            standing = "cut_off"
-        elif standing == "alive" and name not in role_states and name not in (listed_names or ()):
-            standing = "down"
-        standings[name] = standing
-    return standings
+        state = _VOTER_STATE_OF_ROLE[role_states.get(name, "running")]
+        if state == "alive" and name in cut_off:
+            state = "cut_off"
+        elif state == "alive" and name not in role_states and name not in (listed_names or ()):
+            state = "down"
+        voter_states[name] = state
+    return voter_states
 
 
 def _voter_names(value: object) -> tuple[str, ...]:

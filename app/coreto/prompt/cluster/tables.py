@@ -11,7 +11,7 @@ from coreto.client.refusals import conflict_of
 from coreto.net.own_address import host_of
 from coreto.output.dates import time_of_day, write_offset
 from coreto.output.results import Column, Done, Fact, Rows
-from coreto.prompt.cluster.state import ABSENT, ROLE_LABELS, STANDING_LABELS, ClusterView, Standing
+from coreto.prompt.cluster.state import ABSENT, ROLE_LABELS, STATE_LABELS, ClusterView, VoterState
 from coreto.texts import N_, _
 from coreto.texts.quantities import write_shift
 from coreto.wire.request_readers import read_address
@@ -125,10 +125,10 @@ def servers_table(
     for name in names:
         listing = listed_by_name.get(name, {})
         detail_cells = [_server_cell(key, details.get(name, {}).get(key)) for key in _DETAIL_COLUMNS]
-        state = _(STANDING_LABELS[view.standing(name)])
+        state = _(STATE_LABELS[view.state_of(name)])
         address = read_address(listing) or None
         rows.append((name, state, listing.get("rank"), *detail_cells, address, listing.get("coordinator", False)))
-    alive_count = sum(name in listed_by_name and view.standing(name) == "alive" for name in names)
+    alive_count = sum(name in listed_by_name and view.state_of(name) == "alive" for name in names)
     title = _("Servers: {alive} of {total} alive", alive=alive_count, total=len(rows))
     return Rows(title, columns, tuple(rows), " ".join(view.warnings))
 
@@ -157,14 +157,14 @@ def server_rows(
     answering_names = {report.name for report in survey}
     missing_names = [name for name in memberships if name not in answering_names]
     rows += [
-        {"name": name, "part": memberships[name], "error": _absence_reason(view.standing(name))}
+        {"name": name, "part": memberships[name], "error": _absence_reason(view.state_of(name))}
         for name in missing_names
     ]
     return rows
 
 
-def _absence_reason(standing: Standing) -> str:
-    return _(STANDING_LABELS[standing]) if standing in ("killed", "paused") else _(ABSENT)
+def _absence_reason(state: VoterState) -> str:
+    return _(STATE_LABELS[state]) if state in ("killed", "paused") else _(ABSENT)
 
 
 def _memberships(reports: Sequence[SurveyedServer]) -> dict[str, str]:

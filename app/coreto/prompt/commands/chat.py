@@ -9,7 +9,7 @@ from typing import Any
 from coreto.client.errors import ClientError
 from coreto.output.results import ChatMessage, Column, Done, Messages, Rows, Sent
 from coreto.prompt.chat.after_login import resume_conversations
-from coreto.prompt.chat.history import as_spoken, history_page, spoken_of
+from coreto.prompt.chat.history import as_chat_messages, chat_message_of, history_page
 from coreto.prompt.chat.open_conversation import join
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.command_definition import PromptCommand, arguments_of, command
@@ -184,7 +184,7 @@ def _send(
     seq = _integer_in(reply, "seq")
     clock = _integer_in(reply, "clock") or 0
     index = _integer_in(reply, "index") or 0
-    spoken = ChatMessage(
+    chat_message = ChatMessage(
         topic,
         session.user,
         text,
@@ -196,13 +196,13 @@ def _send(
         by_teacher=reply.get("by_teacher") is True,
         private=reply.get("private") is True,
     )
-    session.last_sent = spoken
-    session.active_users.record_message(session.user, spoken.time)
-    session.shown_messages.append(spoken)
+    session.last_sent = chat_message
+    session.active_users.record_message(session.user, chat_message.time)
+    session.shown_messages.append(chat_message)
     is_subscribed = session.follows(topic, direct=direct)
     will_arrive = is_subscribed and session.interactive and seq is not None
-    session.own_messages.end(topic, seq if is_subscribed else None, spoken, follows=will_arrive)
-    return Sent(_sent_confirmation(topic, seq, direct=direct), spoken, seq, will_arrive)
+    session.own_messages.end(topic, seq if is_subscribed else None, chat_message, follows=will_arrive)
+    return Sent(_sent_confirmation(topic, seq, direct=direct), chat_message, seq, will_arrive)
 
 
 def _integer_in(reply: Mapping[str, Any], key: str) -> int | None:
@@ -229,7 +229,7 @@ def _history(session: ChatSession, place: str = "", count: str = "") -> Done | M
     rows = session.without_ignored(history_page(session, place, int(count or HISTORY_MESSAGES)))
     if not rows:
         return Done(_empty_history_text(place))
-    return Messages(_history_title(place), as_spoken(session, place, rows))
+    return Messages(_history_title(place), as_chat_messages(session, place, rows))
 
 
 @command(
@@ -254,7 +254,7 @@ def _search(session: ChatSession, text: str) -> Done | Messages:
     conversation_names = ", ".join(conversations)
     if not matches:
         return Done(_("No message in {place} contains these words.", place=conversation_names))
-    newest_matches = tuple(spoken_of(row, row.topic, direct=row.direct) for row in matches[-SEARCH_RESULTS_MAX:])
+    newest_matches = tuple(chat_message_of(row, row.topic, direct=row.direct) for row in matches[-SEARCH_RESULTS_MAX:])
     if len(matches) > SEARCH_RESULTS_MAX:
         title = _(
             "The newest {count} messages found in {place}. To find older ones, add a word:",

@@ -9,7 +9,7 @@ from pathlib import Path
 from coreto.client.errors import RefusedError
 from coreto.output.results import ChatMessage, Done, Messages, Sent
 from coreto.prompt.chat.export_formats import format_of
-from coreto.prompt.chat.history import all_pages, as_spoken
+from coreto.prompt.chat.history import all_pages, as_chat_messages
 from coreto.prompt.chat.incoming_messages import topic_sentence
 from coreto.prompt.chat.open_conversation import join
 from coreto.prompt.errors import ChatError
@@ -67,10 +67,10 @@ def _topic(session: ChatSession, text: str = "") -> Done | Sent:
     action = " ".join(["*", user, _("changed the topic to: {topic}", topic=text)])
     if _has_older_forms(session):
         session.chat.publish(user, channel, action)
-    spoken = ChatMessage(channel, user, action, time.time(), is_own=True, index=reply.get("index", 0))
+    message = ChatMessage(channel, user, action, time.time(), is_own=True, index=reply.get("index", 0))
     return Sent(
         _("The topic of {channel} is: {topic}", channel=channel, topic=text),
-        spoken,
+        message,
         None,
         arrives_by_subscription=False,
     )
@@ -142,7 +142,7 @@ def _export(session: ChatSession, file: str, place: str = "") -> Done:
         nonlocal count
         yield export_format.begin(place)
         for rows, fraction in all_pages(session, place):
-            yield export_format.page(as_spoken(session, place, rows))
+            yield export_format.page(as_chat_messages(session, place, rows))
             count += len(rows)
             session.progress = _("messages exported: {count} ({percent} %)", count=count, percent=int(fraction * 100))
 

@@ -293,9 +293,9 @@ def index_of(session: ChatSession, text: str = "") -> int:
         return session.last_sent.index
     search_text = comparable(text)
     indexes = [
-        spoken.index
-        for spoken in tuple(session.shown_messages)
-        if spoken.index and search_text in comparable(spoken.message)
+        message.index
+        for message in tuple(session.shown_messages)
+        if message.index and search_text in comparable(message.message)
     ]
     if not indexes:
         raise ChatError(_("No message shown here contains '{text}'. To search older ones, type /search.", text=text))

@@ -101,7 +101,7 @@ AnyHandler = TypeVar("AnyHandler", bound=Handler)
 
 QUOTES = '"“”„'
 """The quotes around a name with spaces, or around words to search for."""
-_WORDS = re.compile(r"\[([^\]]+)\]|\(([^)]+)\)|(\S+)")
+_USAGE_WORD = re.compile(r"\[([^\]]+)\]|\(([^)]+)\)|(\S+)")
 """An optional word, a phrase, or any other word of a usage."""
 
 
@@ -129,7 +129,7 @@ class PromptCommand(msgspec.Struct, frozen=True):
     aliases: tuple[str, ...] = ()
     """Other names of the command, such as the Portuguese one."""
     group: str = "chat"
-    another: str = ""
+    second_example: str = ""
     """A second example, for a command without optional arguments."""
 
     @property
@@ -164,8 +164,8 @@ class PromptCommand(msgspec.Struct, frozen=True):
         short_example = self.example
         if required_count < len(self.arguments):
             short_example = " ".join(self.example.split()[: required_count + 1])
-        second_example = self.another or short_example
-        return (self.example,) if second_example == self.example else (self.example, second_example)
+        other_example = self.second_example or short_example
+        return (self.example,) if other_example == self.example else (self.example, other_example)
 
 
 COMMANDS: list[PromptCommand] = []
@@ -175,7 +175,7 @@ BY_NAME: dict[str, PromptCommand] = {}
 
 
 def command(
-    usage: str, help_text: str, example: str, another: str = "", *, also: str = ""
+    usage: str, help_text: str, example: str, second_example: str = "", *, also: str = ""
 ) -> Callable[[AnyHandler], AnyHandler]:
     """Register the decorated function as a command with this usage; `also` lists its other names, separated by
     spaces."""
@@ -187,7 +187,9 @@ def command(
         arguments = arguments_of(argument_usage, parameters)
         module = handler.__module__.rpartition(".")[2]
         group = GROUP_OF_MODULE.get(module, module)
-        register(PromptCommand(name, help_text, example, handler, arguments, tuple(also.split()), group, another))
+        register(
+            PromptCommand(name, help_text, example, handler, arguments, tuple(also.split()), group, second_example)
+        )
         return handler
 
     return add
@@ -208,7 +210,7 @@ def arguments_of(usage: str, names: tuple[str, ...]) -> tuple[Argument, ...]:
     """Parse the arguments in a usage line, such as `CHANNEL [NUMBER]`. `names`: the parameter names of the command's
     function."""
     arguments = []
-    for name, (optional_word, phrase, word) in zip(names, _WORDS.findall(usage), strict=True):
+    for name, (optional_word, phrase, word) in zip(names, _USAGE_WORD.findall(usage), strict=True):
         label = optional_word or phrase or word
         arguments.append(_argument(name, label, optional=bool(optional_word), is_last=name == names[-1]))
     return tuple(arguments)

@@ -60,21 +60,21 @@ def _last_word(before_cursor: str) -> str:
     return before_cursor.rpartition(" ")[2]
 
 
-def _complete_command(typed: str) -> list[Suggestion]:
-    prefix = comparable(typed[1:])
+def _complete_command(partial_word: str) -> list[Suggestion]:
+    prefix = comparable(partial_word[1:])
     matches = [command for command in COMMANDS if command.name.startswith(prefix)]
     if not matches:  # try the aliases
         matches = [command for command in COMMANDS if any(name.startswith(prefix) for name in command.names)]
-    return [Suggestion(f"/{command.name}", len(typed), _(command.help)) for command in matches]
+    return [Suggestion(f"/{command.name}", len(partial_word), _(command.help)) for command in matches]
 
 
-def _complete_user(typed: str, known_names: KnownNames) -> list[Suggestion]:
-    at_sign = "@" if typed.startswith("@") else ""
-    if not at_sign and len(typed) < BARE_LETTERS_MIN:
+def _complete_user(partial_word: str, known_names: KnownNames) -> list[Suggestion]:
+    at_sign = "@" if partial_word.startswith("@") else ""
+    if not at_sign and len(partial_word) < BARE_LETTERS_MIN:
         return []
-    prefix = comparable(typed.removeprefix("@"))
+    prefix = comparable(partial_word.removeprefix("@"))
     return [
-        Suggestion(f"{at_sign}{name}", len(typed))
+        Suggestion(f"{at_sign}{name}", len(partial_word))
         for name in known_names.users
         if comparable(name).startswith(prefix) and _can_be_typed(name)
     ]
@@ -83,15 +83,15 @@ def _complete_user(typed: str, known_names: KnownNames) -> list[Suggestion]:
 def _complete_last_argument(
     argument: Argument, words: list[str], known_names: KnownNames, servers: Sequence[str]
 ) -> list[Suggestion]:
-    *earlier_words, typed = words
+    *earlier_words, partial_word = words
     if argument.kind == "text":
-        return _complete_user(typed, known_names)
+        return _complete_user(partial_word, known_names)
     if argument.choices:
-        return _starting_with(_next_words(argument.choices, earlier_words, known_names), typed)
-    if argument.kind == "roles" and (typed.startswith("-") or KIND_FLAG in earlier_words):
+        return _starting_with(_next_words(argument.choices, earlier_words, known_names), partial_word)
+    if argument.kind == "roles" and (partial_word.startswith("-") or KIND_FLAG in earlier_words):
         is_after_flag = earlier_words[-1:] == [KIND_FLAG]
-        return _starting_with(sorted(message_kinds()) if is_after_flag else [KIND_FLAG], typed)
-    return _complete_value(argument, typed.rpartition(",")[2], known_names, servers)
+        return _starting_with(sorted(message_kinds()) if is_after_flag else [KIND_FLAG], partial_word)
+    return _complete_value(argument, partial_word.rpartition(",")[2], known_names, servers)
 
 
 def _next_words(phrases: Sequence[str], earlier_words: list[str], known_names: KnownNames) -> Iterable[str]:
@@ -113,16 +113,16 @@ def _next_words(phrases: Sequence[str], earlier_words: list[str], known_names: K
     return list(dict.fromkeys(candidates))
 
 
-def _starting_with(names: Iterable[str], typed: str) -> list[Suggestion]:
-    return [Suggestion(name, len(typed)) for name in names if name.startswith(typed.lower())]
+def _starting_with(names: Iterable[str], partial_word: str) -> list[Suggestion]:
+    return [Suggestion(name, len(partial_word)) for name in names if name.startswith(partial_word.lower())]
 
 
 def _complete_value(
-    argument: Argument, typed: str, known_names: KnownNames, servers: Sequence[str]
+    argument: Argument, partial_word: str, known_names: KnownNames, servers: Sequence[str]
 ) -> list[Suggestion]:
-    prefix = comparable(typed)
+    prefix = comparable(partial_word)
     return [
-        Suggestion(_quoted(name), len(typed))
+        Suggestion(_quoted(name), len(partial_word))
         for name in _possible_values(argument, known_names, servers)
         if comparable(name).startswith(prefix) and _can_be_typed(name)
     ]

@@ -51,9 +51,9 @@ class PendingLine:
 class Lanes:
     """The lanes of one prompt; every method may be called from any thread."""
 
-    def __init__(self, patience: float = WAITING_SECONDS) -> None:
-        """`patience`: maximum seconds that a command waits for an earlier one in another lane."""
-        self._max_wait = patience
+    def __init__(self, max_wait: float = WAITING_SECONDS) -> None:
+        """`max_wait`: maximum seconds that a command waits for an earlier one in another lane."""
+        self._max_wait = max_wait
         self._executors = {lane: ThreadPoolExecutor(1, f"prompt-{lane}") for lane in get_args(Lane)}
         self._queues: dict[Lane, deque[PendingLine]] = {lane: deque() for lane in get_args(Lane)}
         self._lock = threading.RLock()

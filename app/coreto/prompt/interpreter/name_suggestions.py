@@ -8,8 +8,8 @@ from collections.abc import Iterable
 from coreto.wire.names import comparable
 
 
-def nearest(typed: str, names: Iterable[str]) -> str:
+def nearest(typed_name: str, names: Iterable[str]) -> str:
     """Return the most similar name, or an empty string if none is similar."""
     by_comparable = {comparable(name): name for name in names}
-    matches = difflib.get_close_matches(comparable(typed), by_comparable, n=1)
+    matches = difflib.get_close_matches(comparable(typed_name), by_comparable, n=1)
     return by_comparable[matches[0]] if matches else ""

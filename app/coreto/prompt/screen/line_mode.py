@@ -186,11 +186,11 @@ class LineMode:
         with self._output_lock:
             messages = self._session.take_received()
             if self._session.view.bell and any(
-                (spoken.mention or spoken.direct) and not spoken.is_own for spoken in messages
+                (message.mention or message.direct) and not message.is_own for message in messages
             ):
                 self._stdout.write("\a")
             if self._as_data:
-                write_lines(self._stdout, [as_json({"message": message_data(spoken)}) for spoken in messages])
+                write_lines(self._stdout, [as_json({"message": message_data(message)}) for message in messages])
             else:
                 count = len(messages) if limit is None else limit
                 burst = paint_burst(messages, count, self._session.view, date_separator=self._days)

@@ -285,7 +285,9 @@ class TerminalPrompt:
         """Write what is new; return whether there was anything."""
         session = self._session
         received = session.take_received(ARRIVALS_MAX)
-        if session.view.bell and any((spoken.mention or spoken.direct) and not spoken.is_own for spoken in received):
+        if session.view.bell and any(
+            (message.mention or message.direct) and not message.is_own for message in received
+        ):
             self._output.bell()
         notices = session.notices.take_news()
         printed_lines = self._captured.take()

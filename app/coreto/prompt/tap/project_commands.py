@@ -61,7 +61,7 @@ class TappedProject:
         self.show_page: Callable[[], str] | None = None
         """Opens the page in the browser, and returns its address."""
         self._messages: deque[Sent] = deque(maxlen=MESSAGES_KEPT)
-        self._news: deque[Event] = deque(maxlen=NEWS_MAX)
+        self._unreported_events: deque[Event] = deque(maxlen=NEWS_MAX)
         self._reported_findings: set[str] = set()
         self._coordinator = ""
 
@@ -71,14 +71,14 @@ class TappedProject:
             self._messages.append(event)
         elif isinstance(event, Found) and event.key not in self._reported_findings:
             self._reported_findings.add(event.key)
-            self._news.append(event)
+            self._unreported_events.append(event)
         elif isinstance(event, CoordinatorNamed) and event.coordinator != self._coordinator:
             self._coordinator = event.coordinator
-            self._news.append(event)
+            self._unreported_events.append(event)
 
     def take_news(self) -> list[str]:
         """Return a sentence for each new finding and each change of coordinator."""
-        return [describe_event(self._news.popleft()) for _number in range(len(self._news))]
+        return [describe_event(self._unreported_events.popleft()) for _number in range(len(self._unreported_events))]
 
     def summary(self) -> Summary:
         with self.run.lock:

@@ -52,12 +52,12 @@ def printing_news(project: TappedProject) -> Iterator[None]:
         has_ended = is_last = False
         while not is_last:
             is_last = thread.stopping.wait(NEWS_SECONDS)
-            news = project.take_news()
+            notices = project.take_news()
             if project.run.ended.is_set() and not has_ended:
                 has_ended = True
-                news.append(project.run.end_reason)
+                notices.append(project.run.end_reason)
             try:
-                write_lines(sys.stderr, [f"· {visible(sentence)}" for sentence in news])
+                write_lines(sys.stderr, [f"· {visible(sentence)}" for sentence in notices])
             except OSError:  # the terminal was closed
                 return
 
@@ -72,8 +72,8 @@ def _terminal_lines(project: TappedProject) -> Iterator[Iterator[str]]:
     from prompt_toolkit.completion import WordCompleter
     from prompt_toolkit.patch_stdout import patch_stdout
 
-    words = [*(f"/{command.name}" for command in COMMANDS), *project.run.containers]
-    session: PromptSession[str] = PromptSession("tap> ", completer=WordCompleter(words, WORD=True))
+    completions = [*(f"/{command.name}" for command in COMMANDS), *project.run.containers]
+    session: PromptSession[str] = PromptSession("tap> ", completer=WordCompleter(completions, WORD=True))
     session.output.enable_cpr = False  # type: ignore[attr-defined]
 
     def lines() -> Iterator[str]:
