@@ -16,7 +16,7 @@ def test_acknowledged_writes_survive_power_cuts_during_writes(tmp_path, cuts):
 
 
 def test_power_cut_simulation_reports_a_problem_if_unsynced_data_counts_as_damage(tmp_path, monkeypatch):
-    monkeypatch.setattr(wal, "_is_commit", lambda number, frame: True)
+    monkeypatch.setattr(wal, "_is_commit", lambda offset, database_size: True)
     lives = PowerCuts(tmp_path, seed=1)
     lives.run(1000)
     assert any(wal.WAL_SUFFIX in problem for problem in lives.problems), lives.problems

@@ -103,16 +103,16 @@ def test_invalid_address_in_the_server_list_does_not_stop_a_server(
     monkeypatch, context, reference, launch, make, connect
 ):
     connect(REFERENCE).ask("heartbeat", user="s2", address="nonsense", replica="id-s2")
-    meet, met, ended = Peers.meet, threading.Event(), threading.Event()
+    connect_peer, tried, ended = Peers.connect, threading.Event(), threading.Event()
 
     def noted(*arguments):
-        met.set()
-        meet(*arguments)
+        tried.set()
+        connect_peer(*arguments)
 
-    monkeypatch.setattr(Peers, "meet", noted)
+    monkeypatch.setattr(Peers, "connect", noted)
     server = make("s1", born=bootstrap_record("s1", "s2"))
     server.on_end = lambda _: ended.set()
     launch(server)
-    assert met.wait(SECONDS)
+    assert tried.wait(SECONDS)
     with PlainClient(context, server.address, give_up=ended) as client:
         assert client.ask("status")["name"] == "s1"

@@ -86,6 +86,6 @@ def test_store_keeps_its_data_after_repeated_power_cuts(tmp_path, seed):
 
 
 def test_power_cut_simulation_fails_if_unsynced_data_counts_as_damage(tmp_path, monkeypatch):
-    monkeypatch.setattr(wal, "_is_commit", lambda number, frame: True)
+    monkeypatch.setattr(wal, "_is_commit", lambda offset, database_size: True)
     with pytest.raises(StoreError, match="frame"):
         lose_power(tmp_path, *range(20))

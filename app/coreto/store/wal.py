@@ -138,17 +138,18 @@ def _read_frames(file: IO[bytes], header: _Header) -> Iterator[_Frame]:
         yield _Frame(
             number,
             has_current_salts=salts != _NO_SALTS if header.salts is None else salts == header.salts,
-            is_commit=database_size != 0 and _is_header_in_one_sector(offset),
+            is_commit=_is_commit(offset, database_size),
             stored_checksum=(sum_0, sum_1),
             checked_bytes=raw[:_CHECKED_FRAME_HEADER_BYTES] + raw[FRAME_HEADER_BYTES:],
         )
 
 
-def _is_header_in_one_sector(frame_offset: int) -> bool:
-    """Whether a frame's database size and checksum are in one sector. If not, a power cut may have written only one."""
+def _is_commit(frame_offset: int, database_size: int) -> bool:
+    """Whether a frame surely ends a transaction: only such a frame has the size of the database."""
+    # If the size and the checksum lie in two sectors, a power cut may have written only one of them.
     first_byte = frame_offset + _DATABASE_SIZE_OFFSET
     last_byte = frame_offset + FRAME_HEADER_BYTES - 1
-    return first_byte // _SECTOR_BYTES == last_byte // _SECTOR_BYTES
+    return database_size != 0 and first_byte // _SECTOR_BYTES == last_byte // _SECTOR_BYTES
 
 
 def _checksum(raw: bytes, previous: Checksum, byte_order: str) -> Checksum:
