@@ -6,7 +6,7 @@ import time
 import pytest
 
 from coreto.client.direct_requests import ask_direct
-from coreto.core.clocks.berkeley import ROUND_TRIP_MAX
+from coreto.core.clocks.clock_poll import ROUND_TRIP_MAX
 from tests.support.breaking import Broken
 from tests.support.skewed import DRIFTS, LIE_SECONDS, SKEWS, Skewed
 from tests.support.truth import TOGETHER, liars

@@ -7,7 +7,8 @@ import time
 import pytest
 
 from coreto.core.application_clock import PPM, ApplicationClock
-from coreto.core.clocks.berkeley import ADJUST_MIN, ROUND_TRIP_GOOD
+from coreto.core.clocks.average import ADJUST_MIN
+from coreto.core.clocks.clock_poll import ROUND_TRIP_GOOD
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import ClockCorrected, ClockRound, Event
 from coreto.roles.reference import ReferenceRole

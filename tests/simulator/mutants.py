@@ -8,6 +8,7 @@ from coreto.core.chat.name_requests import NameRequests
 from coreto.core.chat.protected_names import Owners
 from coreto.core.client.session import Session
 from coreto.core.clocks import berkeley
+from coreto.core.clocks.average import Average
 from coreto.core.clocks.clock_follower import ClockFollower
 from coreto.core.consensus.joining import Joiner
 from coreto.core.server import write_admission
@@ -58,7 +59,7 @@ replace("adjustments to each server", ClockFollower, "on_adjust", lambda self, m
 replace("protecting a name is a decision", write_admission, "DECISION_KINDS", {"moderate"})
 replace("private messages stay with their owner", Owners, "owned_at", lambda self, user, index: True)
 replace("contested requests are not admitted", NameRequests, "_is_contested", lambda self, request, time: False)
-replace("an earlier code takes the name back", Owners, "_earlier_with", lambda self, user, code_hash: None)
+replace("an earlier code takes the name back", Owners, "_find_earlier_owner", lambda self, user, code_hash: None)
 replace("the sender is warned", write_admission, "warn_about_receiver", lambda request, source, chat, log: None)
 # Read the wall clock only once, at the start of a run.
 replace("wall clock followed", ApplicationClock, "follow_wall_clock", lambda self, now, wall: 0.0)
@@ -66,7 +67,7 @@ replace("wall clock followed", ApplicationClock, "follow_wall_clock", lambda sel
 
 @instead("liars left out of the average", berkeley, "fault_tolerant_average")
 def plain_average(_original, offsets):
-    return sum(offsets) / len(offsets), frozenset(range(len(offsets)))
+    return Average(sum(offsets) / len(offsets), frozenset(range(len(offsets))))
 
 
 @instead("only the owner uses a name", Owners, "check")
@@ -86,7 +87,7 @@ def keep_the_earlier_messages(original, owners, _index, request):
     original(owners, owners.since(request.user) + 1, request)
 
 
-@instead("read positions never fall", Chat, "_place")
+@instead("read positions never fall", Chat, "_store_read_position")
 def believe_the_last_mark(original, chat, index, command):
     outcome = original(chat, index, command)
     if outcome.code == "ok":
@@ -107,17 +108,18 @@ SHOWN: dict[tuple[int, bytes], int] = {}
 """The highest index shown to each connection; a client may have reconnected."""
 
 
-@instead("everybody reads behind what anybody was shown", Dispatch, "_finish")
+@instead("everybody reads behind what anybody was shown", Dispatch, "_complete")
 def remember_for_this_connection_only(original, broker, request, body, index):
-    before, connection = broker._shown, (id(broker), request.routes[0][0])
+    before = broker._session.max_index_returned
+    connection = (id(broker), request.routes[0][0])
     original(broker, request, body, index)
     SHOWN[connection] = max(SHOWN.get(connection, 0), index)
-    broker._shown = before
+    broker._session.max_index_returned = before
 
 
 @instead("everybody reads behind what anybody was shown", Dispatch, "_send_copy")
 def ask_for_what_this_connection_saw(original, broker, request, server, now):
-    before = broker._shown
-    broker._shown = max(before, SHOWN.get((id(broker), request.routes[0][0]), 0))
+    before = broker._session.max_index_returned
+    broker._session.max_index_returned = max(before, SHOWN.get((id(broker), request.routes[0][0]), 0))
     original(broker, request, server, now)
-    broker._shown = before
+    broker._session.max_index_returned = before

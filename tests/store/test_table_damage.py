@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from coreto.core.chat import chat as chat_module
+from coreto.core.chat import deduplication
 from coreto.core.chat.chat import Chat
 from coreto.core.chat.checksums import WrongTablesError
 from coreto.core.chat.tables import CHECKED, TABLES, Tables
@@ -59,7 +60,8 @@ def test_tables_of_every_format_pass_their_check_and_can_be_rebuilt(archive, tmp
 
 
 def test_expired_request_ids_leave_the_checksum(tmp_path, monkeypatch):
-    monkeypatch.setattr(chat_module, "ID_WINDOW", 3)
+    monkeypatch.setattr(deduplication, "ID_WINDOW", 3)
+    monkeypatch.setattr(deduplication, "FORGET_EVERY", 3)
     monkeypatch.setattr(chat_module, "FORGET_EVERY", 3)
     with opened(server_folder("data-dcca0175.tar.xz", tmp_path)) as store:
         before = len(rows(store)["requests"])

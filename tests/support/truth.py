@@ -9,7 +9,8 @@ import math
 from collections.abc import Iterable, Sequence
 
 from coreto.core.application_clock import PPM, SLEW_RATE
-from coreto.core.clocks.berkeley import ADJUST_MIN, ROUND_TRIP_GOOD
+from coreto.core.clocks.average import ADJUST_MIN
+from coreto.core.clocks.clock_poll import ROUND_TRIP_GOOD
 from coreto.journal.events import ClockCorrected, ClockRound, Event, FaultChanged
 
 TOGETHER = 0.020

@@ -22,6 +22,7 @@ SLEW_RATE = 0.05
 JUMP_FROM = STEP_FROM
 """Smaller jumps of the wall clock, in seconds, are ignored."""
 PPM = 1e-6
+"""One part per million, the unit of drift."""
 
 CorrectionKind = Literal["step", "slew"]
 
@@ -32,42 +33,45 @@ class ApplicationClock:
     def __init__(self, offset: float, drift: float = 0.0) -> None:
         """`offset`: Unix time minus monotonic time, in seconds. `drift`: seconds gained per second."""
         self._offset = offset
-        self._wall = offset
+        self._wall_offset = offset
         """Wall clock minus monotonic clock when `follow_wall_clock` last accepted a change."""
         self._uncorrected_skew = 0.0
-        self._rate = drift
-        self._rate_since = 0.0
+        """The injected error, until a correction removes most of it."""
+        self._drift_rate = drift
+        self._drift_since = 0.0
         self._slew = 0.0
+        """The whole of the gradual correction that began at `_slew_since`, in seconds."""
         self._slew_since = 0.0
 
     def read(self, now: float) -> float:
         """Convert the monotonic time `now` to the time of this clock, in Unix seconds."""
         # Add the small terms first: Unix seconds have a resolution of 0.25 µs, and rounding must not turn the clock
         # back.
-        return self._offset + (now + self._drifted(now) + self._slewed(now))
+        return self._offset + (now + self._drift_so_far(now) + self._slew_so_far(now))
 
     def read_corrected(self, now: float) -> float:
         """Return the time as if the current correction were complete. The Berkeley algorithm uses this time."""
-        return self._offset + (now + self._drifted(now) + self._slew)
+        return self._offset + (now + self._drift_so_far(now) + self._slew)
 
     def follow_wall_clock(self, now: float, wall: float) -> float:
         """Shift this clock if the wall clock has jumped; return the shift in seconds.
 
         `wall`: the wall clock at `now`, in Unix seconds.
         """
-        jump = wall - now - self._wall
+        jump = wall - now - self._wall_offset
         if abs(jump) < JUMP_FROM:
             return 0.0
-        self._wall += jump
-        behind = wall - (self.read_corrected(now) - self._uncorrected_skew)
-        if abs(behind) <= abs(behind - jump):
+        self._wall_offset += jump
+        lag = wall - (self.read_corrected(now) - self._uncorrected_skew)
+        lag_if_shifted = lag - jump
+        if abs(lag) <= abs(lag_if_shifted):
             return 0.0  # Berkeley has already corrected this error
         self._offset += jump
         return jump
 
     def distance_from_wall(self, now: float, time: float) -> float:
         """Return the difference in seconds between `time` and the wall clock at `now`."""
-        return abs(time - self._wall - now)
+        return abs(time - self._wall_offset - now)
 
     # Changes on request.
 
@@ -83,15 +87,17 @@ class ApplicationClock:
     def correct(self, now: float, seconds: float) -> CorrectionKind:
         """Correct the clock by `seconds`, in addition to the current correction. Return `step` if the clock jumps, or
         `slew` if it is corrected gradually."""
-        if abs(self._uncorrected_skew + seconds) < abs(self._uncorrected_skew) / 2:
+        removes_most_of_skew = abs(self._uncorrected_skew + seconds) < abs(self._uncorrected_skew) / 2
+        if removes_most_of_skew:
             self._uncorrected_skew = 0.0
-        wanted = self._slew - self._slewed(now) + seconds
-        self._offset += self._slewed(now)
-        if abs(wanted) > STEP_FROM:
-            self._offset += wanted
+        remaining_correction = self._slew - self._slew_so_far(now) + seconds
+        self._offset += self._slew_so_far(now)
+        if abs(remaining_correction) > STEP_FROM:
+            self._offset += remaining_correction
             self._slew = 0.0
             return "step"
-        self._slew, self._slew_since = wanted, now
+        self._slew = remaining_correction
+        self._slew_since = now
         return "slew"
 
     # Injected faults.
@@ -103,14 +109,15 @@ class ApplicationClock:
 
     def drift(self, now: float, ppm: float) -> None:
         """Inject a drift: from `now` on, the clock gains `ppm` microseconds per second."""
-        self._offset += self._drifted(now)
-        self._rate, self._rate_since = ppm * PPM, now
+        self._offset += self._drift_so_far(now)
+        self._drift_rate = ppm * PPM
+        self._drift_since = now
 
-    def _drifted(self, now: float) -> float:
-        return self._rate * (now - self._rate_since)
+    def _drift_so_far(self, now: float) -> float:
+        return self._drift_rate * (now - self._drift_since)
 
-    def _slewed(self, now: float) -> float:
+    def _slew_so_far(self, now: float) -> float:
         if not self._slew:
             return 0.0
-        done = SLEW_RATE * max(now - self._slew_since, 0.0)
-        return self._slew if done >= abs(self._slew) else math.copysign(done, self._slew)
+        slewed_seconds = SLEW_RATE * max(now - self._slew_since, 0.0)
+        return self._slew if slewed_seconds >= abs(self._slew) else math.copysign(slewed_seconds, self._slew)

@@ -22,14 +22,15 @@ class Deadlines(Generic[T]):
         """`is_relevant` returns whether a key still needs its deadline. Once it has returned False for a key, it must
         always return False for that key."""
         self._is_relevant = is_relevant
+        # Each item is (deadline, counter, key). A named tuple would be slower, and every request adds an item.
         self._queue: deque[tuple[float, int, T]] = deque()
         self._heap: list[tuple[float, int, T]] = []
         self._counter = 0
 
-    def add(self, moment: float, key: T) -> None:
+    def add(self, deadline: float, key: T) -> None:
         self._counter += 1
-        item = (moment, self._counter, key)
-        if not self._queue or moment >= self._queue[-1][0]:
+        item = (deadline, self._counter, key)
+        if not self._queue or deadline >= self._queue[-1][0]:
             self._queue.append(item)
         else:
             heapq.heappush(self._heap, item)
@@ -39,18 +40,27 @@ class Deadlines(Generic[T]):
 
         Some of the keys may no longer be needed; the caller must check.
         """
-        due = []
+        expired = []
         while self._queue and self._queue[0][0] <= now:
-            due.append(self._queue.popleft())
+            expired.append(self._queue.popleft())
         while self._heap and self._heap[0][0] <= now:
-            due.append(heapq.heappop(self._heap))
+            expired.append(heapq.heappop(self._heap))
         # The counter makes each item unique, so sorting never compares keys.
-        return [key for _moment, _number, key in sorted(due)] if due else []
+        return [key for _deadline, _counter, key in sorted(expired)] if expired else []
 
     def earliest(self) -> float:
         """Return the earliest deadline that is still needed, or infinity if there is none."""
-        while self._queue and not self._is_relevant(self._queue[0][2]):
+        queue_deadline = heap_deadline = inf
+        while self._queue:
+            deadline, _counter, key = self._queue[0]
+            if self._is_relevant(key):
+                queue_deadline = deadline
+                break
             self._queue.popleft()
-        while self._heap and not self._is_relevant(self._heap[0][2]):
+        while self._heap:
+            deadline, _counter, key = self._heap[0]
+            if self._is_relevant(key):
+                heap_deadline = deadline
+                break
             heapq.heappop(self._heap)
-        return min(self._queue[0][0] if self._queue else inf, self._heap[0][0] if self._heap else inf)
+        return min(queue_deadline, heap_deadline)

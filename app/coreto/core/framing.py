@@ -12,15 +12,17 @@ BYTES_PER_FRAME = 1024 * 1024
 """Maximum bytes in a frame with several items."""
 
 
-def in_frames(items: Sequence[T], size: Callable[[T], int]) -> Iterator[list[T]]:
-    """Yield `items` in order, in groups that each fit into one frame; `size` returns the size of an item in bytes."""
-    part: list[T] = []
-    filled = 0
+def in_frames(items: Sequence[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
+    """Yield `items` in order, in groups that each fit into one frame. `size_of` returns the bytes of an item."""
+    frame: list[T] = []
+    frame_bytes = 0
     for item in items:
-        filled += size(item)
-        if part and (len(part) >= ITEMS_PER_FRAME or filled > BYTES_PER_FRAME):
-            yield part
-            part, filled = [], size(item)
-        part.append(item)
-    if part:
-        yield part
+        item_bytes = size_of(item)
+        frame_bytes += item_bytes
+        if frame and (len(frame) >= ITEMS_PER_FRAME or frame_bytes > BYTES_PER_FRAME):
+            yield frame
+            frame = []
+            frame_bytes = item_bytes
+        frame.append(item)
+    if frame:
+        yield frame

@@ -4,7 +4,7 @@ A process adds 1 to its clock before every send, and sends the new value. On rec
 of its own value and the received value. Lamport's own rules also add 1 on receipt.
 
 Clients and external servers may send any number. The clock has a maximum and never goes back, so one wrong number could
-use it up. That is why they can only move it a limited distance.
+use it up. That is why they can only move it a limited distance: the *jump budget*, which each send refills a little.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ class Lamport:
     def __init__(self, value: int = 0) -> None:
         self.value = value
         self.value_at_last_receive = value
-        """The value right after the latest receipt."""
+        """For the journal, whose event for a receipt may be made after later sends."""
         self._jump_budget = CLOCK_AHEAD_MAX
-        """How far external values can still move the clock, without the messages sent since one last tried."""
+        """How far external values can still move the clock."""
         self._sends_since_refill = 0
-        """Number of messages sent since an external value was last ahead of the clock."""
+        """The budget is refilled only when it is needed, so that `send` stays cheap."""
 
     def send(self) -> int:
         """Return the value for a message that is sent now."""
@@ -43,13 +43,12 @@ class Lamport:
     def receive_external(self, value: int | None) -> None:
         """Update the clock with the value of a message from a client or an external server. Ignore a value that is too
         far ahead."""
-        if value is None or value <= self.value:
-            self.value_at_last_receive = self.value
-            return
-        self._jump_budget = min(CLOCK_AHEAD_MAX, self._jump_budget + JUMP_BUDGET_PER_SEND * self._sends_since_refill)
-        self._sends_since_refill = 0
-        before = self.value
-        if value <= before + self._jump_budget:
-            self.receive(value)
-        self._jump_budget -= self.value - before
+        if value is not None and value > self.value:
+            refill = JUMP_BUDGET_PER_SEND * self._sends_since_refill
+            self._jump_budget = min(CLOCK_AHEAD_MAX, self._jump_budget + refill)
+            self._sends_since_refill = 0
+            jump = value - self.value
+            if jump <= self._jump_budget and value <= CLOCK_MAX:
+                self._jump_budget -= jump
+                self.value = value
         self.value_at_last_receive = self.value

@@ -15,8 +15,9 @@ Three parts decide:
 - `next_with_key` and `next_without_key` make the description with which a take-over begins (T1).
 - `Claimant` runs in every `coreto up` of a lab. In rounds, it *asks* all servers whom they follow. It steps down if it
   believes in a higher generation (T4, T5), unless that is its own (T7). It *calls* the servers that must change (T6).
-- `FirstMachineFollower` runs in every server that was started with `coreto server`. It follows a caller that is not outdated (T2).
-  It also follows the machine at which its operator has started it, which *greets* it with a description (T3).
+- `FirstMachineFollower` runs in every server that was started with `coreto server`. It follows a caller that is not
+  outdated (T2). It also follows the machine at which its operator has started it, which *greets* it with a description
+  (T3).
 
 There are two secrets. Everybody who runs a server has the *join code*, which is enough to ask and to greet. Only the
 teacher has the *teacher's key*. A call must prove that key, and the key *seals* descriptions. So a student with the
@@ -38,7 +39,8 @@ from math import inf
 import msgspec
 from msgspec.structs import replace
 
-PAUSE_STEP, PAUSE_MAX = 1.0, 10.0
+PAUSE_STEP = 1.0
+PAUSE_MAX = 10.0
 """The pause between two rounds grows by `PAUSE_STEP` seconds while nothing changes, up to `PAUSE_MAX` seconds."""
 GREETING_SECONDS = 10.0
 """Maximum wait of a server for the greeting of the machine at which its operator has started it."""
@@ -68,13 +70,18 @@ class FirstMachine(msgspec.Struct, frozen=True, tag_field="command", tag="first_
     """Counts the changes of address or settings, so that a late message cannot bring an old address back."""
 
 
+def _generation_number(first: FirstMachine) -> int:
+    number, _tie_break = first.generation
+    return number
+
+
 def _version(first: FirstMachine) -> tuple[tuple[int, str], int]:
     return first.generation, first.revision
 
 
-def is_newer(one: FirstMachine, other: FirstMachine) -> bool:
-    """Whether `one` has the higher generation, or is a later description of the same machine."""
-    return _version(one) > _version(other)
+def is_newer(description: FirstMachine, other: FirstMachine) -> bool:
+    """Whether `description` has the higher generation, or is a later description of the same machine."""
+    return _version(description) > _version(other)
 
 
 class TeacherKey(msgspec.Struct, frozen=True):
@@ -107,13 +114,13 @@ class Survey(msgspec.Struct, frozen=True):
     def credible(self, key: TeacherKey) -> list[FirstMachine]:
         """Return the answers that no single server can have invented, the newest first (T4): those that this key has
         sealed, and one that a majority of the voters gives."""
-        of_voters = [first for name, first in self.answers.items() if name in self.voters]
-        found = [
-            first
-            for first in self.answers.values()
-            if key.has_sealed(first) or 2 * of_voters.count(first) > len(self.voters)
-        ]
-        return sorted(found, key=_version, reverse=True)
+        voter_answers = [first for name, first in self.answers.items() if name in self.voters]
+        credible_answers = []
+        for first in self.answers.values():
+            has_majority = 2 * voter_answers.count(first) > len(self.voters)
+            if key.has_sealed(first) or has_majority:
+                credible_answers.append(first)
+        return sorted(credible_answers, key=_version, reverse=True)
 
 
 # Effects.
@@ -162,14 +169,14 @@ def next_with_key(survey: Survey, key: TeacherKey, own: FirstMachine, tie_break:
     former = survey.credible(key)[0]
     if not key.has_sealed(former):  # most voters have moved to another key
         return None
-    highest = max(own.generation[0], former.generation[0])
+    highest = max(_generation_number(own), _generation_number(former))
     replaced = (*former.replaced, former.host)[-REPLACED_MAX:]
     return replace(former, generation=(highest + 1, tie_break), replaced=replaced)
 
 
 def next_without_key(survey: Survey, own: FirstMachine, tie_break: str) -> FirstMachine:
     """The same for a take-over with the join code alone. It can check no seal, so it outbids every answer."""
-    highest = max(first.generation[0] for first in (own, *survey.answers.values()))
+    highest = max(_generation_number(first) for first in (own, *survey.answers.values()))
     return replace(own, generation=(highest + 1, tie_break), replaced=())
 
 
@@ -191,7 +198,9 @@ class Claimant:
         self.hurry()
         if not self.is_replaced:
             own = replace(self.first, host=host, base_port=base_port, client_rate=client_rate, teacher=self._key.public)
-            self.first = self._key.sealed(replace(own, revision=own.revision + (own != self.first)))
+            if own != self.first:
+                own = replace(own, revision=own.revision + 1)
+            self.first = self._key.sealed(own)
         return [StoreFirstMachine(self.first, self.is_replaced)]
 
     def hurry(self) -> None:
@@ -205,32 +214,37 @@ class Claimant:
         self._pause = min(self._pause + PAUSE_STEP, PAUSE_MAX)
         self.deadline = now + self._pause
         answers = {name: first for name, first in survey.answers.items() if first.cluster == self.first.cluster}
-        effects = self._learn(Survey(answers, survey.voters).credible(self._key))
-        due = [name for name, theirs in answers.items() if self._needs_call(theirs, is_connected=name in connected)]
-        return [*effects, *(CallServer(name, self.first) for name in due)]
+        credible_answers = Survey(answers, survey.voters).credible(self._key)
+        effects: list[StoreFirstMachine | StepDown | CallServer] = [*self._adopt_newest(credible_answers)]
+        for server, followed in answers.items():
+            if self._needs_call(followed, is_connected=server in connected):
+                effects.append(CallServer(server, self.first))
+        return effects
 
-    def _learn(self, credible: list[FirstMachine]) -> list[StoreFirstMachine | StepDown]:
+    def _adopt_newest(self, credible: list[FirstMachine]) -> list[StoreFirstMachine | StepDown]:
         """Step down for a higher generation, or follow our successor to its new address (T5)."""
         if not credible or not is_newer(credible[0], self.first):
             return []
-        ours, newest = self.first, credible[0]
-        has_our_address = (newest.host, newest.base_port) == (ours.host, ours.base_port)
-        if not self.is_replaced and (has_our_address or newest.generation == ours.generation):
+        own = self.first
+        newest = credible[0]
+        has_our_address = (newest.host, newest.base_port) == (own.host, own.base_port)
+        if not self.is_replaced and (has_our_address or newest.generation == own.generation):
             # That is this machine itself: its file was deleted, or replaced with an old copy (T7).
-            ours = replace(ours, generation=newest.generation, revision=newest.revision + 1, replaced=newest.replaced)
-            self.first = self._key.sealed(ours)
+            own = replace(own, generation=newest.generation, revision=newest.revision + 1, replaced=newest.replaced)
+            self.first = self._key.sealed(own)
             return [StoreFirstMachine(self.first)]
-        self.first, self.is_replaced = newest, True
+        self.first = newest
+        self.is_replaced = True
         return [StoreFirstMachine(newest, is_replaced=True), StepDown(newest)]
 
-    def _needs_call(self, theirs: FirstMachine, *, is_connected: bool) -> bool:
-        """Whether to call a server that follows `theirs` (T6)."""
-        if not theirs.teacher == self.first.teacher == self._key.public:
+    def _needs_call(self, followed: FirstMachine, *, is_connected: bool) -> bool:
+        """Whether to call a server that follows `followed` (T6)."""
+        if not followed.teacher == self.first.teacher == self._key.public:
             return False  # the server would refuse our key, or our successor has another one
         if self.is_replaced:
             # Servers that had followed us must not stay behind, even if the successor cannot reach them just now.
-            return is_newer(self.first, theirs)
-        return theirs != self.first or not is_connected
+            return is_newer(self.first, followed)
+        return followed != self.first or not is_connected
 
 
 class FirstMachineFollower:
@@ -241,9 +255,11 @@ class FirstMachineFollower:
         what the server has stored, if anything."""
         self.first = first
         """The machine that the server follows; None until the first greeting."""
-        self.host = first.host if first and host in first.replaced and not has_broker else host
+        self.host = host
         """Where the server connects (T3). Yesterday's command may name a machine that has been replaced since. If that
         machine runs a broker, it may have taken the lab back, so `on_greeting` decides."""
+        if first is not None and host in first.replaced and not has_broker:
+            self.host = first.host
         is_moved_by_hand = has_broker and first is not None and host != first.host
         self._ignores_calls_until = now + GREETING_SECONDS if is_moved_by_hand else now
         """Otherwise the former machine could call the server back before the chosen one has greeted it."""
@@ -255,7 +271,7 @@ class FirstMachineFollower:
             return []
         if is_newer(self.first, caller):
             return []
-        return [*self._keep(caller), *self._connect(caller.host)]
+        return [*self._store_if_changed(caller), *self._reconnect_if_changed(caller.host)]
 
     def on_greeting(self, greeter: FirstMachine) -> list[StoreFirstMachine | Reconnect]:
         """Handle the description that the machine at `host` sends when the server has connected to it (T3).
@@ -263,16 +279,19 @@ class FirstMachineFollower:
         A greeter with another teacher's key is accepted, because the operator has chosen that machine. This is how
         servers move after a take-over without the key.
         """
-        known, self._ignores_calls_until = self.first, -inf
-        if known and known.teacher == greeter.teacher and is_newer(known, greeter):
+        self._ignores_calls_until = -inf
+        followed = self.first
+        if followed and followed.teacher == greeter.teacher and is_newer(followed, greeter):
             # The greeter has been replaced. It will step down when it next asks us whom we follow.
-            return [*self._connect(known.host)]
-        return [*self._keep(greeter)]
+            return [*self._reconnect_if_changed(followed.host)]
+        return [*self._store_if_changed(greeter)]
 
-    def _keep(self, first: FirstMachine) -> list[StoreFirstMachine]:
-        before, self.first = self.first, first
-        return [StoreFirstMachine(first)] if first != before else []
+    def _store_if_changed(self, first: FirstMachine) -> list[StoreFirstMachine]:
+        previous = self.first
+        self.first = first
+        return [StoreFirstMachine(first)] if first != previous else []
 
-    def _connect(self, host: str) -> list[Reconnect]:
-        before, self.host = self.host, host
-        return [Reconnect(host)] if host != before else []
+    def _reconnect_if_changed(self, host: str) -> list[Reconnect]:
+        previous = self.host
+        self.host = host
+        return [Reconnect(host)] if host != previous else []

@@ -12,7 +12,9 @@ from typing import Any
 import msgspec
 
 from coreto.core.broker.dispatch import Dispatch
-from coreto.core.chat.chat import Chat, Outcome
+from coreto.core.broker.session import BrokerSession
+from coreto.core.chat.deduplication import Deduplicator
+from coreto.core.chat.outcome import Execute, Outcome
 from coreto.core.client.inbox import Inbox
 from coreto.core.consensus import candidacy, check_quorum, election, membership, replica
 from coreto.core.consensus.candidacy import Candidacy
@@ -297,43 +299,46 @@ replace("states are compared", StateHashes, "contradicts", lambda self, mark: Fa
 # Requests from clients.
 
 
-@instead("dedupe", Chat, "_execute_once")
-def _execute_again(_original: Any, chat: Chat, index: int, entry: Any, command: Any) -> Outcome:
-    return chat._execute(index, entry, command)
+@instead("dedupe", Deduplicator, "_execute_once")
+def _execute_again(
+    _original: Any, _deduplicator: Deduplicator, index: int, entry: Any, command: Any, execute: Execute
+) -> Outcome:
+    return execute(index, entry, command)
 
 
-@instead("dedupe", Chat, "_command")
-@instead("no broker key", Chat, "_command")
-def _ignore_the_key(original: Any, chat: Chat, index: int, entry: Any, command: Any) -> Outcome:
-    run: Callable[..., Outcome] = original if command.kind == "open" else Chat._execute_once
-    return run(chat, index, entry, command)
+@instead("dedupe", Deduplicator, "apply")
+@instead("no broker key", Deduplicator, "apply")
+def _ignore_the_key(
+    _original: Any, deduplicator: Deduplicator, index: int, entry: Any, command: Any, execute: Execute
+) -> Outcome:
+    return deduplicator._execute_once(index, entry, command, execute)
 
 
-@instead("definite refusal taken from one copy", Dispatch, "_after_loss")
-def _first_refusal(original: Any, dispatch: Dispatch, request: Any, settled: bool, now: float) -> None:
-    if request.code and request.number in dispatch._writes:
-        dispatch._finish(request, request.body, 0)
+@instead("definite refusal taken from one copy", Dispatch, "_on_copy_failed")
+def _first_refusal(original: Any, dispatch: Dispatch, request: Any, now: float, may_retry: bool = True) -> None:
+    if request.refusal_code and request.number in dispatch._writes:
+        dispatch._complete(request, request.refusal_body, 0)
     else:
-        original(dispatch, request, settled, now)
+        original(dispatch, request, now, may_retry)
 
 
-@instead("new clients are shown what was there at the start", Dispatch, "on_session_registered")
-def _show_anything_at_first(original: Any, dispatch: Dispatch, link: bytes, message: Any, now: float) -> None:
-    before = dispatch._shown
-    original(dispatch, link, message, now)
-    dispatch._shown = max(before, 1)
+@instead("new clients are shown what was there at the start", BrokerSession, "on_registered")
+def _show_anything_at_first(original: Any, session: BrokerSession, session_id: int) -> None:
+    max_index_returned = session.max_index_returned
+    original(session, session_id)
+    session.max_index_returned = max(max_index_returned, 1)
 
 
-@instead("no floor", Chat, "_raise_floor")
-def _no_floor(_original: Any, chat: Chat, start: int, _old: int, _new: int, index: int) -> None:
-    chat._put("starts", (start,), (0, index))
+@instead("no floor", Deduplicator, "_advance_session")
+def _no_floor(original: Any, deduplicator: Deduplicator, session_id: int, _old: int, _new: int, index: int) -> None:
+    original(deduplicator, session_id, 0, 0, index)
 
 
 @instead("every copy carries the key", Dispatch, "_send_copy")
 def _key_for_the_first_copy_only(original: Any, dispatch: Dispatch, request: Any, server: Any, now: float) -> None:
     original(dispatch, request, server, now)
     if len(request.copies) > 1:
-        items = dispatch._turn[server.link, server.ready.incarnation]
+        items = dispatch._outgoing[server.link, server.ready.incarnation]
         items[-1] = msgspec.structs.replace(items[-1], key=None)
 
 

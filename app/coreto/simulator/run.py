@@ -16,7 +16,8 @@ from itertools import chain
 import msgspec
 
 from coreto.core.application_clock import PPM
-from coreto.core.clocks.berkeley import ADJUST_MIN, ERROR_MARGIN
+from coreto.core.clocks.average import ADJUST_MIN
+from coreto.core.clocks.clock_poll import ERROR_MARGIN
 from coreto.core.consensus.replica import Role
 from coreto.core.server.node import Node
 from coreto.journal.sink import Sink

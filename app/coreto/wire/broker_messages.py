@@ -19,6 +19,7 @@ class BackendMessage(msgspec.Struct, frozen=True, kw_only=True):
     """The fields that all messages between the broker and the servers have in common."""
 
     clock: int = 0
+    """The sender's Lamport value."""
     timestamp: float = 0.0
 
 
@@ -29,10 +30,12 @@ class Ready(BackendMessage, frozen=True, kw_only=True, tag="ready"):
     replica: str
     cluster: str
     incarnation: int
+    """Rises with each start of the server."""
     role: str
     epoch: Epoch
     commit: int
     applied: int
+    """The last log index that the server has applied; `commit` is the last committed one."""
     was_served: bool = False
     """Whether a broker has sent a request to this server since it started."""
     proof: bytes = b""
@@ -49,7 +52,9 @@ class WorkItem(msgspec.Struct, frozen=True, array_like=True):
     number: int
     key: RequestKey | None
     left_ms: int
+    """Milliseconds until the deadline of the request."""
     min_index: int
+    """The highest log index that any client has seen. A read must not show an older state."""
     incoming: Incoming
     copy: int = 0
     """The number of this copy of the request."""

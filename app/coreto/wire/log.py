@@ -59,6 +59,10 @@ class RequestKey(NamedTuple):
     first_unanswered: int
     """The lowest `seq` without a reply. From version 9 on, it is above `seq` if the write came without a broker."""
 
+    @property
+    def is_from_broker(self) -> bool:
+        return self.first_unanswered <= self.seq
+
 
 class Voter(msgspec.Struct, frozen=True, array_like=True):
     """A member that counts towards a majority."""

@@ -2,10 +2,8 @@
 
 import pytest
 
-from coreto.core.broker.dispatch import (
-    REGISTER_INTERVAL,
-)
 from coreto.core.broker.served_cluster import REPLACE_AFTER
+from coreto.core.broker.session import REGISTER_INTERVAL
 from coreto.core.framing import ITEMS_PER_FRAME
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import BrokerOpened, ClusterRefused

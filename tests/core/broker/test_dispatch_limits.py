@@ -80,7 +80,7 @@ def test_number_of_open_reads_is_limited(broker):
 def test_write_too_far_ahead_of_the_oldest_unanswered_write_is_refused(broker, monkeypatch):
     """n - floor < SPREAD_MAX: the servers keep the outcomes of all these writes."""
     spread_max = 2 * PENDING_WRITES_MAX
-    monkeypatch.setattr("coreto.core.broker.dispatch.SPREAD_MAX", spread_max)
+    monkeypatch.setattr("coreto.core.broker.dispatch.SEQ_WINDOW", spread_max)
     broker.request(WRITE, "slow")
     for n in range(2, spread_max + 1):
         broker.request(WRITE)

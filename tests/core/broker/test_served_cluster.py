@@ -20,7 +20,7 @@ class Role:
         """Return what becomes of a server that sends a heartbeat."""
         if self.machine.admits(cluster, self.now, was_served=was_served):
             return "served"
-        return "stops" if self.machine.excludes(cluster) else "waits"
+        return "stops" if self.machine.must_stop(cluster) else "waits"
 
     def wait(self, seconds, *clusters):
         """Let time pass while the servers of these clusters send heartbeats; return what became of each cluster."""

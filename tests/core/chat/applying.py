@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from coreto.core.chat.chat import Chat, Outcome
+from coreto.core.chat.chat import Chat
+from coreto.core.chat.outcome import Outcome
 from coreto.core.chat.tables import Tables
 from coreto.core.effects import Persist, TableWrite
 from coreto.simulator.disk import Disk

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.core.chat.chat import Outcome
+from coreto.core.chat.outcome import Outcome
 from coreto.core.chat.replies import error_data, message_id, outcome_data, refusal_data
 from coreto.texts import Catalogue
 from coreto.wire.log import Command, RequestKey

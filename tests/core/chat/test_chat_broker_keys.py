@@ -2,7 +2,8 @@
 
 import pytest
 
-from coreto.core.chat.chat import STARTS_MAX, Chat
+from coreto.core.chat.chat import Chat
+from coreto.core.chat.deduplication import SESSIONS_MAX
 from coreto.core.chat.tables import Tables
 from coreto.wire.log import Command, RequestKey
 from tests.core.chat.applying import Applied, Log, outcome, told
@@ -45,7 +46,7 @@ def test_state_hash_does_not_depend_on_the_order_in_which_outcomes_are_removed(l
     log.publish("early", key=key(log, 5))
     log.save()
     again = Chat(Tables(log.disk, log.chat.applied, log.chat.digest))
-    for _ in range(STARTS_MAX):
+    for _ in range(SESSIONS_MAX):
         log.open()
         again.apply(again.applied + 1, entry(Command("open", RequestKey(0, 0, 0), text="b.1"), time=1.5))
     assert log.rows("outcomes") == {}
@@ -120,10 +121,10 @@ def test_least_recently_active_run_of_a_broker_is_removed_with_its_outcomes():
     second = log.open()
     log.login(key=RequestKey(second, 1, 1))
     log.login(key=RequestKey(log.start, 2, 1))
-    for _ in range(STARTS_MAX - 1):
+    for _ in range(SESSIONS_MAX - 1):
         log.open()
     starts = log.rows("starts")
-    assert len(starts) == STARTS_MAX
+    assert len(starts) == SESSIONS_MAX
     assert (log.start,) in starts
     assert (second,) not in starts
     assert all(start != second for start, _ in log.rows("outcomes"))

@@ -2,7 +2,8 @@
 
 import pytest
 
-from coreto.core.chat.chat import FORGET_EVERY, ID_WINDOW, OLD_SESSIONS_MAX
+from coreto.core.chat.deduplication import FORGET_EVERY, ID_WINDOW
+from coreto.core.chat.legacy_ids import OLD_SESSIONS_MAX
 from coreto.wire.log import Command, OldCommand, RequestKey
 from tests.core.chat.applying import Log, outcome, told
 

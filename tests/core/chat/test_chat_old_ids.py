@@ -2,7 +2,8 @@
 
 import pytest
 
-from coreto.core.chat.chat import OLD_ID_EVICTIONS, OLD_ID_WINDOW, content_digest
+from coreto.core.chat.legacy_ids import OLD_ID_EVICTIONS, OLD_ID_WINDOW
+from coreto.core.chat.outcome import content_digest
 from coreto.wire.log import Command, OldCommand, RequestKey
 from tests.core.chat.applying import Log, told
 

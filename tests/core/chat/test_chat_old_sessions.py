@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.core.chat.chat import OLD_SESSION_OUTCOMES_MAX, OLD_SESSIONS_MAX, OldId, split_old_id
+from coreto.core.chat.legacy_ids import OLD_SESSION_OUTCOMES_MAX, OLD_SESSIONS_MAX, OldId, split_old_id
 from coreto.wire.log import OldCommand
 from tests.core.chat.applying import Applied, Log, outcome, told
 

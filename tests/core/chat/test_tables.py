@@ -128,7 +128,7 @@ def test_number_of_cached_rows_is_limited(disk):
     tables = Tables(disk, 0, 0)
     for number in range(CACHED_ROWS_MAX + 1):
         tables.get(CACHED[0], ("user", str(number)))
-    assert len(tables._kept[CACHED[0]]) == 1
+    assert len(tables._cache[CACHED[0]]) == 1
 
 
 @pytest.mark.parametrize("table", ["messages", "topics", "channels", "outcomes"])

@@ -4,12 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coreto.core.clocks.berkeley import (
-    HAND_SET_TOLERANCE,
-    SYNCHRONISED_TOLERANCE,
-    fault_tolerant_average,
-    largest_group,
-)
+from coreto.core.clocks.average import HAND_SET_TOLERANCE, SYNCHRONISED_TOLERANCE, fault_tolerant_average, largest_group
 
 HOUR = 3600.0
 

@@ -4,7 +4,7 @@ import math
 
 import pytest
 
-from coreto.core.clocks.berkeley import ATTEMPTS_MAX, ERROR_MARGIN, ROUND_TRIP_GOOD, ROUND_TRIP_MAX
+from coreto.core.clocks.clock_poll import ATTEMPTS_MAX, ERROR_MARGIN, ROUND_TRIP_GOOD, ROUND_TRIP_MAX
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import ClockCorrected, ClockJumped, ClockRound
 from coreto.wire.log import Epoch

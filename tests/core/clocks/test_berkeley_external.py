@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.core.clocks.berkeley import EXTERNAL_CLOCKS_MAX
+from coreto.core.clocks.external_clocks import EXTERNAL_CLOCKS_MAX
 from coreto.core.effects import Connect
 from coreto.journal.events import ClockRound
 from coreto.wire.peer import Join

@@ -6,7 +6,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from coreto.core.application_clock import SLEW_RATE, STEP_FROM, ApplicationClock
-from coreto.core.clocks.berkeley import ADJUST_MIN, ERROR_MARGIN, ClockPoll, Round, without_jitter
+from coreto.core.clocks.average import ADJUST_MIN, without_jitter
+from coreto.core.clocks.berkeley import Round
+from coreto.core.clocks.clock_poll import ERROR_MARGIN, ClockPoll
 from coreto.wire.log import EPOCH_ZERO
 
 UNIX = 1_700_000_000.0
@@ -25,8 +27,8 @@ def held(others):
     """Return the round for these clocks and these delays in both directions."""
     asked = []
     for number, (other, there, back) in enumerate(others):
-        one = ClockPoll(f"s{number}", f"r{number}", attempt=1, asked_at=NOW)
-        one.record(other.read_corrected(NOW + there), NOW + there + back)
+        one = ClockPoll(f"s{number}", f"r{number}", attempt=1, sent_at=NOW)
+        one.on_reply(other.read_corrected(NOW + there), NOW + there + back)
         asked.append(one)
     return Round(EPOCH_ZERO, 1, NOW + 1.0, asked)
 
@@ -34,11 +36,11 @@ def held(others):
 def corrected(own, others, current):
     """Apply the corrections of a round; return the average, and the maximum error of each clock."""
     later = NOW + 1.0
-    average = current.average(own.read_corrected(later) - later)
+    average = current.compute_average(own.read_corrected(later) - later)
     if average is None:
         return None, []
     known = [(own, 0.0)]
-    for (other, _there, _back), one in zip(others, current.clocks, strict=True):
+    for (other, _there, _back), one in zip(others, current.polls, strict=True):
         other.correct(later, without_jitter(average - one.offset))
         known.append((other, one.error))
     own.correct(later, without_jitter(average))
@@ -49,8 +51,8 @@ def corrected(own, others, current):
 def test_measured_offset_is_never_wrong_by_more_than_its_stated_error(drawn):
     own, others = clock(0.0), [(clock(offset), there, back) for offset, there, back in drawn]
     current = held(others)
-    current.average(own.read_corrected(NOW) - NOW)
-    for (offset, _there, _back), one in zip(drawn, current.clocks, strict=True):
+    current.compute_average(own.read_corrected(NOW) - NOW)
+    for (offset, _there, _back), one in zip(drawn, current.polls, strict=True):
         assert abs(one.offset - offset) <= one.error - ERROR_MARGIN + RESOLUTION
 
 
@@ -88,7 +90,7 @@ def test_one_wrong_clock_does_not_make_the_others_wrong(drawn, lie, leads):
     others = [(other, *ways[number % len(ways)]) for number, other in enumerate(asked)]
     current = held(others)
     corrected(own, others, current)
-    left_out = {one.name for one in current.clocks if one.why} | ({"own"} if current.own_why else set())
+    left_out = {one.name for one in current.polls if one.why} | ({"own"} if current.own_excluded_reason else set())
     assert left_out == ({"own"} if leads else {"s0"})
     done = NOW + 1.0 + 2 * STEP_FROM / SLEW_RATE
     assert all(abs(one.read(done) - UNIX - done) <= 0.05 for one in honest)

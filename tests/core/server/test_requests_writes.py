@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.core.chat.chat import STARTS_MAX
+from coreto.core.chat.deduplication import SESSIONS_MAX
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS, REQUESTS_HELD_MAX
 from coreto.wire.broker_messages import RegisterSession, SessionRegistered, WorkItem
@@ -294,7 +294,7 @@ def test_only_one_write_has_an_unknown_outcome_if_the_broker_key_was_removed(b):
         return read_reply(reply.body)[1].get("code", "ok")
 
     assert told() == "ok"
-    for life in range(STARTS_MAX + 1):
+    for life in range(SESSIONS_MAX + 1):
         b.from_broker(RegisterSession(nonce=f"y.{life}"))
         acknowledge(b, "a")
     assert [told(), told()] == ["unknown", "ok"]

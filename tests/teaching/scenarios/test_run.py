@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from coreto.client.inbox import InboxWorker
-from coreto.core.chat.chat import Chat
+from coreto.core.chat.deduplication import Deduplicator
 from coreto.core.clocks.clock_follower import ClockFollower
 from coreto.core.consensus.replication import CoordinatorState
 from coreto.core.lamport import Lamport
@@ -113,10 +113,10 @@ class TestWithoutARule:
     """Scenarios that run without one rule of the protocol."""
 
     def test_repeated_request_that_takes_effect_twice_makes_a_run_invalid(self, monkeypatch, soon):
-        def once(self, index, entry, command):
-            return self._execute(index, entry, command)
+        def once(self, index, entry, command, execute):
+            return execute(index, entry, command)
 
-        monkeypatch.setattr(Chat, "_execute_once", once)
+        monkeypatch.setattr(Deduplicator, "_execute_once", once)
         finding = assert_broken(run(built_in("duplicate-requests")), "once")
         assert "is stored more than once" in finding.what
 

@@ -52,7 +52,7 @@ class ExternalRequest(msgspec.Struct):
     route: Route
     raw: bytes
     incoming: Incoming
-    sent: bool = False
+    is_sent: bool = False
 
 
 class ExternalDispatch:
@@ -63,17 +63,17 @@ class ExternalDispatch:
     ) -> None:
         """`is_alone`: whether the broker has only external servers."""
         self._is_alone = is_alone
-        self._clients: OrderedDict[bytes, bool] = OrderedDict()
+        self._goes_external: OrderedDict[bytes, bool] = OrderedDict()
         """For each connection, whether external servers serve it."""
         self._clients_seen = 0
         self._clock = clock
         self._settings = settings
         self._catalogue = catalogue
         self._lamport = Lamport()
-        self._waiting: dict[int, ExternalRequest] = {}
+        self._unanswered: dict[int, ExternalRequest] = {}
         self._unsent: list[int] = []
-        self._deadlines: Deadlines[int] = Deadlines(self._waiting.__contains__)
-        self._count = 0
+        self._deadlines: Deadlines[int] = Deadlines(self._unanswered.__contains__)
+        self._last_number = 0
         self._effects: list[Effect] = []
 
     def should_handle(self, route: Route, raw: bytes, *, is_reachable: bool) -> bool:
@@ -81,53 +81,59 @@ class ExternalDispatch:
         connected."""
         if self._is_alone:
             return True
-        is_theirs = self._clients.get(route[0])
-        if is_theirs is not None:
-            self._clients.move_to_end(route[0])
-        if is_theirs is False:
+        connection = route[0]
+        goes_external = self._goes_external.get(connection)  # None for a client that has no kind of server yet
+        if goes_external is not None:
+            self._goes_external.move_to_end(connection)
+        if goes_external is False:
             return False
         incoming = read(raw)
-        if not is_reachable or len(route) > REQ_FRAMES or incoming.code_hash:
-            is_theirs = False
-        elif incoming.refusal or incoming.service not in (COMMON_SERVICES if is_theirs is None else STATEFUL_SERVICES):
-            return False
-        elif is_theirs is None:
+        is_coreto_client = len(route) > REQ_FRAMES
+        external_services = COMMON_SERVICES if goes_external is None else STATEFUL_SERVICES
+        if not is_reachable or is_coreto_client or incoming.code_hash:
+            goes_external = False
+        elif incoming.refusal or incoming.service not in external_services:
+            return False  # for this request only
+        elif goes_external is None:
             self._clients_seen += 1
-            is_theirs = self._clients_seen % 2 == 1
-        self._clients[route[0]] = is_theirs
-        if len(self._clients) > CLIENTS_MAX:
-            self._clients.popitem(last=False)
-        return is_theirs
+            goes_external = self._clients_seen % 2 == 1
+        self._goes_external[connection] = goes_external
+        if len(self._goes_external) > CLIENTS_MAX:
+            self._goes_external.popitem(last=False)
+        return goes_external
 
     def on_request(self, route: Route, raw: bytes, now: float) -> None:
         incoming = read(raw)
         self._lamport.receive_external(incoming.clock)
-        if len(self._waiting) >= PENDING_MAX:
-            self._answer(route, incoming, "overloaded", now)
+        if len(self._unanswered) >= PENDING_MAX:
+            self._reply_with_error(route, incoming, "overloaded", now)
             return
-        self._count += 1
-        self._waiting[self._count] = ExternalRequest(route, raw, incoming)
-        self._unsent.append(self._count)
-        self._deadlines.add(now + self._settings.broker_budget, self._count)
+        self._last_number += 1
+        self._unanswered[self._last_number] = ExternalRequest(route, raw, incoming)
+        self._unsent.append(self._last_number)
+        self._deadlines.add(now + self._settings.broker_budget, self._last_number)
 
     def on_sent(self, number: int) -> None:
         """Record that a request was sent to an external server."""
-        self._waiting[number].sent = True
+        self._unanswered[number].is_sent = True
 
     def on_answer(self, number: int, *frames: bytes) -> None:
         """Pass an external server's reply on to the client."""
-        waiting = self._waiting.pop(number, None)
-        if waiting is not None:
-            self._effects.append(ReplyTo((*waiting.route, *frames[:-1]), frames[-1]))
+        request = self._unanswered.pop(number, None)
+        if request is not None:
+            *leading_frames, body = frames
+            self._effects.append(ReplyTo((*request.route, *leading_frames), body))
 
     def tick(self, now: float) -> None:
         """Give up on requests that have timed out, and try to send the unsent ones."""
         for number in self._deadlines.pop_expired(now):
-            waiting = self._waiting.pop(number, None)
-            if waiting is not None:
-                self._answer(waiting.route, waiting.incoming, "unknown" if waiting.sent else "no_coordinator", now)
-        self._unsent = [n for n in self._unsent if n in self._waiting and not self._waiting[n].sent]
-        self._effects.extend(SendExternal(number, self._waiting[number].raw) for number in self._unsent)
+            request = self._unanswered.pop(number, None)
+            if request is not None:
+                code = "unknown" if request.is_sent else "no_coordinator"
+                self._reply_with_error(request.route, request.incoming, code, now)
+        still_unanswered = [number for number in self._unsent if number in self._unanswered]
+        self._unsent = [number for number in still_unanswered if not self._unanswered[number].is_sent]
+        self._effects.extend(SendExternal(number, self._unanswered[number].raw) for number in self._unsent)
 
     def deadline(self) -> float:
         return self._deadlines.earliest()
@@ -136,11 +142,11 @@ class ExternalDispatch:
         effects, self._effects = self._effects, []
         return effects
 
-    def _answer(self, route: Route, incoming: Incoming, code: str, now: float) -> None:
+    def _reply_with_error(self, route: Route, incoming: Incoming, code: str, now: float) -> None:
         # These servers do not recognise a retry, so the error message must not advise one.
         rule = "unknown_once" if code == "unknown" else code
         self._reply(route, incoming, {**error_data(code, rule, self._catalogue), "final": True}, now)
 
     def _reply(self, route: Route, incoming: Incoming, data: dict[str, Any], now: float) -> None:
-        stamps = self._lamport.send(), self._clock.read(now)
-        self._effects.append(ReplyTo(route, write(incoming.shape, incoming.service, data, *stamps)))
+        body = write(incoming.shape, incoming.service, data, self._lamport.send(), self._clock.read(now))
+        self._effects.append(ReplyTo(route, body))

@@ -1,6 +1,6 @@
 """Limits the requests of each client, so that one client cannot slow down the others.
 
-Theory of operation. Each client has a bucket with at most `BURST` tokens, which gains `client_rate` tokens a second.
+This is a token bucket. Each client has a bucket with at most `BURST` tokens, which gains `client_rate` tokens a second.
 Each request takes one token. If the bucket is empty, the request is refused as `overloaded`.
 
 Refusals are delayed, because many clients retry as soon as they are refused. One client gets at most `client_rate`
@@ -25,8 +25,10 @@ CLIENT_RATE = 25.0
 """Usual limit for clients on other computers, in requests per second."""
 BURST = 20.0
 """Requests that a client may send in one burst."""
-REFUSAL_DELAY_MIN, REFUSAL_DELAY_MAX = 0.5, 4.0
-"""Shortest and longest delay of a refusal, in seconds. Clients wait 5 s for a reply."""
+REFUSAL_DELAY_MIN = 0.5
+"""Shortest delay of a refusal, in seconds."""
+REFUSAL_DELAY_MAX = 4.0
+"""Longest delay of a refusal, in seconds. Clients wait 5 s for a reply."""
 REFUSAL_BATCH_INTERVAL = 0.05
 """Refusals are sent in groups, this many seconds apart."""
 CLIENTS_MAX = 16_384
@@ -44,11 +46,11 @@ Refusal = TypeVar("Refusal")
 Key = TypeVar("Key", bytes, str)
 
 
-class _Bucket(msgspec.Struct):
+class _TokenBucket(msgspec.Struct):
     tokens: float
-    at: float
+    refilled_at: float
     """When `tokens` was last updated."""
-    refused: float = float("-inf")
+    last_refusal_at: float = float("-inf")
     """When the latest delayed refusal will be sent."""
 
 
@@ -58,48 +60,62 @@ class RateLimit(Generic[Refusal]):
     def __init__(self, rate: float) -> None:
         """`rate`: the maximum number of requests per second from one client, or 0 for no limit."""
         self._rate = rate
-        self._buckets: OrderedDict[bytes, _Bucket] = OrderedDict()
-        self._machines: OrderedDict[str, _Bucket] = OrderedDict()
-        self._late: list[tuple[float, int, Refusal]] = []
-        self._numbers = itertools.count()
+        self._client_buckets: OrderedDict[bytes, _TokenBucket] = OrderedDict()
+        self._machine_buckets: OrderedDict[str, _TokenBucket] = OrderedDict()
+        self._delayed_refusals: list[tuple[float, int, Refusal]] = []
+        """A heap, by the time at which they are due."""
+        self._tie_breakers = itertools.count()
 
-    def admits(self, client: bytes, now: float, writes_from: str = "") -> bool:
-        """Return whether to accept a client's request. If so, take a token for it. `writes_from`: the client's
+    def admits(self, client: bytes, now: float, writing_machine: str = "") -> bool:
+        """Return whether to accept a client's request. If so, take a token for it. `writing_machine`: the client's
         computer, if the request is a write."""
         if self._rate <= 0:
             return True
-        bucket = _filled(self._buckets, client, BURST, self._rate, now)
-        admitted = bucket.tokens >= 1
-        if admitted and writes_from:
-            machine = _filled(self._machines, writes_from, MACHINE_BURST, self._rate * MACHINE_SHARE, now)
-            floods = bucket.refused > now - FLOOD_SECONDS
-            admitted = machine.tokens >= (MACHINE_BURST / 2 if floods else 1)
-            machine.tokens -= admitted
-        bucket.tokens -= admitted
-        return admitted
+        bucket = _refill(self._client_buckets, client, BURST, self._rate, now)
+        if bucket.tokens < 1:
+            return False
+        if writing_machine:
+            machine_rate = self._rate * MACHINE_SHARE
+            machine_bucket = _refill(self._machine_buckets, writing_machine, MACHINE_BURST, machine_rate, now)
+            is_flooding = bucket.last_refusal_at > now - FLOOD_SECONDS
+            tokens_needed = MACHINE_BURST / 2 if is_flooding else 1
+            if machine_bucket.tokens < tokens_needed:
+                return False
+            machine_bucket.tokens -= 1
+        bucket.tokens -= 1
+        return True
 
     def delay_refusal(self, client: bytes, refusal: Refusal, now: float) -> None:
         """Queue a refusal. `pop_due_refusals` returns it when its delay is over."""
-        bucket = _filled(self._buckets, client, BURST, self._rate, now)
-        bucket.refused = min(max(now + REFUSAL_DELAY_MIN, bucket.refused + 1 / self._rate), now + REFUSAL_DELAY_MAX)
-        leaves = math.ceil(bucket.refused / REFUSAL_BATCH_INTERVAL) * REFUSAL_BATCH_INTERVAL
-        heapq.heappush(self._late, (leaves, next(self._numbers), refusal))
+        bucket = _refill(self._client_buckets, client, BURST, self._rate, now)
+        earliest = max(now + REFUSAL_DELAY_MIN, bucket.last_refusal_at + 1 / self._rate)
+        bucket.last_refusal_at = min(earliest, now + REFUSAL_DELAY_MAX)
+        send_at = math.ceil(bucket.last_refusal_at / REFUSAL_BATCH_INTERVAL) * REFUSAL_BATCH_INTERVAL
+        heapq.heappush(self._delayed_refusals, (send_at, next(self._tie_breakers), refusal))
 
     def pop_due_refusals(self, now: float) -> list[Refusal]:
-        found = []
-        while self._late and (self._late[0][0] <= now or len(self._late) > REFUSALS_MAX):
-            found.append(heapq.heappop(self._late)[-1])
-        return found
+        """Return the refusals whose delay is over, and those for which there is no room."""
+        refusals = []
+        while self._delayed_refusals and (self.deadline() <= now or len(self._delayed_refusals) > REFUSALS_MAX):
+            _send_at, _tie_breaker, refusal = heapq.heappop(self._delayed_refusals)
+            refusals.append(refusal)
+        return refusals
 
     def deadline(self) -> float:
-        return self._late[0][0] if self._late else float("inf")
+        """Return when the next refusal is due."""
+        if not self._delayed_refusals:
+            return math.inf
+        send_at, _tie_breaker, _refusal = self._delayed_refusals[0]
+        return send_at
 
 
-def _filled(buckets: OrderedDict[Key, _Bucket], key: Key, most: float, rate: float, now: float) -> _Bucket:
-    """Return the bucket of `key` with its current tokens."""
-    bucket = buckets.pop(key, None) or _Bucket(most, now)
-    bucket.tokens = min(most, bucket.tokens + (now - bucket.at) * rate)
-    bucket.at = now
+def _refill(
+    buckets: OrderedDict[Key, _TokenBucket], key: Key, capacity: float, rate: float, now: float
+) -> _TokenBucket:
+    """Return the bucket of `key` with its current tokens. The least recently used bucket may be dropped."""
+    bucket = buckets.pop(key, None) or _TokenBucket(capacity, now)
+    bucket.tokens = min(capacity, bucket.tokens + (now - bucket.refilled_at) * rate)
+    bucket.refilled_at = now
     buckets[key] = bucket
     if len(buckets) > CLIENTS_MAX:
         buckets.popitem(last=False)

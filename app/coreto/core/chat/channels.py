@@ -1,8 +1,10 @@
-"""Knows a channel by its id, whatever its name is now, and stores the read positions of users under this id.
+"""The rows about a channel, and the read positions of users. Both must follow a channel when it is renamed.
 
-Theory of operation. A name can pass from one channel to another: `a` is renamed to `b`, and somebody creates a new `a`.
-So whatever belongs to a channel is stored under its *id*, the log index at which it was created. The table
-`channel_ids` leads from an id to the current name.
+A name can pass from one channel to another: `a` is renamed to `b`, and somebody creates a new `a`. So whatever belongs
+to a channel is stored under its *id*, the log index at which it was created. The table `channel_ids` leads from an id
+to the current name.
+
+A *conversation* (`place`, in the protocol) is a channel, or a user with @ in front. The empty name means all of them.
 
 Commands before version 8 stored read positions under names. The first command that uses ids moves all these rows.
 """
@@ -13,13 +15,34 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from coreto.core.chat.tables import Tables
+from coreto.core.chat.topics import channel_exists, find_channel
 from coreto.core.interfaces import Key, Value
 
-_ID_MARK = "\n"
+_ID_PREFIX = "\n"
 """In the table `places`, the id of a channel has this in front. No name has a line break."""
-_MOVED: Key = (0,)
+_MIGRATION_DONE: Key = (0,)
 """The row of `channel_ids` that exists once the read positions have been moved."""
-_ALL = 1 << 40
+_NO_LIMIT = 1 << 40
+
+
+class ChannelRow(NamedTuple):
+    """A row of the table `channels`. It stays when the channel is renamed or deleted."""
+
+    creator: str
+    """Empty if the channel belongs to everybody."""
+    about: str
+    """The topic of the channel; or its new name, if it was renamed."""
+    messages_key: str
+    """The key of its messages in the table `messages`; empty if the channel was renamed or deleted."""
+
+    @classmethod
+    def decode(cls, value: Value) -> ChannelRow:
+        return cls._make(map(str, value))
+
+    @property
+    def is_gone(self) -> bool:
+        """Whether the channel was renamed or deleted."""
+        return not self.messages_key
 
 
 class ChannelIdentity(NamedTuple):
@@ -38,62 +61,86 @@ class ReadPosition(NamedTuple):
     """A row of the table `places`: how far one user has read one conversation, and when they joined it."""
 
     read: int = 0
+    """The log index up to which the user has read."""
     joined: int = 0
+    """The log index at which the user joined, or 0."""
     changed: int = 0
+    """The log index of the latest change of this row."""
 
 
-def identity_of(tables: Tables, created: int, name: str) -> ChannelIdentity:
-    """Return the row of the channel with the id `created`. A channel without a row still has the given name."""
-    row = tables.get("channel_ids", (created,))
+def has_channel_row(tables: Tables, name: str) -> bool:
+    """Whether the table `channels` knows this name, which it does for every former channel."""
+    return tables.get("channels", (name,)) is not None
+
+
+def channel_row(tables: Tables, name: str) -> ChannelRow:
+    """Return the row of a name. A channel from an old log has none, and gets the defaults."""
+    value = tables.get("channels", (name,))
+    return ChannelRow.decode(value) if value else ChannelRow(creator="", about="", messages_key=name)
+
+
+def unique_messages_key(name: str, index: int) -> str:
+    """Return a key for messages that no earlier bearer of the name has used."""
+    return f"{name}\n{index}"  # no name has a line break
+
+
+def identity_of(tables: Tables, channel_id: int, name: str) -> ChannelIdentity:
+    """Return the row of the channel with the id `channel_id`. A channel without a row still has the given name."""
+    row = tables.get("channel_ids", (channel_id,))
     return ChannelIdentity._make(row) if row else ChannelIdentity(name)
 
 
-def place_key(tables: Tables, place: str) -> str:
+def place_key(tables: Tables, conversation: str) -> str:
     """Return the key of an existing conversation in the table `places`."""
-    topic = None if place.startswith("@") else tables.get("topics", ("channel", place))
+    topic = None if conversation.startswith("@") else find_channel(tables, conversation)
     if topic is None:
-        return place
-    created = int(topic[1])
-    if tables.get("channel_ids", (created,)) is None:
-        tables.put("channel_ids", (created,), ChannelIdentity(place))
-    return f"{_ID_MARK}{created}"
+        return conversation
+    if tables.get("channel_ids", (topic.created,)) is None:
+        tables.put("channel_ids", (topic.created,), ChannelIdentity(conversation))
+    return f"{_ID_PREFIX}{topic.created}"
 
 
 def read_positions(tables: Tables, rows: Iterable[tuple[Key, Value]]) -> dict[str, ReadPosition]:
     """Return one user's rows of the table `places` by the current names. Deleted channels are left out."""
     positions: dict[str, ReadPosition] = {}
-    for key, value in rows:
-        place = _current_name(tables, str(key[1]))
-        if place is not None:
-            # Before version 8, a renamed channel may have two rows.
-            one, other = positions.get(place, ReadPosition()), ReadPosition(*map(int, value))
-            newest = one if one.changed > other.changed else other
-            positions[place] = newest._replace(read=max(one.read, other.read))
+    for (_user, key), value in rows:
+        conversation = _current_name(tables, str(key))
+        if conversation is None:
+            continue
+        position = ReadPosition._make(map(int, value))
+        # Before version 8, a renamed channel may have two rows.
+        other = positions.get(conversation, ReadPosition())
+        newest = other if other.changed > position.changed else position
+        positions[conversation] = newest._replace(read=max(other.read, position.read))
     return positions
 
 
 def begin_using_ids(tables: Tables) -> None:
     """Move the read positions from the names of channels to their ids, unless this has been done."""
-    if tables.get("channel_ids", _MOVED) is not None:
+    if tables.get("channel_ids", _MIGRATION_DONE) is not None:
         return
-    tables.put("channel_ids", _MOVED, ChannelIdentity(""))
-    by_user: dict[str, list[tuple[Key, Value]]] = {}
-    for key, value in tables.scan("places", (), limit=_ALL):
-        by_user.setdefault(str(key[0]), []).append((key, value))
+    tables.put("channel_ids", _MIGRATION_DONE, ChannelIdentity(""))
+    rows_by_user: dict[str, list[tuple[Key, Value]]] = {}
+    for key, value in tables.scan("places", (), limit=_NO_LIMIT):
+        user = str(key[0])
+        rows_by_user.setdefault(user, []).append((key, value))
         tables.put("places", key, None)
-    for user, rows in by_user.items():
-        for place, position in read_positions(tables, rows).items():
-            tables.put("places", (user, place_key(tables, place)), position)
+    for user, rows in rows_by_user.items():
+        for conversation, position in read_positions(tables, rows).items():
+            tables.put("places", (user, place_key(tables, conversation)), position)
 
 
-def _current_name(tables: Tables, place: str) -> str | None:
+def _current_name(tables: Tables, key: str) -> str | None:
     """Return the name of the conversation with this key in the table `places`, or None if it was deleted."""
-    if not place or place.startswith("@"):
-        return place
-    if place.startswith(_ID_MARK):
-        return identity_of(tables, int(place[1:]), "").name or None
-    row = tables.get("channels", (place,))
-    while row is not None and row[1] and not row[2]:
-        place = str(row[1])
-        row = tables.get("channels", (place,))
-    return place if tables.get("topics", ("channel", place)) is not None else None
+    if not key or key.startswith("@"):
+        return key
+    if key.startswith(_ID_PREFIX):
+        channel_id = int(key.removeprefix(_ID_PREFIX))
+        return identity_of(tables, channel_id, "").name or None
+    # The key is a name from before version 8: follow the chain of renamings.
+    name = key
+    row = channel_row(tables, name)
+    while row.is_gone and row.about:
+        name = row.about
+        row = channel_row(tables, name)
+    return name if channel_exists(tables, name) else None

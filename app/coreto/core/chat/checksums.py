@@ -36,8 +36,12 @@ class WrongTablesError(Exception):
 def checksum_of(table: str, rows: Iterable[Row]) -> int:
     """Return what these rows add to the checksum of their table."""
     if table not in _WITHOUT_BOOLEANS:  # SQLite returns True as 1
-        rows = [(key, tuple([int(cell) if isinstance(cell, bool) else cell for cell in value])) for key, value in rows]
+        rows = [(key, _booleans_as_integers(value)) for key, value in rows]
     return sum(map(crc32, map(_encode, rows))) % MODULUS
+
+
+def _booleans_as_integers(value: Value) -> Value:
+    return tuple([int(cell) if isinstance(cell, bool) else cell for cell in value])
 
 
 class TableCursor:
@@ -48,7 +52,7 @@ class TableCursor:
         self.after: Key = ()
         """The last key that was read."""
         self.checksum = 0
-        """Of the present rows up to that key."""
+        """The checksum of the present rows up to that key."""
         self.is_done = False
 
     def advance(self, rows: list[Row]) -> None:
@@ -57,17 +61,17 @@ class TableCursor:
             return
         if self._already_read(rows[-1:]):  # the keys are out of order, and reading on might never end
             raise WrongTablesError("damaged", self.table)
-        self.after = rows[-1][0]
+        self.after, _value = rows[-1]
         self.checksum = (self.checksum + checksum_of(self.table, rows)) % MODULUS
 
-    def follow(self, old: Iterable[Row], new: Iterable[Row]) -> None:
+    def on_rows_replaced(self, old_rows: Iterable[Row], new_rows: Iterable[Row]) -> None:
         """Take into account that some rows are replaced."""
-        change = checksum_of(self.table, self._already_read(new)) - checksum_of(self.table, self._already_read(old))
-        self.checksum = (self.checksum + change) % MODULUS
+        added = checksum_of(self.table, self._already_read(new_rows))
+        removed = checksum_of(self.table, self._already_read(old_rows))
+        self.checksum = (self.checksum + added - removed) % MODULUS
 
     def _already_read(self, rows: Iterable[Row]) -> list[Row]:
-        after = self.after
         try:
-            return [row for row in rows if row[0] <= after]
+            return [(key, value) for key, value in rows if key <= self.after]
         except TypeError:  # a flipped bit can change the type of a column
             raise WrongTablesError("damaged", self.table) from None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from coreto.core.chat.channels import has_channel_row
 from coreto.core.chat.chat import Chat
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.wire.log import (
@@ -30,22 +31,27 @@ from coreto.wire.services import (
 
 
 def command_for(incoming: Incoming, key: RequestKey, chat: Chat, log: ReplicatedLog) -> Command:
-    request, request_id = incoming.request, incoming.id
+    """Return the command for a write. What depends on the present state is decided here, and stored in the command."""
+    request = incoming.request
+    request_id = incoming.id
     by_teacher = incoming.source == TEACHER
     machine = "" if by_teacher else incoming.source
     if isinstance(request, PublishText):  # several times as fast as `match`
         user = request.user
         if chat.owners.is_teacher(user):
-            return MarkedCommand("publish", key, request_id, user, request.channel, request.message, machine, True)
-        return _plain("publish", key, request_id, user, request.channel, request.message, machine)
+            return MarkedCommand(
+                "publish", key, request_id, user, request.channel, request.message, machine, by_teacher=True
+            )
+        return _plain_command("publish", key, request_id, user, request.channel, request.message, machine)
     match request:
         case DirectText(user, target, text):
-            marks = chat.owners.is_teacher(user), chat.owners.is_protected(target)
-            if any(marks):
-                return MarkedCommand("message", key, request_id, user, target, text, machine, *marks)
-            return _plain("message", key, request_id, user, target, text, machine)
+            is_teacher = chat.owners.is_teacher(user)
+            is_private = chat.owners.is_protected(target)
+            if is_teacher or is_private:
+                return MarkedCommand("message", key, request_id, user, target, text, machine, is_teacher, is_private)
+            return _plain_command("message", key, request_id, user, target, text, machine)
         case Login(user):
-            return _plain("login", key, request_id, user, _former_channel(user, chat), "", machine)
+            return _plain_command("login", key, request_id, user, _former_channel(user, chat), "", machine)
         case Protect(user):
             target = _former_channel(user, chat)
             return MarkedCommand("protect", key, request_id, user, target, incoming.code_hash, machine, by_teacher)
@@ -54,38 +60,55 @@ def command_for(incoming: Incoming, key: RequestKey, chat: Chat, log: Replicated
         case CreateChannel(channel, user):
             return ChannelCommand("channel", key, request_id, user, channel, uses_ids=True, machine=machine)
         case ChangeChannel():
-            return _channel_change(request, key, incoming, chat)
+            return _channel_change_command(request, key, incoming, chat)
         case MarkPlace(user, place, read, joined):
             return PlaceCommand("place", key, request_id, user, place, read=read, joined=joined, uses_ids=True)
         case Moderate():
-            return _decision(request, key, incoming, log)
+            return _moderate_command(request, key, incoming, log)
         case _:
             raise AssertionError(f"not a write: {request!r}")
 
 
-def _channel_change(request: ChangeChannel, key: RequestKey, incoming: Incoming, chat: Chat) -> ChannelCommand:
+def _channel_change_command(request: ChangeChannel, key: RequestKey, incoming: Incoming, chat: Chat) -> ChannelCommand:
     machine = "" if incoming.source == TEACHER else incoming.source
     by_teacher = incoming.source == TEACHER or chat.owners.is_teacher(request.user)
     pins = by_teacher and request.change == "topic" and request.text != ""
-    head = key, incoming.id, request.user, request.channel, request.text, request.change
     return ChannelCommand(
-        "change_channel", *head, keeps_creator=True, uses_ids=True, machine=machine, by_teacher=by_teacher, pins=pins
+        "change_channel",
+        key,
+        incoming.id,
+        user=request.user,
+        target=request.channel,
+        text=request.text,
+        change=request.change,
+        keeps_creator=True,
+        uses_ids=True,
+        machine=machine,
+        by_teacher=by_teacher,
+        pins=pins,
     )
 
 
-def _decision(request: Moderate, key: RequestKey, incoming: Incoming, log: ReplicatedLog) -> ModerateCommand:
-    action, number = request.action, request.number
-    user, text = request.user, incoming.code_hash if action == "code" else ""
-    if action == "mute_author":
-        user, text = _author_at(number, log)
+def _moderate_command(request: Moderate, key: RequestKey, incoming: Incoming, log: ReplicatedLog) -> ModerateCommand:
+    target = request.user
+    text = incoming.code_hash if request.action == "code" else ""
+    if request.action == "mute_author":
+        target, text = _author_at(request.number, log)
     return ModerateCommand(
-        "moderate", key, incoming.id, "", user, text, action=action, number=number, hides_newcomers=action == "close"
+        "moderate",
+        key,
+        incoming.id,
+        target=target,
+        text=text,
+        action=request.action,
+        number=request.number,
+        hides_newcomers=request.action == "close",
     )
 
 
 def _former_channel(user: str, chat: Chat) -> str:
     """Return the user's name if a channel has had it, or else an empty string."""
-    return user if chat.tables.get("channels", (user,)) is not None else ""
+    return user if has_channel_row(chat.tables, user) else ""
 
 
 def _author_at(index: int, log: ReplicatedLog) -> tuple[str, str]:
@@ -93,10 +116,11 @@ def _author_at(index: int, log: ReplicatedLog) -> tuple[str, str]:
     command = log.entries_in_batch_of(index)[index].body if index <= log.last.index else None
     if not isinstance(command, Command) or command.kind not in ("publish", "message"):
         return "", ""
-    return command.user, command.machine if isinstance(command, SourcedCommand) else ""
+    machine = command.machine if isinstance(command, SourcedCommand) else ""
+    return command.user, machine
 
 
-def _plain(
+def _plain_command(
     kind: CommandKind, key: RequestKey, request_id: str, user: str, target: str, text: str, machine: str
 ) -> Command:
     if machine:

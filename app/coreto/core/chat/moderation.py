@@ -23,6 +23,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from coreto.core.chat.tables import Tables
+from coreto.core.chat.topics import user_exists
 from coreto.core.effects import TableWrite
 from coreto.core.interfaces import Key, Value
 from coreto.texts import Catalogue
@@ -43,18 +44,30 @@ from coreto.wire.services import (
 
 WRITERS_MAX = 4_096
 """Maximum names and computers whose last message slow mode remembers."""
-_CLOSED, _SLOW, _MUTED, _HIDDEN, _HIDDEN_UNTIL = "closed", "slow", "muted", "hidden", "hidden_until"
-"""The kinds of rows in the table `moderation`. `hidden_until` hides all messages of a user up to a log index."""
+
+# A row of the table `moderation` has the key (kind, name), and one value. These are the kinds.
+_CLOSED = "closed"
+"""The class is closed. The value is the log index after which new users are not listed."""
+_SLOW = "slow"
+"""Slow mode. The value is the seconds between two messages."""
+_MUTED = "muted"
+"""A muted user. The value is the user's computer."""
 _MUTED_MACHINE = "muted_machine"
-"""The kind of row for a computer that is muted without a name. Its value is the name that was used there."""
+"""A computer that is muted without a name. The value is the name that was used there."""
+_HIDDEN = "hidden"
+"""One hidden message; the name is its log index."""
+_HIDDEN_UNTIL = "hidden_until"
+"""All messages of a user are hidden. The value is the log index up to which they are."""
 
 
 def rows_for_decision(command: ModerateCommand, index: int, tables: Tables) -> Iterator[TableWrite]:
     """Yield the rows of the table `moderation` that a decision changes."""
     user = command.target
     match command.action:
+        case "close" if command.hides_newcomers:
+            yield _row(_CLOSED, "", listed_until(tables) or index)
         case "close":
-            yield _row(_CLOSED, "", (listed_until(tables) or index) if command.hides_newcomers else 1)
+            yield _row(_CLOSED, "", 1)
         case "open":
             yield _row(_CLOSED, "", None)
         case "slow":
@@ -73,8 +86,11 @@ def rows_for_decision(command: ModerateCommand, index: int, tables: Tables) -> I
 
 def row_for_muted_author(command: ModerateCommand, *, is_owner: bool) -> TableWrite:
     """Return the row that mutes the author of a message. `is_owner`: whether the name's owner wrote it."""
-    user, machine = command.target, command.text
-    return _row(_MUTED, user, machine) if is_owner or not machine else _row(_MUTED_MACHINE, machine, user)
+    user = command.target
+    machine = command.text
+    if is_owner or not machine:
+        return _row(_MUTED, user, machine)
+    return _row(_MUTED_MACHINE, machine, user)
 
 
 def is_muted(tables: Tables, user: str) -> bool:
@@ -84,7 +100,7 @@ def is_muted(tables: Tables, user: str) -> bool:
 
 def listed_until(tables: Tables) -> int:
     """Return the log index after which new users are not listed because the class is closed, or 0."""
-    index = int(tables.resident("moderation").get((_CLOSED, ""), (0,))[0])
+    index = _number(tables.resident("moderation"), _CLOSED, "")
     return index if index > 1 else 0  # before version 10, the value was 1
 
 
@@ -103,27 +119,37 @@ def silenced_machines(tables: Tables) -> tuple[str, ...]:
     decisions = tables.resident("moderation")
     if (_CLOSED, "") in decisions:
         return (EVERY_MACHINE,)
-    machines = {name for what, name in decisions if what == _MUTED_MACHINE}
-    machines |= {value[0] for (what, _name), value in decisions.items() if what == _MUTED}
-    return tuple(sorted(str(machine) for machine in machines if machine))
+    machines = {*_values_by_name(decisions, _MUTED_MACHINE), *_values_by_name(decisions, _MUTED).values()}
+    return tuple(sorted(machine for machine in machines if machine))
 
 
 def _is_machine_muted(decisions: Mapping[Key, Value], source: str) -> bool:
-    of_muted_users = (value[0] for (what, _name), value in decisions.items() if what == _MUTED)
-    return (_MUTED_MACHINE, source) in decisions or (source != "" and source in of_muted_users)
+    if (_MUTED_MACHINE, source) in decisions:
+        return True
+    return source != "" and source in _values_by_name(decisions, _MUTED).values()
 
 
 def _muted_authors(tables: Tables) -> dict[str, list[str]]:
     """Return the computers that are muted without a name, by the name that was used there."""
-    authors: dict[str, list[str]] = {}
-    for (what, machine), value in sorted(tables.resident("moderation").items()):
-        if what == _MUTED_MACHINE:
-            authors.setdefault(value[0], []).append(str(machine))
-    return authors
+    machines_by_user: dict[str, list[str]] = {}
+    for machine, user in sorted(_values_by_name(tables.resident("moderation"), _MUTED_MACHINE).items()):
+        machines_by_user.setdefault(user, []).append(machine)
+    return machines_by_user
 
 
-def _row(what: str, name: str, value: str | int | None) -> TableWrite:
-    return TableWrite("moderation", (what, name), None if value is None else (value,))
+def _row(kind: str, name: str, value: str | int | None) -> TableWrite:
+    return TableWrite("moderation", (kind, name), None if value is None else (value,))
+
+
+def _number(decisions: Mapping[Key, Value], kind: str, name: str) -> int:
+    """Return the value of a row, or 0 if there is no such row."""
+    row = decisions.get((kind, name))
+    return int(row[0]) if row else 0
+
+
+def _values_by_name(decisions: Mapping[Key, Value], kind: str) -> dict[str, str]:
+    """Return the rows of one kind."""
+    return {str(name): str(value) for (row_kind, name), (value,) in decisions.items() if row_kind == kind}
 
 
 def is_hidden(decisions: Mapping[Key, Value], index: int, user: str) -> bool:
@@ -134,7 +160,7 @@ def is_hidden(decisions: Mapping[Key, Value], index: int, user: str) -> bool:
 
 def hidden_until(decisions: Mapping[Key, Value], user: str) -> int:
     """Return the log index up to which all messages of a user are hidden, or 0."""
-    return int(decisions.get((_HIDDEN_UNTIL, user), (0,))[0])
+    return _number(decisions, _HIDDEN_UNTIL, user)
 
 
 def visible_text(tables: Tables, index: int, user: str, text: str, catalogue: Catalogue) -> str:
@@ -166,12 +192,15 @@ def current_decisions(tables: Tables, *, for_teacher: bool) -> dict[str, Any]:
     """Return the teacher's current decisions, except those that hide messages. Only the teacher gets the computers of
     muted users."""
     decisions = tables.resident("moderation")
-    rows = sorted(decisions.items())
-    muted = {str(name): str(value[0]) if for_teacher else "" for (what, name), value in rows if what == _MUTED}
-    slow = decisions.get((_SLOW, ""), (0,))
-    rules = {"closed": (_CLOSED, "") in decisions, "slow": int(slow[0]), "muted": muted}
-    authors = {user: machines if for_teacher else [] for user, machines in _muted_authors(tables).items()}
-    return rules | ({"muted_authors": authors} if authors else {})
+    muted_users = dict(sorted(_values_by_name(decisions, _MUTED).items()))
+    muted_authors = _muted_authors(tables)
+    if not for_teacher:
+        muted_users = dict.fromkeys(muted_users, "")
+        muted_authors = {user: [] for user in muted_authors}
+    summary = {"closed": (_CLOSED, "") in decisions, "slow": _number(decisions, _SLOW, ""), "muted": muted_users}
+    if muted_authors:
+        summary["muted_authors"] = muted_authors
+    return summary
 
 
 class Moderation:
@@ -179,54 +208,52 @@ class Moderation:
 
     def __init__(self, tables: Tables) -> None:
         self._tables = tables
-        self._wrote: OrderedDict[tuple[str, str], tuple[float, object]] = OrderedDict()
-        """When each user and each computer last wrote in slow mode, and the identity of that write."""
+        self._last_writes: OrderedDict[tuple[str, str], tuple[float, object]] = OrderedDict()
+        """When each user and each computer last wrote in slow mode, and the `write_id` of that write."""
 
     @property
     def has_decisions(self) -> bool:
         """Whether `check` could refuse anything."""
         return bool(self._tables.resident("moderation"))
 
-    def check(self, incoming: Incoming, identity: object, now: float) -> None:
-        """Raise `RefusalError` if a write is not allowed now. `identity` is the same for all copies of the write."""
-        request, source = incoming.request, incoming.source
+    def check(self, incoming: Incoming, write_id: object, now: float) -> None:
+        """Raise `RefusalError` if a write is not allowed now. `write_id` is the same for all copies of the write."""
+        request = incoming.request
+        source = incoming.source
         if source == TEACHER:
             return
         decisions = self._tables.resident("moderation")
-        if isinstance(request, Login) and not self._is_known(request.user):
-            self._judge_writer(decisions, request.user, source)
+        if isinstance(request, Login) and not user_exists(self._tables, request.user):
+            self._check_not_muted(decisions, request.user, source)
         if isinstance(request, Protect) and self._tables.get("owners", (request.user,)) is None:
-            self._judge_writer(decisions, request.user, source)
+            self._check_not_muted(decisions, request.user, source)
         if isinstance(request, Claim):
-            self._judge_writer(decisions, request.user, source)
+            self._check_not_muted(decisions, request.user, source)
         if not isinstance(request, PublishText | DirectText | CreateChannel | ChangeChannel):
             return
         user = request.src if isinstance(request, DirectText) else request.user
         if decisions:
             if (_CLOSED, "") in decisions:
                 raise RefusalError("class_closed")
-            self._judge_writer(decisions, user, source)
+            self._check_not_muted(decisions, user, source)
             if (_SLOW, "") in decisions and not isinstance(request, ChangeChannel):
-                self._judge_pace(int(decisions[_SLOW, ""][0]), user, source, identity, now)
+                self._check_slow_mode(_number(decisions, _SLOW, ""), user, source, write_id, now)
 
-    def _is_known(self, user: str) -> bool:
-        return self._tables.get("topics", ("user", user)) is not None
-
-    def _judge_writer(self, decisions: Mapping[Key, Value], user: str, source: str) -> None:
+    def _check_not_muted(self, decisions: Mapping[Key, Value], user: str, source: str) -> None:
         """Refuse a write by a muted user, or by any other user of the same computer."""
         if (_MUTED, user) in decisions or _is_machine_muted(decisions, source):
             raise RefusalError("muted")
 
-    def _judge_pace(self, seconds: int, user: str, source: str, identity: object, now: float) -> None:
+    def _check_slow_mode(self, seconds: int, user: str, source: str, write_id: object, now: float) -> None:
         """Refuse a message if its user or computer sent a different message less than `seconds` ago. Retries are
         allowed."""
-        writers = [writer for writer in (("user", user), ("machine", source)) if writer[1]]
+        writers = [(kind, name) for kind, name in (("user", user), ("machine", source)) if name]
         for writer in writers:
-            at, last = self._wrote.get(writer, (float("-inf"), None))
-            if now < at + seconds and identity != last:
+            written_at, last_write_id = self._last_writes.get(writer, (float("-inf"), None))
+            if now < written_at + seconds and write_id != last_write_id:
                 raise RefusalError("slow_mode", seconds=seconds)
         for writer in writers:
-            self._wrote[writer] = now, identity
-            self._wrote.move_to_end(writer)
-            if len(self._wrote) > WRITERS_MAX:
-                self._wrote.popitem(last=False)
+            self._last_writes[writer] = now, write_id
+            self._last_writes.move_to_end(writer)
+            if len(self._last_writes) > WRITERS_MAX:
+                self._last_writes.popitem(last=False)

@@ -36,7 +36,7 @@ class NameRequest(NamedTuple):
     """No other open request for this name has the same."""
     time: float
     machine: str
-    is_owner_here: int = 0
+    has_owner_written: int = 0
     """1 if the owner has written since the request."""
 
     def is_open(self, time: float) -> bool:
@@ -54,63 +54,82 @@ class NameRequests:
             request = NameRequest._make((*key, *row))
             self.by_user.setdefault(request.user, {})[request.code_hash] = request
 
-    def listed(self, time: float) -> list[dict[str, Any]]:
+    def list_open(self, time: float) -> list[dict[str, Any]]:
         """Return the open requests as the teacher gets them."""
         return [
-            {"user": one.user, "digits": one.digits, "machine": one.machine, "contested": self._is_contested(one, time)}
-            for one in self._all()
-            if one.is_open(time)
+            {
+                "user": request.user,
+                "digits": request.digits,
+                "machine": request.machine,
+                "contested": self._is_contested(request, time),
+            }
+            for request in self._all_requests()
+            if request.is_open(time)
         ]
 
     def find(self, user: str, digits: int, time: float) -> NameRequest | None:
-        return next((one for one in self._of(user) if one.digits == digits and one.is_open(time)), None)
+        for request in self._requests_for(user):
+            if request.digits == digits and request.is_open(time):
+                return request
+        return None
 
     def uncontested(self, time: float) -> list[NameRequest]:
-        return [one for one in self._all() if one.is_open(time) and not self._is_contested(one, time)]
+        open_requests = [request for request in self._all_requests() if request.is_open(time)]
+        return [request for request in open_requests if not self._is_contested(request, time)]
 
     def add(self, index: int, time: float, command: SourcedCommand) -> int:
         """Store a request, or renew it, and return its digits. Raise `RefusalError` if there are too many."""
-        for expired in [one for one in self._all() if not one.is_open(time)]:
-            self._remove(expired)
-        user, machine = command.user, command.machine
-        if known := self.by_user.get(user, {}).get(command.text):
-            self._put(known._replace(time=time))
-            return known.digits
-        machines = [one.machine for one in self._all()]
-        if len(machines) >= REQUESTS_MAX or (machine and machines.count(machine) >= REQUESTS_PER_MACHINE):
+        for request in list(self._all_requests()):
+            if not request.is_open(time):
+                self._remove(request)
+        user = command.user
+        code_hash = command.text
+        existing = self.by_user.get(user, {}).get(code_hash)
+        if existing is not None:
+            self._put(existing._replace(time=time))
+            return existing.digits
+        machines = [request.machine for request in self._all_requests()]
+        has_machine_too_many = command.machine and machines.count(command.machine) >= REQUESTS_PER_MACHINE
+        if len(machines) >= REQUESTS_MAX or has_machine_too_many:
             raise RefusalError("requests_many")
-        taken = {one.digits for one in self._of(user)}
-        place = crc32(f"{index} {time} {command.text}".encode())  # the sender does not know the time beforehand
-        while (digits := _DIGITS[place % len(_DIGITS)]) in taken:
-            place += 1
-        self._put(NameRequest(user, command.text, digits, time, machine))
+        seed = crc32(f"{index} {time} {code_hash}".encode())  # the sender does not know the time beforehand
+        digits = self._unused_digits(user, seed)
+        self._put(NameRequest(user, code_hash, digits, time, command.machine))
         return digits
 
-    def note_owner(self, user: str) -> None:
+    def _unused_digits(self, user: str, seed: int) -> int:
+        used_digits = {request.digits for request in self._requests_for(user)}
+        while _DIGITS[seed % len(_DIGITS)] in used_digits:
+            seed += 1
+        return _DIGITS[seed % len(_DIGITS)]
+
+    def on_owner_wrote(self, user: str) -> None:
         """Record that the owner of a name has written."""
-        for request in self._of(user):
-            if not request.is_owner_here:
-                self._put(request._replace(is_owner_here=1))
+        for request in self._requests_for(user):
+            if not request.has_owner_written:
+                self._put(request._replace(has_owner_written=1))
 
     def close(self, user: str) -> None:
         """Remove all requests for a name."""
-        for request in self._of(user):
+        for request in self._requests_for(user):
             self._remove(request)
 
     def _is_contested(self, request: NameRequest, time: float) -> bool:
-        return bool(request.is_owner_here) or sum(one.is_open(time) for one in self._of(request.user)) > 1
+        open_count = sum(rival.is_open(time) for rival in self._requests_for(request.user))
+        return bool(request.has_owner_written) or open_count > 1
 
-    def _of(self, user: str) -> list[NameRequest]:
+    def _requests_for(self, user: str) -> list[NameRequest]:
         # Sorted, because the state hash depends on the order, and the order in memory changes with a restart.
         return sorted(self.by_user.get(user, {}).values())
 
-    def _all(self) -> Iterator[NameRequest]:
+    def _all_requests(self) -> Iterator[NameRequest]:
         for user in sorted(self.by_user):
-            yield from self._of(user)
+            yield from self._requests_for(user)
 
     def _put(self, request: NameRequest) -> None:
         self.by_user.setdefault(request.user, {})[request.code_hash] = request
-        self._tables.put("name_requests", (request.user, request.code_hash), request[2:])
+        row = (request.digits, request.time, request.machine, request.has_owner_written)
+        self._tables.put("name_requests", (request.user, request.code_hash), row)
 
     def _remove(self, request: NameRequest) -> None:
         del self.by_user[request.user][request.code_hash]

@@ -22,6 +22,7 @@ from typing import NamedTuple
 
 from coreto.core.chat.name_requests import NameRequest, NameRequests
 from coreto.core.chat.tables import Tables
+from coreto.core.chat.topics import user_exists
 from coreto.wire.log import MarkedCommand, ModerateCommand, SourcedCommand
 from coreto.wire.lookalikes import Lookalikes
 from coreto.wire.refusal import RefusalError
@@ -41,8 +42,8 @@ class Owner(NamedTuple):
     code_hash: str
     since: int
     """The log index at which this person protected the name. A new code does not change it."""
-    machine: str
-    is_teacher: int
+    machine: str = ""
+    is_teacher: int = 0
     """1 if one of the teacher's programs protected the name. They all can use it without the code."""
 
 
@@ -51,12 +52,13 @@ class Owners:
 
     def __init__(self, tables: Tables) -> None:
         self._tables = tables
-        self._owners = {str(key[0]): Owner._make(row) for key, row in tables.resident("owners").items()}
+        self._owners = {str(user): Owner._make(row) for (user,), row in tables.resident("owners").items()}
         self._lookalikes: Lookalikes | None = None
-        self._earlier: dict[str, list[Owner]] = {}
+        """Finds names that look like a protected one. Built when needed, and dropped when the owners change."""
+        self._earlier_owners: dict[str, list[Owner]] = {}
         """The owners before each admitted device, the first one first."""
         for (user, since), (code_hash, machine) in sorted(tables.resident("earlier_owners").items()):
-            self._earlier.setdefault(str(user), []).append(Owner(code_hash, int(since), machine, 0))
+            self._earlier_owners.setdefault(str(user), []).append(Owner(code_hash, int(since), machine))
         self.requests = NameRequests(tables)
 
     def names(self) -> list[str]:
@@ -78,12 +80,20 @@ class Owners:
 
     def is_admitted(self, user: str) -> bool:
         """Whether a name is with a device that the teacher has admitted, but not confirmed."""
-        return user in self._earlier
+        return user in self._earlier_owners
 
     def was_freed(self, user: str) -> bool:
         """Whether a name was freed, and its owner of that time does not have it again."""
-        former = self._tables.get("former_owners", (user,))
-        return former is not None and former[1] != self.since(user)
+        former_owner = self._former_owner(user)
+        return former_owner is not None and former_owner.since != self.since(user)
+
+    def _former_owner(self, user: str) -> Owner | None:
+        """Return who had a name when it was last freed."""
+        row = self._tables.get("former_owners", (user,))
+        if row is None:
+            return None
+        code_hash, since = row
+        return Owner(str(code_hash), int(since))
 
     # The guard.
 
@@ -96,29 +106,36 @@ class Owners:
         owner = self._owners.get(user)
         if owner is None:
             if user:
-                self._judge_unprotected(user, incoming)
-        elif not compare_digest(owner.code_hash, incoming.code_hash):
-            if self._earlier_with(user, incoming.code_hash):
-                if service != "protect":
-                    raise RefusalError("name_admitted", user=user)
-            elif not (owner.is_teacher and incoming.source == TEACHER and service != "protect"):
-                raise RefusalError("name_protected", user=user)
+                self._check_unprotected(user, incoming)
+            return
+        if compare_digest(owner.code_hash, incoming.code_hash):
+            return
+        if self._find_earlier_owner(user, incoming.code_hash):
+            if service != "protect":  # which takes the name back
+                raise RefusalError("name_admitted", user=user)
+            return
+        is_teacher_using_own_name = owner.is_teacher and incoming.source == TEACHER
+        if not is_teacher_using_own_name or service == "protect":
+            raise RefusalError("name_protected", user=user)
 
-    def _earlier_with(self, user: str, code_hash: str) -> Owner | None:
-        return next((one for one in self._earlier.get(user, ()) if compare_digest(one.code_hash, code_hash)), None)
+    def _find_earlier_owner(self, user: str, code_hash: str) -> Owner | None:
+        for owner in self._earlier_owners.get(user, ()):
+            if compare_digest(owner.code_hash, code_hash):
+                return owner
+        return None
 
-    def _judge_unprotected(self, user: str, incoming: Incoming) -> None:
+    def _check_unprotected(self, user: str, incoming: Incoming) -> None:
         # Somebody who uses a name already keeps it, whatever names others protect.
-        if self._owners and incoming.is_write and self._tables.get("topics", ("user", user)) is None:
+        if self._owners and incoming.is_write and not user_exists(self._tables, user):
             self._lookalikes = self._lookalikes or Lookalikes(self._owners)
-            if similar := self._lookalikes.of(user):
-                raise RefusalError("name_similar", user=user, other=similar)
+            if similar_name := self._lookalikes.of(user):
+                raise RefusalError("name_similar", user=user, other=similar_name)
         if incoming.service == "protect":
-            self._judge_hoarding(incoming.source)
+            self._check_name_limits(incoming.source)
         elif incoming.code_hash:  # the sender must not go on believing that the name is protected
             raise RefusalError("name_freed", user=user)
 
-    def _judge_hoarding(self, source: str) -> None:
+    def _check_name_limits(self, source: str) -> None:
         if source == TEACHER:
             return
         if len(self._owners) >= NAMES_MAX:
@@ -130,14 +147,14 @@ class Owners:
 
     def protect(self, index: int, command: MarkedCommand) -> None:
         """Give a name its owner, unless it has one. Its last owner gets their private messages back."""
-        if earlier := self._earlier_with(command.user, command.text):
-            self._drop_earlier(command.user, from_index=earlier.since)
-            self._put(command.user, earlier)
+        if earlier_owner := self._find_earlier_owner(command.user, command.text):
+            self._drop_earlier_owners(command.user, from_index=earlier_owner.since)
+            self._set_owner(command.user, earlier_owner)
         if command.user in self._owners:
             return
-        former = self._tables.get("former_owners", (command.user,))
-        since = int(former[1]) if former and former[0] == command.text else index
-        self._put(command.user, Owner(command.text, since, command.machine, int(command.by_teacher)))
+        former_owner = self._former_owner(command.user)
+        since = former_owner.since if former_owner and former_owner.code_hash == command.text else index
+        self._set_owner(command.user, Owner(command.text, since, command.machine, int(command.by_teacher)))
 
     def claim(self, index: int, time: float, command: SourcedCommand) -> int:
         """Store a request for a name, and return its digits. Raise `RefusalError` if it is not allowed."""
@@ -147,13 +164,13 @@ class Owners:
             raise RefusalError("request_teacher")
         return self.requests.add(index, time, command)
 
-    def decide(self, index: int, time: float, command: ModerateCommand) -> None:
+    def apply_decision(self, index: int, time: float, command: ModerateCommand) -> None:
         """Carry out a decision of the teacher, if it is about names. Raise `RefusalError` if it is not possible."""
         user = command.target
         if command.action == "code" and user in self._owners:
             self._confirm(user, command.text)
         elif command.action == "code":
-            self._put(user, Owner(command.text, index, "", 0))
+            self._set_owner(user, Owner(command.text, index))
         elif command.action == "confirm":
             request = self.requests.find(user, command.number, time)
             if request is None:
@@ -170,41 +187,46 @@ class Owners:
                     self._free(name)
 
     def _admit(self, index: int, request: NameRequest) -> None:
-        user, owner = request.user, self._owners[request.user]
-        if request.code_hash == owner.code_hash or self._earlier_with(user, request.code_hash):
+        user = request.user
+        owner = self._owners[user]
+        if request.code_hash == owner.code_hash or self._find_earlier_owner(user, request.code_hash):
             return  # this device has the name, or can take it: it asks to be confirmed
-        earlier = self._earlier.setdefault(user, [])
-        if len(earlier) >= EARLIER_OWNERS_MAX:
-            self._tables.put("earlier_owners", (user, earlier.pop(1).since), None)
-        earlier.append(owner)
+        earlier_owners = self._earlier_owners.setdefault(user, [])
+        if len(earlier_owners) >= EARLIER_OWNERS_MAX:
+            dropped = earlier_owners.pop(1)  # the first owner always stays
+            self._tables.put("earlier_owners", (user, dropped.since), None)
+        earlier_owners.append(owner)
         self._tables.put("earlier_owners", (user, owner.since), (owner.code_hash, owner.machine))
-        self._put(user, Owner(request.code_hash, index, request.machine, 0))
+        self._set_owner(user, Owner(request.code_hash, index, request.machine))
         self.requests.close(user)
 
     def _confirm(self, user: str, code_hash: str) -> None:
         """Give a name, with all its messages, the only code that works from now on."""
-        self._put(user, self._settle(user)._replace(code_hash=code_hash))
+        first_owner = self._end_disputes(user)
+        self._set_owner(user, first_owner._replace(code_hash=code_hash))
 
-    def _settle(self, user: str) -> Owner:
+    def _end_disputes(self, user: str) -> Owner:
         """End all requests for a name and all rights to take it back; return its first owner."""
-        first = self._earlier.get(user, [self._owners[user]])[0]
-        self._drop_earlier(user, from_index=0)
+        first_owner = self._earlier_owners[user][0] if self.is_admitted(user) else self._owners[user]
+        self._drop_earlier_owners(user, from_index=0)
         self.requests.close(user)
-        return first
+        return first_owner
 
-    def _drop_earlier(self, user: str, *, from_index: int) -> None:
-        for owner in self._earlier.pop(user, ()):
+    def _drop_earlier_owners(self, user: str, *, from_index: int) -> None:
+        for owner in self._earlier_owners.pop(user, ()):
             if owner.since < from_index:
-                self._earlier.setdefault(user, []).append(owner)
+                self._earlier_owners.setdefault(user, []).append(owner)
             else:
                 self._tables.put("earlier_owners", (user, owner.since), None)
 
-    def _put(self, user: str, owner: Owner) -> None:
-        self._owners[user], self._lookalikes = owner, None
+    def _set_owner(self, user: str, owner: Owner) -> None:
+        self._owners[user] = owner
+        self._lookalikes = None
         self._tables.put("owners", (user,), owner)
 
     def _free(self, user: str) -> None:
-        owner, self._lookalikes = self._settle(user), None
+        owner = self._end_disputes(user)
+        self._lookalikes = None
         del self._owners[user]
         self._tables.put("owners", (user,), None)
         self._tables.put("former_owners", (user,), (owner.code_hash, owner.since))

@@ -1,19 +1,23 @@
-"""Answers the read requests `users`, `channels`, `history`, `search` and `places` from the tables and the log."""
+"""Answers the read requests `users`, `channels`, `history`, `search` and `places` from the tables and the log.
+
+The tables say which messages exist, and at which log index. Their texts are read from the log.
+"""
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from itertools import accumulate, islice, takewhile
-from typing import Any
+from itertools import islice
+from typing import Any, NamedTuple
 
 import msgspec
 
-from coreto.core.chat.channels import ReadPosition, identity_of, read_positions
+from coreto.core.chat.channels import ChannelRow, ReadPosition, channel_row, identity_of, read_positions
 from coreto.core.chat.chat import Chat
 from coreto.core.chat.moderation import is_muted, is_withheld, listed_until, machine_of, withholding_rule
 from coreto.core.chat.replies import error_data, is_readable, message_bytes, message_row
 from coreto.core.chat.search import search
+from coreto.core.chat.topics import TopicRow, find_channel, find_user, user_exists
 from coreto.core.chat.word_index import Indexer
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.interfaces import Key, Value
@@ -38,6 +42,13 @@ AFFECTED_MAX = 50
 """Maximum users that the reply to a mute names."""
 
 
+class MessageLocation(NamedTuple):
+    """The number of a stored message in its topic, and its index in the log."""
+
+    seq: int
+    log_index: int
+
+
 def answer_read(
     incoming: Incoming, chat: Chat, log: ReplicatedLog, indexer: Indexer, catalogue: Catalogue
 ) -> dict[str, Any]:
@@ -52,48 +63,71 @@ def answer_read(
     if isinstance(request, History) and request.channel:
         return _channel_history(request, chat, log, catalogue, is_current=incoming.level == "linear")
     assert isinstance(request, History | Places | Search)
-    if request.user and chat.tables.get("topics", ("user", request.user)) is None:
+    if request.user and not user_exists(chat.tables, request.user):
         return error_data("refused", "user_unknown", catalogue, name=request.user)
     if isinstance(request, Search):
         return search(request, chat, log, indexer)
-    return places(request, chat, log) if isinstance(request, Places) else history(request, chat, log, catalogue)
+    if isinstance(request, Places):
+        return places(request, chat, log)
+    return history(request, chat, log, catalogue)
+
+
+# `users` and `channels`.
 
 
 def list_names(request: Users | Channels, chat: Chat) -> dict[str, Any]:
     """Return one page of the sorted user names or channel names. `more` is set if there are further names."""
     kind = "user" if isinstance(request, Users) else "channel"
-    found = list(islice(_listed(kind, request.after, request.limit + 1, chat), request.limit + 1))
-    names = found[: min(request.limit, _count_fitting(found))]
-    answer: dict[str, Any] = {"more": True} if len(names) < len(found) else {}
+    lookahead = request.limit + 1  # one name more shows whether there is another page
+    candidates = list(islice(_listed_names(kind, request.after, lookahead, chat), lookahead))
+    names = candidates[: min(request.limit, _count_fitting(candidates))]
+    has_more = len(names) < len(candidates)
+    more = {"more": True} if has_more else {}
     if kind == "user":
-        if protected := chat.owners.names():
-            answer |= {"protected": protected, "teachers": list(filter(chat.owners.is_teacher, protected))}
-        if admitted := list(filter(chat.owners.is_admitted, protected)):
-            answer["admitted"] = admitted
-        return {"users": names, **answer}
-    topics = _channel_topics(request.after, names[-1] if answer else "", chat)
-    return {"channels": names, "users": names, **topics, **answer}
+        return {"users": names, **more, **_protection_lists(chat)}
+    topics = _channel_topics(request.after, names[-1] if has_more else "", chat)
+    return {"channels": names, "users": names, **topics, **more}
 
 
-def _listed(kind: str, after: str, page: int, chat: Chat) -> Iterator[str]:
-    """Yield the sorted names that follow `after`, reading `page` rows at a time."""
-    while rows := chat.tables.scan("topics", (kind,), after=(kind, after) if after else (), limit=page):
-        yield from (str(name) for (_kind, name), row in rows if kind == "channel" or _is_listed(str(name), row, chat))
-        if len(rows) < page:
+def _protection_lists(chat: Chat) -> dict[str, list[str]]:
+    """Return the protected names, and those among them that are the teacher's or with an admitted device."""
+    protected = chat.owners.names()
+    if not protected:
+        return {}
+    lists = {"protected": protected, "teachers": [name for name in protected if chat.owners.is_teacher(name)]}
+    admitted = [name for name in protected if chat.owners.is_admitted(name)]
+    if admitted:
+        lists["admitted"] = admitted
+    return lists
+
+
+def _listed_names(kind: str, after: str, page_rows: int, chat: Chat) -> Iterator[str]:
+    """Yield the sorted names that follow `after`, reading `page_rows` rows at a time."""
+    while rows := chat.tables.scan("topics", (kind,), after=(kind, after) if after else (), limit=page_rows):
+        for (_kind, name), (_last_seq, created, _time) in rows:
+            after = str(name)
+            if kind == "channel" or _is_listed(str(name), int(created), chat):
+                yield str(name)
+        if len(rows) < page_rows:
             return
-        after = str(rows[-1][0][1])
 
 
-def _is_listed(user: str, row: Value | None, chat: Chat) -> bool:
-    """`row`: that of the user in the table `topics`."""
-    until = listed_until(chat.tables)
-    return row is not None and (not until or int(row[1]) < until or chat.owners.is_teacher(user))
+def _is_listed(user: str, first_login: int, chat: Chat) -> bool:
+    """Whether others see a user whose first login has this log index. A closed class hides its newcomers."""
+    closed_at = listed_until(chat.tables)
+    return not closed_at or first_login < closed_at or chat.owners.is_teacher(user)
 
 
 def _count_fitting(texts: Iterable[str]) -> int:
     """Return how many of the texts fit into one reply."""
-    sizes = accumulate(len(text.encode()) for text in texts)
-    return sum(1 for _ in takewhile(lambda size: size <= LIST_BYTES_MAX, sizes))
+    count = 0
+    total_bytes = 0
+    for text in texts:
+        total_bytes += len(text.encode())
+        if total_bytes > LIST_BYTES_MAX:
+            break
+        count += 1
+    return count
 
 
 def _channel_topics(after: str, last: str, chat: Chat) -> dict[str, dict[str, Any]]:
@@ -103,99 +137,126 @@ def _channel_topics(after: str, last: str, chat: Chat) -> dict[str, dict[str, An
     """
     before: Key = (last + "\0",) if last else ()
     rows = chat.tables.scan("channels", (), after=(after,) if after else (), before=before, limit=LIST_ROWS_MAX)
-    named = [(str(key[0]), str(about), bool(exists)) for key, (_creator, about, exists) in rows if about]
-    texts = [(name, about, exists) for name, about, exists in named if not exists or _topic_of(name, chat)]
+    rows_with_text: list[tuple[str, ChannelRow]] = []
+    for (name,), value in rows:
+        row = ChannelRow.decode(value)
+        if row.about and (row.is_gone or _visible_topic(str(name), chat)):
+            rows_with_text.append((str(name), row))
+    fitting = _count_fitting(row.about for _name, row in rows_with_text)
     answer: dict[str, dict[str, Any]] = {}
-    for name, about, exists in texts[: _count_fitting(about for _name, about, _exists in texts)]:
-        answer.setdefault("topics" if exists else "renamed", {})[name] = about
-        if exists:
+    for name, row in rows_with_text[:fitting]:
+        if row.is_gone:
+            answer.setdefault("renamed", {})[name] = row.about
+        else:
+            answer.setdefault("topics", {})[name] = row.about
             answer.setdefault("authors", {})[name] = _topic_author(name, chat)
     return answer
 
 
+def _existing_channel(channel: str, chat: Chat) -> TopicRow:
+    topic = find_channel(chat.tables, channel)
+    assert topic is not None, channel
+    return topic
+
+
 def _topic_author(channel: str, chat: Chat) -> dict[str, Any]:
     """Return who set the topic of a channel that has one."""
-    tables = chat.tables
-    topic, row = tables.get("topics", ("channel", channel)), tables.get("channels", (channel,))
-    assert topic is not None, channel
-    assert row is not None, channel
-    user = identity_of(tables, int(topic[1]), channel).author or str(row[0])
-    return {"user": user, "by_teacher": tables.get("pinned_topics", (int(topic[1]),)) is not None}
+    channel_id = _existing_channel(channel, chat).created
+    author = identity_of(chat.tables, channel_id, channel).author or channel_row(chat.tables, channel).creator
+    is_pinned = chat.tables.get("pinned_topics", (channel_id,)) is not None
+    return {"user": author, "by_teacher": is_pinned}
 
 
-def _topic_of(channel: str, chat: Chat) -> str:
+def _visible_topic(channel: str, chat: Chat) -> str:
     """Return the topic of an existing channel, or an empty string if it has none, or if it was erased or is hidden."""
-    tables = chat.tables
-    creator, about, _key = tables.get("channels", (channel,)) or ("", "", "")
-    topic = tables.get("topics", ("channel", channel))
-    if not about or topic is None:
+    row = channel_row(chat.tables, channel)
+    topic = find_channel(chat.tables, channel)
+    if not row.about or topic is None:
         return ""
-    created = int(topic[1])
-    identity = identity_of(tables, created, channel)
+    identity = identity_of(chat.tables, topic.created, channel)
     # Before version 8 the author was not stored, but only the creator could be it.
-    author, position = identity.author or str(creator), identity.position or created
-    return "" if is_withheld(tables, position, author, str(about)) else str(about)
+    author = identity.author or row.creator
+    index = identity.position or topic.created
+    return "" if is_withheld(chat.tables, index, author, row.about) else row.about
+
+
+# What the teacher learns in the reply to a decision.
 
 
 def user_details(user: str, chat: Chat) -> dict[str, Any]:
-    """Return what the teacher learns with a decision about a user: their computer, and the channels they created."""
+    """Return a user's computer, and the channels that the user has created."""
     rows = chat.tables.scan("channels", (), limit=LIST_ROWS_MAX) if user else []
-    created = [key[0] for key, (creator, _about, _key) in rows if creator == user]
-    return {"machine": machine_of(chat.tables, user)} | ({"channels": created[:PLACES_MAX]} if created else {})
+    channels = [name for (name,), value in rows if ChannelRow.decode(value).creator == user]
+    details: dict[str, Any] = {"machine": machine_of(chat.tables, user)}
+    if channels:
+        details["channels"] = channels[:PLACES_MAX]
+    return details
 
 
 def decision_details(command: ModerateCommand, index: int, chat: Chat) -> dict[str, Any]:
-    """Like `user_details`, for the decision at a log index. After a mute, `affected` lists the other users who last wrote
-    from the muted computer."""
+    """Like `user_details`, for the decision at a log index. After a mute, `affected` lists the other users who last
+    wrote from the muted computer."""
     user = command.target
-    about = user_details(user, chat)
+    details = user_details(user, chat)
     if command.action == "admit":
-        about["admitted"] = [name for name in chat.owners.names() if chat.owners.since(name) == index]
+        details["admitted"] = [name for name in chat.owners.names() if chat.owners.since(name) == index]
     if command.action == "mute_author":
-        about |= {"user": user, "machine": command.text, "name_muted": is_muted(chat.tables, user)}
+        details |= {"user": user, "machine": command.text, "name_muted": is_muted(chat.tables, user)}
     if command.action in ("mute", "mute_author"):
         rows = chat.tables.scan("machines", (), limit=LIST_ROWS_MAX)
-        others = [name for (name,), (machine,) in rows if machine == about["machine"] and name != user]
-        about["affected"] = others[:AFFECTED_MAX]
-    return about
+        other_users = [name for (name,), (machine,) in rows if machine == details["machine"] and name != user]
+        details["affected"] = other_users[:AFFECTED_MAX]
+    return details
+
+
+# `history`.
 
 
 def is_past_the_end(request: object, chat: Chat) -> bool:
     """Whether the request asks for the messages after one that its channel does not have."""
     if not isinstance(request, History) or not request.after or not request.channel:
         return False
-    topic = chat.tables.get("topics", ("channel", _name_now(request, chat)))
-    return topic is not None and request.after > int(topic[0])
+    topic = find_channel(chat.tables, _current_channel_name(request, chat))
+    return topic is not None and request.after > topic.last_seq
 
 
-def _name_now(request: History, chat: Chat) -> str:
+def _current_channel_name(request: History, chat: Chat) -> str:
     """Return the current name of the channel that a request means, or an empty string if it was deleted."""
-    return identity_of(chat.tables, request.created, request.channel).name if request.created else request.channel
+    if not request.created:
+        return request.channel
+    return identity_of(chat.tables, request.created, request.channel).name
 
 
 def _channel_history(
     request: History, chat: Chat, log: ReplicatedLog, catalogue: Catalogue, *, is_current: bool
 ) -> dict[str, Any]:
-    """`is_current`: whether no other server can have newer messages."""
-    name = _name_now(request, chat)
+    """Return a page of a channel's messages, with its id, topic and new name. `is_current`: whether no other server can
+    have newer messages."""
+    name = _current_channel_name(request, chat)
     if not name:
-        removed = {"status": "OK", "messages": [], "more": False, "created": request.created, "removed": True}
-        return removed | _renamer(request, chat, log)
-    topic = chat.tables.get("topics", ("channel", name))
+        answer = {"status": "OK", "messages": [], "more": False, "created": request.created, "removed": True}
+        return answer | _renaming_author(request, chat, log)
+    topic = find_channel(chat.tables, name)
     if topic is None:
         return error_data("refused", "channel_unknown", catalogue, name=name)
     # If the client has seen more messages than the channel has, the channel was deleted and created again.
     after = 0 if is_current and is_past_the_end(request, chat) else request.after
     answer = history(msgspec.structs.replace(request, channel=name, after=after), chat, log, catalogue)
-    news = {"topic": _topic_of(name, chat), "renamed": name if name != request.channel else ""}
-    if news["renamed"]:
-        answer |= _renamer(request, chat, log)
-    elif news["topic"]:
+    topic_text = _visible_topic(name, chat)
+    was_renamed = name != request.channel
+    if was_renamed:
+        answer |= _renaming_author(request, chat, log)
+    elif topic_text:
         answer["author"] = _topic_author(name, chat)["user"]
-    return answer | {"created": int(topic[1])} | {key: text for key, text in news.items() if text}
+    answer["created"] = topic.created
+    if topic_text:
+        answer["topic"] = topic_text
+    if was_renamed:
+        answer["renamed"] = name
+    return answer
 
 
-def _renamer(request: History, chat: Chat, log: ReplicatedLog) -> dict[str, str]:
+def _renaming_author(request: History, chat: Chat, log: ReplicatedLog) -> dict[str, str]:
     """Return the `author` of the latest renaming or of the removal of a channel, if it is known."""
     index = identity_of(chat.tables, request.created, request.channel).renamed
     command = log.entries_in_batch_of(index)[index].body if index else None
@@ -203,53 +264,63 @@ def _renamer(request: History, chat: Chat, log: ReplicatedLog) -> dict[str, str]
 
 
 def history(request: History, chat: Chat, log: ReplicatedLog, catalogue: Catalogue) -> dict[str, Any]:
-    """Return one page of stored messages, and whether there are `more`."""
-    if request.peer:
-        found = _page(request, chat, "conversations", tuple(sorted((request.user, request.peer))))
-        places = [(int(value[0]), int(key[2])) for key, value in found]
-    else:
-        found = _page(request, chat, "messages", (chat.messages_key(request.channel or request.user),))
-        places = [(int(key[1]), int(value[0])) for key, value in found]
-    wanted_last = request.after is None
-    more = len(places) > request.limit
-    if more:
-        places = places[1:] if wanted_last else places[: request.limit]
-    kept: list[dict[str, Any]] = []
-    size = 0
-    for row in _messages(reversed(places) if wanted_last else places, log):
-        rule = withholding_rule(chat.tables, row["index"], _author(row), row["message"])
-        if not is_readable(row, request.user, chat.owners):
-            # The row stays, because clients wait for every seq. With its id, a retry could test a guess of the text.
-            rule, row["id"] = "message_private", str(row["index"])
-        if rule:
-            row |= {"message": catalogue.sentence(rule), "rule": rule}
-        size += message_bytes(row)
-        if size > ANSWER_BYTES_MAX and kept:
+    """Return one page of stored messages, the oldest first, and whether there are `more`."""
+    locations = _locate_messages(request, chat)
+    messages: list[dict[str, Any]] = []
+    total_bytes = 0
+    for message in _load_messages(locations[: request.limit], log):
+        _withhold_text(message, request.user, chat, catalogue)
+        total_bytes += message_bytes(message)
+        if total_bytes > ANSWER_BYTES_MAX and messages:
             break
-        kept.append(row)
-    return {"status": "OK", "messages": kept[::-1] if wanted_last else kept, "more": more or len(kept) < len(places)}
+        messages.append(message)
+    if request.after is None:
+        messages.reverse()
+    return {"status": "OK", "messages": messages, "more": len(messages) < len(locations)}
 
 
-def _page(request: History, chat: Chat, table: str, prefix: Key) -> list[tuple[Key, Value]]:
+def _locate_messages(request: History, chat: Chat) -> list[MessageLocation]:
+    """Return one message more than the request's limit, if there are that many. Without `after`, the client wants the
+    last ones, so the newest comes first."""
+    if request.peer:
+        rows = _scan_page(request, chat, "conversations", tuple(sorted((request.user, request.peer))))
+        return [MessageLocation(int(seq), int(index)) for (*_pair, index), (seq,) in rows]
+    rows = _scan_page(request, chat, "messages", (chat.messages_key(request.channel or request.user),))
+    return [MessageLocation(int(seq), int(index)) for (_key, seq), (index,) in rows]
+
+
+def _scan_page(request: History, chat: Chat, table: str, prefix: Key) -> list[tuple[Key, Value]]:
     after = () if request.after is None else (*prefix, request.after)
     before = () if request.before is None else (*prefix, request.before)
-    backwards = request.after is None
-    limit = request.limit + 1
-    rows = chat.tables.scan(table, prefix, after=after, before=before, limit=limit, reverse=backwards)
-    return rows[::-1] if backwards else rows
+    newest_first = request.after is None
+    return chat.tables.scan(table, prefix, after=after, before=before, limit=request.limit + 1, reverse=newest_first)
 
 
-def _messages(places: Iterable[tuple[int, int]], log: ReplicatedLog) -> Iterator[dict[str, Any]]:
-    """Yield the stored messages with these values of seq and log index, including texts that nobody may see."""
+def _load_messages(locations: Iterable[MessageLocation], log: ReplicatedLog) -> Iterator[dict[str, Any]]:
+    """Yield stored messages, including texts that nobody may see."""
     entries: dict[int, Entry] = {}
-    for seq, index in places:
+    for seq, index in locations:
         if index not in entries:
             entries = log.entries_in_batch_of(index)  # so each batch is decoded only once
         yield message_row(seq, index, entries[index])
 
 
-def _author(row: dict[str, Any]) -> str:
-    return str(row.get("src") or row["user"])
+def _withhold_text(message: dict[str, Any], reader: str, chat: Chat, catalogue: Catalogue) -> None:
+    """Replace the text with a note if `reader` may not see it. The message stays: clients wait for every seq."""
+    rule = withholding_rule(chat.tables, message["index"], _author(message), message["message"])
+    if not is_readable(message, reader, chat.owners):
+        rule = "message_private"
+        message["id"] = str(message["index"])  # with the real id, a retry could test a guess of the text
+    if rule:
+        message["message"] = catalogue.sentence(rule)
+        message["rule"] = rule
+
+
+def _author(message: dict[str, Any]) -> str:
+    return str(message.get("src") or message["user"])
+
+
+# `places`.
 
 
 def places(request: Places, chat: Chat, log: ReplicatedLog) -> dict[str, Any]:
@@ -260,53 +331,72 @@ def places(request: Places, chat: Chat, log: ReplicatedLog) -> dict[str, Any]:
     """
     rows = chat.tables.scan("places", (request.user,), limit=READ_POSITIONS_MAX)
     positions = defaultdict(ReadPosition, read_positions(chat.tables, rows))
-    everything = positions.pop("", ReadPosition())
-    ranked = sorted(positions, key=lambda place: (positions[place].joined, positions[place].changed), reverse=True)
-    found = [place for place in ranked[:PLACES_MAX] if positions[place].changed > request.after]
-    direct: dict[str, list[dict[str, Any]]] = defaultdict(list)
-    if not request.after or any(place.startswith("@") for place in found):
-        for row in _unread(request, request.user, everything.read, chat, log):
-            if row["index"] > positions[f"@{row['src']}"].read:
-                direct[f"@{row['src']}"].append(row)
-    senders = () if request.after else tuple(direct)
-    answer = []
-    for place in dict.fromkeys((*found, *senders)):
-        position = positions[place]
-        read, seq, unread = max(everything.read, position.read), 0, direct[place]
-        if not place.startswith("@"):
-            topic = chat.tables.get("topics", ("channel", place))
-            assert topic is not None, place
-            seq = int(topic[0])
-            unread = _unread(request, place, read, chat, log) if position.joined else []
-        for_user = sum("src" in row or _mentions(row, request.user, chat) for row in unread)
-        counts = {"read": read, "seq": seq, "unread": len(unread), "mentions": for_user}
-        answer.append({"place": place, "joined": position.joined > 0, **counts})
-    active = [] if request.after else _active(request.user, chat, log)
-    return {"status": "OK", "read": everything.read, "places": answer, "active": active}
+    all_read_until = positions.pop("", ReadPosition()).read
+    by_recency = sorted(positions, key=lambda name: (positions[name].joined, positions[name].changed), reverse=True)
+    conversations = [name for name in by_recency[:PLACES_MAX] if positions[name].changed > request.after]
+
+    unread_direct: dict[str, list[dict[str, Any]]] = {}
+    if not request.after or any(name.startswith("@") for name in conversations):
+        for message in _unread_messages(request, request.user, all_read_until, chat, log):
+            name = f"@{message['src']}"
+            if message["index"] > positions[name].read:
+                unread_direct.setdefault(name, []).append(message)
+    if not request.after:
+        conversations += [name for name in unread_direct if name not in conversations]
+
+    summaries = []
+    for name in conversations:
+        is_joined = positions[name].joined > 0
+        read_until = max(all_read_until, positions[name].read)
+        if name.startswith("@"):
+            last_seq = 0
+            unread = unread_direct.get(name, [])
+        else:
+            last_seq = _existing_channel(name, chat).last_seq
+            unread = _unread_messages(request, name, read_until, chat, log) if is_joined else []
+        mention_count = sum(_is_addressed_to(message, request.user, chat) for message in unread)
+        counts = {"read": read_until, "seq": last_seq, "unread": len(unread), "mentions": mention_count}
+        summaries.append({"place": name, "joined": is_joined, **counts})
+    active = [] if request.after else _active_users(request.user, chat, log)
+    return {"status": "OK", "read": all_read_until, "places": summaries, "active": active}
 
 
-def _mentions(row: dict[str, Any], user: str, chat: Chat) -> bool:
-    return mentions(row["message"], user) and not is_withheld(chat.tables, row["index"], row["user"], row["message"])
+def _is_addressed_to(message: dict[str, Any], user: str, chat: Chat) -> bool:
+    """Whether this is a direct message, or a visible one that mentions the user."""
+    if "src" in message:
+        return True
+    text = message["message"]
+    return mentions(text, user) and not is_withheld(chat.tables, message["index"], message["user"], text)
 
 
-def _unread(request: Places, topic: str, read: int, chat: Chat, log: ReplicatedLog) -> list[dict[str, Any]]:
-    """Return the unread messages in a topic: those of other users after the log index `read`."""
+def _unread_messages(
+    request: Places, topic: str, read_until: int, chat: Chat, log: ReplicatedLog
+) -> list[dict[str, Any]]:
+    """Return the unread messages in a topic: those of other users after the log index `read_until`."""
     rows = chat.tables.scan("messages", (chat.messages_key(topic),), limit=UNREAD_MAX, reverse=True)
-    places = [(int(key[1]), int(value[0])) for key, value in reversed(rows) if int(value[0]) > read]
-    left_out = {request.user, *request.ignored}
-    of_others = (row for row in _messages(places, log) if _author(row) not in left_out)
-    return [row for row in of_others if is_readable(row, request.user, chat.owners)]
+    locations = [MessageLocation(int(seq), int(index)) for (_key, seq), (index,) in reversed(rows)]
+    unread = [location for location in locations if location.log_index > read_until]
+    ignored_authors = {request.user, *request.ignored}
+    return [
+        message
+        for message in _load_messages(unread, log)
+        if _author(message) not in ignored_authors and is_readable(message, request.user, chat.owners)
+    ]
 
 
-def _active(user: str, chat: Chat, log: ReplicatedLog) -> list[dict[str, Any]]:
+def _active_users(reader: str, chat: Chat, log: ReplicatedLog) -> list[dict[str, Any]]:
     """Return the other users who were active recently, latest first."""
-    entries = [entry for _, entry in log.entries(max(1, chat.applied - ACTIVE_ENTRIES + 1), chat.applied)]
-    times: dict[str, float] = {}
+    first_index = max(1, chat.applied - ACTIVE_ENTRIES + 1)
+    entries = [entry for _index, entry in log.entries(first_index, chat.applied)]
+    last_active_at: dict[str, float] = {}
     for entry in reversed(entries):
         command = entry.body
-        if isinstance(command, Command) and command.kind != "claim" and entry.time > entries[-1].time - ACTIVE_SECONDS:
-            times.setdefault(command.user, entry.time)
-    known = [
-        name for name in times if name != user and _is_listed(name, chat.tables.get("topics", ("user", name)), chat)
-    ]
-    return [{"user": name, "timestamp": times[name]} for name in known[:ACTIVE_MAX]]
+        is_recent = entry.time > entries[-1].time - ACTIVE_SECONDS
+        if is_recent and isinstance(command, Command) and command.kind != "claim":
+            last_active_at.setdefault(command.user, entry.time)
+    active = []
+    for user, time in last_active_at.items():
+        topic = find_user(chat.tables, user)
+        if user != reader and topic is not None and _is_listed(user, topic.created, chat):
+            active.append({"user": user, "timestamp": time})
+    return active[:ACTIVE_MAX]

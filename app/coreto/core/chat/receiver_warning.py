@@ -18,27 +18,33 @@ INSPECTED_MAX = 100
 
 def warn_about_receiver(request: DirectText, source: str, chat: Chat, log: ReplicatedLog) -> None:
     """Raise `RefusalError` if the sender, at the computer `source`, has not been warned yet."""
-    owners, dst = chat.owners, request.dst
-    is_admitted = owners.is_admitted(dst)
-    if dst == request.src or not (is_admitted or owners.was_freed(dst)):
+    owners = chat.owners
+    receiver = request.dst
+    is_admitted = owners.is_admitted(receiver)
+    if receiver == request.src or not (is_admitted or owners.was_freed(receiver)):
         return
-    index = _last_message(request, chat)
-    last = log.entries_in_batch_of(index)[index].body if index else None
-    if not owners.is_protected(dst):
-        if isinstance(last, MarkedCommand) and last.is_private:
-            raise RefusalError("receiver_changed", user=dst)
-    elif not is_admitted:
-        if index < owners.since(dst):
-            raise RefusalError("receiver_changed", user=dst)
-    # The same classmate may have had the sender's name too, so only a message from this computer counts.
-    elif index < owners.since(dst) or getattr(last, "machine", "") != ("" if source == TEACHER else source):
-        raise RefusalError("receiver_admitted", user=dst)
+    last_index = _last_message_index(request, chat)
+    last_message = log.entries_in_batch_of(last_index)[last_index].body if last_index else None
+    if not owners.is_protected(receiver):
+        if isinstance(last_message, MarkedCommand) and last_message.is_private:  # so the name had an owner then
+            raise RefusalError("receiver_changed", user=receiver)
+        return
+    has_new_owner = last_index < owners.since(receiver)
+    if is_admitted:
+        # The same classmate may have had the sender's name too, so only a message from this computer counts.
+        machine = "" if source == TEACHER else source
+        if has_new_owner or getattr(last_message, "machine", "") != machine:
+            raise RefusalError("receiver_admitted", user=receiver)
+    elif has_new_owner:
+        raise RefusalError("receiver_changed", user=receiver)
 
 
-def _last_message(request: DirectText, chat: Chat) -> int:
+def _last_message_index(request: DirectText, chat: Chat) -> int:
     """Return the log index of the sender's last message to the receiver, or 0."""
-    pair, key = tuple(sorted((request.src, request.dst))), chat.messages_key(request.dst)
+    pair = tuple(sorted((request.src, request.dst)))
+    receiver_key = chat.messages_key(request.dst)
     for (*_pair, index), (seq,) in chat.tables.scan("conversations", pair, limit=INSPECTED_MAX, reverse=True):
-        if chat.tables.get("messages", (key, int(seq))) == (index,):
+        is_to_receiver = chat.tables.get("messages", (receiver_key, int(seq))) == (index,)
+        if is_to_receiver:
             return int(index)
     return 0

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from coreto.core.chat.chat import Outcome
 from coreto.core.chat.name_requests import REQUEST_SECONDS
+from coreto.core.chat.outcome import Outcome
 from coreto.core.chat.protected_names import Owners
 from coreto.texts import Catalogue
 from coreto.wire.log import Command, Entry, MarkedCommand
@@ -15,28 +15,37 @@ from coreto.wire.services import Refused
 
 _ROW_BYTES = 120
 """Approximate bytes of a message in a reply, without its text."""
-_NAMED_BY_USER = frozenset({"sender_unknown", "name_is_channel", "request_needless", "request_teacher"})
+_RULES_ABOUT_SENDER = frozenset({"sender_unknown", "name_is_channel", "request_needless", "request_teacher"})
 
 
 def outcome_data(outcome: Outcome, command: Command, catalogue: Catalogue) -> dict[str, Any]:
     """Return the reply to a command that was stored in the log."""
     if outcome.code == "ok" and command.kind in ("publish", "message"):
-        name = message_id(command, outcome.position)
-        stored = {"status": "OK", "message": "", "index": outcome.position, "seq": outcome.seq, "id": name}
-        return stored | _marks(command) if isinstance(command, MarkedCommand) else stored
+        stored_id = message_id(command, outcome.position)
+        receipt = {"status": "OK", "message": "", "index": outcome.position, "seq": outcome.seq, "id": stored_id}
+        if isinstance(command, MarkedCommand):
+            receipt |= _marks(command)
+        return receipt
     data: dict[str, Any] = {"index": outcome.position}
     if command.kind in ("channel", "change_channel"):
         data["channel"] = command.target
     if outcome.code != "ok":
-        name = command.user if outcome.rule in _NAMED_BY_USER else command.target.removeprefix("@")
-        if command.kind == "change_channel" and outcome.rule in ("channel_exists", "name_is_user"):
-            name = command.text
+        name = _name_in_refusal(outcome.rule, command)
         return {**error_data(outcome.code, outcome.rule, catalogue, name=name), **data}
     if command.kind in ("login", "protect"):
         data |= {"user": command.user, "seq": outcome.seq}
     if command.kind == "claim":
         data |= {"user": command.user, "digits": outcome.seq, "seconds": REQUEST_SECONDS}
     return {"status": "sucesso", "description": "", **data}
+
+
+def _name_in_refusal(rule: str, command: Command) -> str:
+    """Return the name that the sentence of this rule is about."""
+    if rule in _RULES_ABOUT_SENDER:
+        return command.user
+    if command.kind == "change_channel" and rule in ("channel_exists", "name_is_user"):
+        return command.text  # the new name
+    return command.target.removeprefix("@")
 
 
 def message_id(command: Command, index: int) -> str:
@@ -77,7 +86,9 @@ def refusal_data(refusal: Refused | RefusalError, catalogue: Catalogue) -> dict[
 
 def error_data(code: str, rule: str, catalogue: Catalogue, **fields: object) -> dict[str, Any]:
     """Return an error reply. Clients can use `rule` and `fields` to show the error in another language."""
-    shown = {key: printable(value) for key, value in fields.items()}
-    sentence = catalogue.sentence(rule, **shown)
-    data = {"status": "erro", "description": sentence, "message": sentence, "code": code, "rule": rule}
-    return data | ({"fields": shown} if shown else {})
+    printable_fields = {key: printable(value) for key, value in fields.items()}
+    sentence = catalogue.sentence(rule, **printable_fields)
+    data: dict[str, Any] = {"status": "erro", "description": sentence, "message": sentence, "code": code, "rule": rule}
+    if printable_fields:
+        data["fields"] = printable_fields
+    return data

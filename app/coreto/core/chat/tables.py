@@ -41,14 +41,15 @@ TABLES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "ids": (("owner", "id"), ("digest", "code", "rule", "position", "seq")),
     "id_order": (("position",), ("owner", "id")),
 }
-"""The columns of the key and of the value of each table. The last four tables are only for commands of version 1.
+"""The columns of the key and of the value of each table. The last four tables are only for `legacy_ids`.
 
-- `places`: `read`, `joined` and `changed` are log indexes. `joined` is 0 if the user has not joined.
-- `channels`: `about` is the topic, and `key` is the name under which `messages` has the messages. If the channel was
-  deleted or renamed, `key` is empty, and `about` is the new name, if there is one. A user who has the name of a
-  former channel has a row too, for its `key`.
+- `topics`: see `topics.TopicRow`. `channels`, `places`: see `ChannelRow` and `ReadPosition` in `channels`. A user who
+  has the name of a former channel has a row in `channels` too, for its `key`.
+- `messages`, `conversations`: the log index of each message by topic, and of each direct message by its two users.
+- `starts` (the sessions of brokers), `outcomes`, `requests`: see `deduplication`. `start`, `n` and `floor` are the
+  `session_id`, `seq` and `first_unanswered` of a `RequestKey`.
 - `pinned_topics`: the log index of the topic of each channel whose topic only the teacher can replace.
-- `channel_ids`: see `channels.Identity`. `search`, `postings`: see `word_index.StoredSegment`.
+- `channel_ids`: see `channels.ChannelIdentity`. `search`, `postings`: see `word_index.StoredSegment`.
 - `machines`: the computer from which each user wrote last.
 - `owners`: see `protected_names.Owner`. `former_owners`: the last owner of each name that was freed.
   `earlier_owners`: those who can take a name back from an admitted device.
@@ -71,7 +72,8 @@ CACHED_ROWS_MAX = 8_192
 
 Changes = dict[str, dict[Key, Value | None]]
 """The latest change of each row, by table and key. None deletes the row."""
-_UNREAD: Value = ("unread",)
+_NOT_CACHED: Value = ("not cached",)
+_NO_LIMIT = 1 << 40
 
 
 class Tables:
@@ -87,15 +89,16 @@ class Tables:
         self._layers = [_no_changes()]
         """All changes that may not be on disk yet: those of each disk write under way, then the new ones."""
         self._in_flight: list[int] = []
+        """The numbers of the disk writes under way."""
         self._tracked: list[Changes] = []
-        self._kept: dict[str, dict[Key, Value | None]] = {name: {} for name in CACHED}
-        """Rows in memory: all rows of a resident table, some rows of a remembered one."""
-        self._kept |= {name: dict(self._view.scan(name, (), (), (), _ALL, False)) for name in RESIDENT}
-        self._stored = {name: dict(self._kept[name]) for name in RESIDENT}
+        self._cache: dict[str, dict[Key, Value | None]] = {name: {} for name in CACHED}
+        """Rows in memory: all rows of a resident table, some rows of a cached one."""
+        self._cache |= {name: self._read_whole_table(name) for name in RESIDENT}
+        self._resident_on_disk = {name: dict(self._cache[name]) for name in RESIDENT}
         """The rows of resident tables that are on disk or being written there."""
         self._replaced: dict[str, list[Row]] = {}
         """The stored rows of growing tables that the new changes replace."""
-        self._checksums = {key[0]: value[0] for key, value in view.scan("checksums", (), (), (), _ALL, False)}
+        self._checksums = {table: checksum for (table,), (checksum,) in self._read_whole_table("checksums").items()}
         self._cursors: set[TableCursor] = set()
 
     @property
@@ -106,9 +109,9 @@ class Tables:
     @property
     def unwritten(self) -> Changes:
         """The changes that `take_writes` has not taken yet, with the checksums that they lead to."""
-        checksums: dict[Key, Value | None] = {
-            (table,): (self._checksum_after(table, old, new),) for table, old, new in self._differences()
-        }
+        checksums: dict[Key, Value | None] = {}
+        for table, old_rows, new_rows in self._differences():
+            checksums[(table,)] = (self._checksum_after(table, old_rows, new_rows),)
         return self._layers[-1] | {"checksums": checksums}
 
     def track(self) -> Changes:
@@ -120,36 +123,36 @@ class Tables:
         self._tracked = [tracked for tracked in self._tracked if tracked is not changes]
 
     def get(self, table: str, key: Key) -> Value | None:
-        kept = self._kept.get(table)
-        if kept is None:
-            return self._find(table, key)
-        value = kept.get(key, _UNREAD)
-        if value is not _UNREAD:
+        cache = self._cache.get(table)
+        if cache is None:
+            return self._read_uncached(table, key)
+        value = cache.get(key, _NOT_CACHED)
+        if value is not _NOT_CACHED:
             return value
         if table in RESIDENT:
             return None
-        if len(kept) >= CACHED_ROWS_MAX:
-            kept.clear()
-        value = kept[key] = self._find(table, key)
+        if len(cache) >= CACHED_ROWS_MAX:
+            cache.clear()
+        value = cache[key] = self._read_uncached(table, key)
         return value
 
     def resident(self, table: str) -> dict[Key, Any]:
         """Return all rows of a table that is always kept in memory (see `RESIDENT`)."""
-        return self._kept[table]
+        return self._cache[table]
 
     def put(self, table: str, key: Key, value: Value | None) -> None:
         """Store a new value for a row; None deletes the row."""
         self.changes.append((table, key, value))
         self._layers[-1][table][key] = value
-        if table in self._kept:
-            self._kept[table][key] = value
+        if table in self._cache:
+            self._cache[table][key] = value
             if value is None and table in RESIDENT:
-                del self._kept[table][key]
+                del self._cache[table][key]
 
-    def replace(self, table: str, key: Key, old: Value | None, value: Value | None) -> None:
-        """Like `put`, for a row of a growing table that may exist. `old`: its present value."""
-        if old is not None and key not in self._layers[-1][table]:
-            self._replaced.setdefault(table, []).append((key, old))
+    def replace(self, table: str, key: Key, old_value: Value | None, value: Value | None) -> None:
+        """Like `put`, for a row of a growing table that may exist. `old_value`: its present value."""
+        if old_value is not None and key not in self._layers[-1][table]:
+            self._replaced.setdefault(table, []).append((key, old_value))
         self.put(table, key, value)
 
     def put_local(self, table: str, key: Key, value: Value) -> None:
@@ -187,17 +190,19 @@ class Tables:
     def _scan(
         self, layers: list[Changes], table: str, prefix: Key, after: Key, before: Key, limit: int, reverse: bool
     ) -> list[Row]:
-        width = len(prefix)
-        changed = {
-            key: value
-            for key, value in chain.from_iterable(changes[table].items() for changes in layers)
-            if key[:width] == prefix and (not after or key > after) and (not before or key < before)
-        }
-        rows = self._view.scan(table, prefix, after, before, limit + len(changed), reverse)
-        if not changed:
+        """Merge the rows on disk with the changes in `layers`."""
+        prefix_length = len(prefix)
+        changed_rows = {}
+        for changes in layers:
+            for key, value in changes[table].items():
+                if key[:prefix_length] == prefix and (not after or key > after) and (not before or key < before):
+                    changed_rows[key] = value
+        # Each change may delete a row, so read that many more.
+        rows = self._view.scan(table, prefix, after, before, limit + len(changed_rows), reverse)
+        if not changed_rows:
             return list(rows)
-        merged = {key: value for key, value in rows if key not in changed}
-        merged.update({key: value for key, value in changed.items() if value is not None})
+        merged = {key: value for key, value in rows if key not in changed_rows}
+        merged.update({key: value for key, value in changed_rows.items() if value is not None})
         return list(islice(sorted(merged.items(), reverse=reverse), limit))
 
     def take_writes(self, number: int, applied: int, digest: int) -> tuple[TableWrite, ...]:
@@ -205,62 +210,75 @@ class Tables:
 
         `applied`: the last log index that these changes include; it becomes the new `checkpoint`.
         """
-        self.checkpoint, self.digest = applied, digest
-        taken = self._layers[-1]
-        for table, stored in self._stored.items():
+        self.checkpoint = applied
+        self.digest = digest
+        new_changes = self._layers[-1]
+        for table, rows_on_disk in self._resident_on_disk.items():
             # A row that was added and deleted since the last call needs no write.
-            taken[table] = {key: value for key, value in taken[table].items() if value is not None or key in stored}
+            new_changes[table] = {
+                key: value for key, value in new_changes[table].items() if value is not None or key in rows_on_disk
+            }
         self._update_checksums()
         for tracked in self._tracked:
-            for table, changed in taken.items():
-                tracked[table].update(changed)
+            for table, changed_rows in new_changes.items():
+                tracked[table].update(changed_rows)
         self._layers.append(_no_changes())
         self._in_flight.append(number)
-        self._stored |= {table: dict(self._kept[table]) for table in RESIDENT if taken[table]}
-        return tuple([TableWrite(name, key, value) for name, rows in taken.items() for key, value in rows.items()])
+        self._resident_on_disk |= {table: dict(self._cache[table]) for table in RESIDENT if new_changes[table]}
+        return tuple(
+            [TableWrite(name, key, value) for name, rows in new_changes.items() for key, value in rows.items()]
+        )
 
     def persisted(self, number: int) -> None:
         """Remove the changes of all disk writes up to `number` from memory, because they are on disk now."""
         while self._in_flight and self._in_flight[0] <= number:
-            del self._in_flight[0], self._layers[0]
+            del self._in_flight[0]
+            del self._layers[0]
 
     def _update_checksums(self) -> None:
-        for table, old, new in self._differences():
-            checksum = self._checksums[table] = self._checksum_after(table, old, new)
+        for table, old_rows, new_rows in self._differences():
+            checksum = self._checksums[table] = self._checksum_after(table, old_rows, new_rows)
             self.put_local("checksums", (table,), (checksum,))
             for cursor in self._cursors:
                 if cursor.table == table:
-                    cursor.follow(old, new)
+                    cursor.on_rows_replaced(old_rows, new_rows)
         self._replaced.clear()
 
-    def _checksum_after(self, table: str, old: Collection[Row], new: Collection[Row]) -> int:
-        before = self._checksums.get(table, 0)
-        if not isinstance(before, int):
+    def _checksum_after(self, table: str, old_rows: Collection[Row], new_rows: Collection[Row]) -> int:
+        checksum = self._checksums.get(table, 0)
+        if not isinstance(checksum, int):
             raise WrongTablesError("damaged", "checksums")
-        return (before - checksum_of(table, old) + checksum_of(table, new)) % MODULUS
+        return (checksum - checksum_of(table, old_rows) + checksum_of(table, new_rows)) % MODULUS
 
     def _differences(self) -> list[tuple[str, Collection[Row], Collection[Row]]]:
         """Return each checked table that has new changes, with the rows that they remove and those that they add."""
         changes = self._layers[-1]
-        return [(table, self._old_rows(table), _rows(changes[table])) for table in CHECKED if changes[table]]
+        return [(table, self._old_rows(table), _without_deleted(changes[table])) for table in CHECKED if changes[table]]
 
     def _old_rows(self, table: str) -> Collection[Row]:
         if table in GROWING:
             return self._replaced.get(table, ())
-        changed = self._layers[-1][table]
+        changed_rows = self._layers[-1][table]
         if table in RESIDENT:
-            return _rows({key: value for key, value in self._stored[table].items() if key in changed})
-        written = dict(chain.from_iterable(changes[table].items() for changes in self._layers[:-1]))
-        return _rows({key: written[key] if key in written else self._view.get(table, key) for key in changed})
+            return _without_deleted(
+                {key: value for key, value in self._resident_on_disk[table].items() if key in changed_rows}
+            )
+        rows_in_flight = dict(chain.from_iterable(changes[table].items() for changes in self._layers[:-1]))
+        return _without_deleted(
+            {key: rows_in_flight[key] if key in rows_in_flight else self._view.get(table, key) for key in changed_rows}
+        )
 
-    def _find(self, table: str, key: Key) -> Value | None:
+    def _read_whole_table(self, table: str) -> dict[Key, Any]:
+        return dict(self._view.scan(table, (), (), (), _NO_LIMIT, False))
+
+    def _read_uncached(self, table: str, key: Key) -> Value | None:
         for changes in reversed(self._layers):
             if key in changes[table]:
                 return changes[table][key]
         return self._view.get(table, key)
 
 
-def _rows(changes: dict[Key, Value | None]) -> Collection[Row]:
+def _without_deleted(changes: dict[Key, Value | None]) -> Collection[Row]:
     """Leave out the deleted rows."""
     if all(changes.values()):
         return cast("Collection[Row]", changes.items())
@@ -269,6 +287,3 @@ def _rows(changes: dict[Key, Value | None]) -> Collection[Row]:
 
 def _no_changes() -> Changes:
     return {name: {} for name in TABLES}
-
-
-_ALL = 1 << 40

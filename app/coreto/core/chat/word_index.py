@@ -1,10 +1,12 @@
 """An index of the words in the log, in segments (replication.md §8, "Search").
 
-Theory of operation. A segment covers consecutive entries of the log. It has each different word of their messages once,
-with the entries in which that word occurs. Users search for parts of words, so a search scans this vocabulary, which is
-much shorter than the texts, and reads the entries only for the words that match.
+This is an inverted index. A *segment* covers consecutive entries of the log. It has each different word of their
+messages once, with the entries in which that word occurs. Users search for parts of words, so a search scans this
+vocabulary, which is much shorter than the texts, and reads the entries only for the words that match. A second
+vocabulary has the *heads* of the messages: who wrote to whom. A *term* is a word or a head.
 
-A set of entries is an integer: bit n stands for the entry `first` + n. So common words are intersected at once.
+The *offset* of an entry is its log index minus the segment's `first`. A set of entries is a list of offsets, or a
+*bitmap*: an integer whose bit n stands for offset n. So common words are intersected at once.
 
 The newest segment is in memory and grows. When it is full, it is stored in the tables `search` and `postings`, and
 never changes again. A server adds entries only while nothing is written. After a longer pause it also stores the newest
@@ -36,16 +38,18 @@ from coreto.wire.log import ERASED, Command, Entry
 from coreto.wire.names import comparable
 
 ENTRIES_MAX = 1 << 16
-"""Maximum entries in a segment, because a place in it is stored in two bytes."""
-MEMORY_MAX, LETTERS_MAX = 4 * 1024 * 1024, 200_000
-"""A segment is full when it takes about this many bytes of memory, or its different words have this many bytes. Those
-are copied several times on their way to the disk."""
+"""Maximum entries in a segment, because an offset is stored in two bytes."""
+MEMORY_MAX = 4 * 1024 * 1024
+"""A segment is full when it takes about this many bytes of memory."""
+LETTERS_MAX = 200_000
+"""It is also full when its different words have this many bytes. Storing it copies them several times."""
 TERM_BYTES = 130
-"""Bytes of memory that each word takes besides its letters and its places."""
-PAGE_TERMS, PAGE_BYTES = 256, 16 * 1024
-"""A row of the table `postings` ends after this many words, or this many bytes."""
+"""Bytes of memory that each term takes besides its letters and its offsets."""
+PAGE_TERMS = 256
+PAGE_BYTES = 16 * 1024
+"""A *page*, which is a row of the table `postings`, ends after `PAGE_TERMS` terms or this many bytes."""
 COMMON_FROM = 512
-"""A word in this many entries of a segment is stored with a bit for every entry, and others with a list of places."""
+"""A term in this many entries of a segment is stored with a bitmap, and others with a list of offsets."""
 
 QUIET_SECONDS = 0.05
 """Entries are added after this long without a new entry, and again after each such pause."""
@@ -53,16 +57,26 @@ SAVE_SECONDS = 2.0
 """A segment that is not full is stored after this long without a new entry."""
 STEP_ENTRIES = 1024
 """Entries are added when this many wait."""
-STEPS_AT_ONCE, BYTES_AT_ONCE = 4, 256 * 1024
-"""Maximum steps after one pause, and maximum bytes that they add and store."""
+STEPS_AT_ONCE = 4
+"""Maximum steps after one pause."""
+BYTES_AT_ONCE = 256 * 1024
+"""Maximum bytes that these steps add and store."""
 
-_BETWEEN_TERMS, _BETWEEN_PAGES = b"\xfe", b"\xff"
-"""UTF-8 has neither of these bytes."""
-_WORK_OF_PAGE, _WORK_OF_TERM, _WORK_OF_PLACE, _WORK_OF_SET = 60_000, 200, 20, 100_000
-_PLACE = struct.Struct("<H")
-_LIST, _BITS = 0, 1
+# UTF-8 has neither of these bytes.
+_TERM_SEPARATOR = b"\xfe"
+_PAGE_SEPARATOR = b"\xff"
+
+# What each step of a lookup costs, in the unit of `Segment.work`.
+_WORK_OF_PAGE = 60_000
+_WORK_OF_TERM = 200
+_WORK_OF_OFFSET = 20
+_WORK_OF_BITMAP = 100_000
+
+_OFFSET = struct.Struct("<H")
+_LIST = 0
+_BITMAP = 1
 _Posting = tuple[int, bytes]
-"""The entries of a term: `_LIST` and their places, or `_BITS` and their set as a little-endian integer."""
+"""The entries of a term: `_LIST` and their offsets, or `_BITMAP` and their bitmap as a little-endian integer."""
 _decode_page = msgspec.msgpack.Decoder(list[_Posting]).decode
 
 
@@ -73,6 +87,25 @@ class SearchableText(NamedTuple):
     """The author and the text, in `comparable` form."""
     head: bytes
     """The author, a tab and the channel; or the author, two tabs and the receiver."""
+
+
+class Head(NamedTuple):
+    """The parts of `SearchableText.head`."""
+
+    author: str
+    target: str
+    """The channel, or the receiver of a direct message."""
+    is_direct: bool
+
+    @classmethod
+    def decode(cls, head: bytes) -> Head:
+        author, _tab, target = head.decode(errors="replace").partition("\t")
+        return cls(author, target.removeprefix("\t"), is_direct=target.startswith("\t"))
+
+
+def full_bitmap(count: int) -> int:
+    """Return the bitmap of the first `count` entries of a segment."""
+    return (1 << count) - 1
 
 
 def searchable_text(entry: Entry) -> SearchableText | None:
@@ -93,148 +126,177 @@ class Segment(Protocol):
     """Grows with every call: by the bytes of a vocabulary that could be scanned in the same time."""
 
     def with_word(self, part: bytes) -> int:
-        """Return the set of entries that have a word which contains `part`."""
+        """Return the bitmap of the entries that have a word which contains `part`."""
 
     def with_head(self, is_wanted: Callable[[bytes], bool]) -> int:
-        """Return the set of entries whose head is wanted."""
+        """Return the bitmap of the entries whose head is wanted."""
 
 
 class GrowingSegment:
     """The newest segment; implements `Segment`."""
 
     def __init__(self, first: int, entries_max: int) -> None:
-        self.first, self.last = first, first - 1
+        self.first = first
+        self.last = first - 1
         self.work = 0
         self._entries_max = min(entries_max, ENTRIES_MAX)
         self._words: defaultdict[bytes, bytearray] = defaultdict(bytearray)
         self._heads: defaultdict[bytes, bytearray] = defaultdict(bytearray)
-        self._letters = self._places = 0
+        self._letter_count = 0
+        self._offset_count = 0
 
     @property
     def size(self) -> int:
-        """Bytes of its letters and places."""
-        return self._letters + self._places * _PLACE.size
+        """Bytes of its letters and offsets."""
+        return self._letter_count + self._offset_count * _OFFSET.size
 
     @property
     def is_full(self) -> bool:
         memory = self.size + TERM_BYTES * (len(self._words) + len(self._heads))
-        return self.last - self.first + 1 >= self._entries_max or memory >= MEMORY_MAX or self._letters >= LETTERS_MAX
+        entry_count = self.last - self.first + 1
+        return entry_count >= self._entries_max or memory >= MEMORY_MAX or self._letter_count >= LETTERS_MAX
 
     def add(self, text: SearchableText | None) -> None:
         """Add the next entry of the log."""
         self.last += 1
         if text is None:
             return
-        place, known, words = _PLACE.pack(self.last - self.first), self._words, text.words.split()
-        self._heads[text.head] += place
-        self._places += len(words)
+        offset = _OFFSET.pack(self.last - self.first)
+        words = text.words.split()
+        self._heads[text.head] += offset
+        self._offset_count += len(words)
         for word in words:
-            places = known[word]
-            if not places:
-                self._letters += len(word)
-            places += place
+            offsets = self._words[word]
+            if not offsets:
+                self._letter_count += len(word)
+            offsets += offset
 
     def restore(self, stored: StoredSegment) -> bool:
         """Fill this empty segment with the terms of a stored one. Return False if a page of that is damaged."""
         terms = stored.terms()
         if terms is None:
             return False
-        self._words.update(terms[0])
-        self._heads.update(terms[1])
+        words, heads = terms
+        self._words.update(words)
+        self._heads.update(heads)
         self.last = stored.last
-        self._letters = sum(map(len, self._words))
-        self._places = sum(map(len, self._words.values())) // _PLACE.size
+        self._letter_count = sum(map(len, self._words))
+        self._offset_count = sum(map(len, self._words.values())) // _OFFSET.size
         return True
 
     def with_word(self, part: bytes) -> int:
         self.work += _WORK_OF_TERM * len(self._words)
-        return self._union(places for word, places in self._words.items() if part in word)
+        return self._union(offsets for word, offsets in self._words.items() if part in word)
 
     def with_head(self, is_wanted: Callable[[bytes], bool]) -> int:
-        return self._union(places for head, places in self._heads.items() if is_wanted(head))
+        return self._union(offsets for head, offsets in self._heads.items() if is_wanted(head))
 
     def store(self, tables: Tables) -> None:
-        vocabularies, number = [], 0
+        """Write the segment in the form that `StoredSegment` reads."""
+        vocabularies = []
+        page_number = 0
         for terms in (self._words, self._heads):
-            lines = []
+            terms_by_page = []
             for page in _pages(terms):
-                _put_row(tables, "postings", (self.first, number), (msgspec.msgpack.encode(list(page.values())),))
-                lines.append(_BETWEEN_TERMS.join(page))
-                number += 1
-            vocabularies.append(_BETWEEN_PAGES.join(lines))
+                postings = msgspec.msgpack.encode(list(page.values()))
+                _put_row(tables, "postings", (self.first, page_number), (postings,))
+                terms_by_page.append(_TERM_SEPARATOR.join(page))
+                page_number += 1
+            vocabularies.append(_PAGE_SEPARATOR.join(terms_by_page))
         _put_row(tables, "search", (self.first,), (self.last, *vocabularies))
 
-    def _union(self, lists: Iterable[bytearray]) -> int:
-        places = b"".join(lists)
-        self.work += _WORK_OF_PLACE * len(places)
-        return _set_of(places)
+    def _union(self, offset_lists: Iterable[bytearray]) -> int:
+        offsets = b"".join(offset_lists)
+        self.work += _WORK_OF_OFFSET * len(offsets)
+        return _bitmap_of(offsets)
 
 
 class StoredSegment:
     """A row of the table `search`; implements `Segment`.
 
-    The row has the words and the heads. Each line of them is a page: a row of `postings`, with a `_Posting` for each.
+    The row has two vocabularies, the words and the heads, each divided into pages. The pages are numbered through, and
+    each has a row in the table `postings`, with a `_Posting` for each of its terms.
     """
 
     def __init__(self, tables: Tables, first: int, last: int, words: bytes, heads: bytes) -> None:
-        self.first, self.last = first, last
+        self.first = first
+        self.last = last
         self.work = 0
         self._tables = tables
         self._words = words
         self._heads = heads
 
     def with_word(self, part: bytes) -> int:
-        words, pages = self._words, {}
+        words = self._words
         self.work += 2 * len(words)
-        number = end = 0
-        while (at := words.find(part, end)) >= 0:
-            number += words.count(_BETWEEN_PAGES, end, at)
-            begin, end = words.rfind(_BETWEEN_PAGES, 0, at) + 1, words.find(_BETWEEN_PAGES, at) % (len(words) + 1)
-            pages[number] = [part in word for word in words[begin:end].split(_BETWEEN_TERMS)]
-        return self._union(pages)
+        matches_by_page = {}
+        page_number = 0
+        page_end = 0
+        # Searching the whole vocabulary as one string is much faster than testing each word.
+        while (hit := words.find(part, page_end)) >= 0:
+            page_number += words.count(_PAGE_SEPARATOR, page_end, hit)
+            page_start = words.rfind(_PAGE_SEPARATOR, 0, hit) + 1
+            page_end = words.find(_PAGE_SEPARATOR, hit)
+            if page_end < 0:
+                page_end = len(words)
+            matches_by_page[page_number] = [part in word for word in words[page_start:page_end].split(_TERM_SEPARATOR)]
+        return self._union(matches_by_page)
 
     def with_head(self, is_wanted: Callable[[bytes], bool]) -> int:
-        lines = enumerate(self._heads.split(_BETWEEN_PAGES), self._words.count(_BETWEEN_PAGES) + 1)
-        return self._union({number: list(map(is_wanted, line.split(_BETWEEN_TERMS))) for number, line in lines})
+        first_page_number = self._words.count(_PAGE_SEPARATOR) + 1
+        matches_by_page = {}
+        for page_number, page in enumerate(self._heads.split(_PAGE_SEPARATOR), first_page_number):
+            matches_by_page[page_number] = [is_wanted(head) for head in page.split(_TERM_SEPARATOR)]
+        return self._union(matches_by_page)
 
     def terms(self) -> list[dict[bytes, bytearray]] | None:
-        """Return the places of each word, and those of each head. Return None if a page is damaged."""
-        found: list[dict[bytes, bytearray]] = []
-        number = 0
+        """Return the offsets of each word, and those of each head. Return None if a page is damaged."""
+        words_and_heads = []
+        page_number = 0
         for vocabulary in (self._words, self._heads):
-            found.append({})
-            for line in vocabulary.split(_BETWEEN_PAGES) if vocabulary else ():
-                terms, postings = line.split(_BETWEEN_TERMS), self._page(number)
+            offsets_by_term: dict[bytes, bytearray] = {}
+            pages = vocabulary.split(_PAGE_SEPARATOR) if vocabulary else []
+            for page in pages:
+                terms = page.split(_TERM_SEPARATOR)
+                postings = self._read_page(page_number)
                 if len(terms) != len(postings):
                     return None
-                found[-1].update(zip(terms, map(_places_of, postings), strict=True))
-                number += 1
-        return found
+                offsets_by_term.update(zip(terms, map(_offsets_of, postings), strict=True))
+                page_number += 1
+            words_and_heads.append(offsets_by_term)
+        return words_and_heads
 
-    def _union(self, pages: dict[int, list[bool]]) -> int:
-        """`pages`: which terms are wanted, by the number of their page."""
-        found, lists = 0, []
-        for number, wanted in pages.items():
-            self.work += _WORK_OF_TERM * len(wanted)
-            if not any(wanted):
+    def _union(self, matches_by_page: dict[int, list[bool]]) -> int:
+        """Return the bitmap of the entries that have a matching term. The argument says of each term in some pages
+        whether it matches."""
+        bitmap = 0
+        offset_lists = []
+        for page_number, matches in matches_by_page.items():
+            self.work += _WORK_OF_TERM * len(matches)
+            if not any(matches):
                 continue
             self.work += _WORK_OF_PAGE
-            postings = self._page(number)
-            if len(postings) != len(wanted):
-                return (1 << self.last - self.first + 1) - 1  # the page is damaged, so the log has to decide
-            for is_wanted, (kind, entries) in zip(wanted, postings, strict=True):
-                if is_wanted and kind == _BITS:
-                    found |= int.from_bytes(entries, "little")
-                elif is_wanted:
-                    lists.append(entries)
-        places = b"".join(lists)
-        self.work += _WORK_OF_SET + _WORK_OF_PLACE * len(places) if places else 0
-        return found | _set_of(places)
+            postings = self._read_page(page_number)
+            if len(postings) != len(matches):
+                return full_bitmap(self.last - self.first + 1)  # the page is damaged, so the log has to decide
+            for is_match, (kind, entries) in zip(matches, postings, strict=True):
+                if is_match and kind == _BITMAP:
+                    bitmap |= int.from_bytes(entries, "little")
+                elif is_match:
+                    offset_lists.append(entries)
+        offsets = b"".join(offset_lists)
+        if offsets:
+            self.work += _WORK_OF_BITMAP + _WORK_OF_OFFSET * len(offsets)
+        return bitmap | _bitmap_of(offsets)
 
-    def _page(self, number: int) -> list[_Posting]:
-        key = self.first, number
+    def _read_page(self, page_number: int) -> list[_Posting]:
+        """Return an empty list if the page is missing or damaged."""
+        key = self.first, page_number
         row = self._tables.get("postings", key)
-        return _decode_page(cast(bytes, row[0])) if row and _is_intact(key, row) else []
+        if not row or not _is_intact(key, row):
+            return []
+        postings, _checksum = row
+        return _decode_page(cast(bytes, postings))
 
 
 def _put_row(tables: Tables, table: str, key: Key, value: Value) -> None:
@@ -255,38 +317,46 @@ def _checksum(key: Key, value: Value) -> int:
 def _pages(terms: dict[bytes, bytearray]) -> Iterator[dict[bytes, _Posting]]:
     page: dict[bytes, _Posting] = {}
     size = 0
-    for term, places in terms.items():
-        if len(places) < COMMON_FROM * _PLACE.size:
-            page[term] = _LIST, bytes(places)
+    for term, offsets in terms.items():
+        if len(offsets) < COMMON_FROM * _OFFSET.size:
+            kind = _LIST
+            entries = bytes(offsets)
         else:
-            entries = _set_of(places)
-            page[term] = _BITS, entries.to_bytes((entries.bit_length() + 7) // 8, "little")
-        size += len(page[term][1])
+            kind = _BITMAP
+            bitmap = _bitmap_of(offsets)
+            entries = bitmap.to_bytes((bitmap.bit_length() + 7) // 8, "little")
+        page[term] = kind, entries
+        size += len(entries)
         if len(page) >= PAGE_TERMS or size >= PAGE_BYTES:
             yield page
-            page, size = {}, 0
+            page = {}
+            size = 0
     if page:
         yield page
 
 
-def _places_of(posting: _Posting) -> bytearray:
+def _offsets_of(posting: _Posting) -> bytearray:
     kind, entries = posting
     if kind == _LIST:
         return bytearray(entries)
-    digits = f"{int.from_bytes(entries, 'little'):b}"[::-1]
-    return bytearray(b"".join(_PLACE.pack(found.start()) for found in re.finditer("1", digits)))
+    bitmap = int.from_bytes(entries, "little")
+    digits = f"{bitmap:b}"[::-1]  # digit n is bit n
+    return bytearray(b"".join(_OFFSET.pack(match.start()) for match in re.finditer("1", digits)))
 
 
-def _set_of(places: bytes | bytearray) -> int:
-    """Convert a list of places to a set of entries."""
-    numbers = array("H", places[: len(places) & ~1])
+def _bitmap_of(offsets: bytes | bytearray) -> int:
+    """Convert a list of offsets to a bitmap."""
+    whole_bytes = len(offsets) - len(offsets) % _OFFSET.size
+    numbers = array("H", offsets[:whole_bytes])
     if sys.byteorder == "big":
         numbers.byteswap()
     if len(numbers) < COMMON_FROM // 16:
         return sum(1 << number for number in set(numbers))
-    digits, one = bytearray(b"0") * ENTRIES_MAX, ord("1")
+    # Each addition would copy the whole integer. For many offsets it is faster to write its binary digits.
+    digits = bytearray(b"0") * ENTRIES_MAX
+    digit_one = ord("1")
     for number in numbers:
-        digits[number] = one
+        digits[number] = digit_one
     return int(digits[::-1], 2)
 
 
@@ -300,40 +370,48 @@ class Indexer:
         self._step = min(STEP_ENTRIES, segment_entries)
         stored = self._stored_before(chat.applied + 1)
         self._growing = GrowingSegment(stored.last + 1 if stored else 1, segment_entries)
-        self._unfinished = stored
+        self._resumable = stored
         """The segment that was stored last before the start. It grows again when there are entries to add."""
-        self._saved = self._growing.last
+        self._last_saved = self._growing.last
         """The tables have the index up to this entry."""
         self._progress = -1, -1
-        self._quiet_at = self._save_at = 0.0
+        """The last logged and the last applied index at the latest `fill`."""
+        self._next_step_at = 0.0
+        self._save_at = 0.0
 
     def deadline(self) -> float:
         if self._is_behind:
-            return self._quiet_at
-        return self._save_at if self._growing.last > self._saved else inf
+            return self._next_step_at
+        return self._save_at if self._growing.last > self._last_saved else inf
 
     def fill(self, now: float) -> bool:
         """Add some entries if they are due; return whether the tables have new rows."""
         progress = self._log.last.index, self._chat.applied
         if progress != self._progress:
-            self._progress, self._quiet_at, self._save_at = progress, now + QUIET_SECONDS, now + SAVE_SECONDS
+            self._progress = progress
+            self._next_step_at = now + QUIET_SECONDS
+            self._save_at = now + SAVE_SECONDS
         if now < self.deadline():
             return False
         if not self._is_behind:
             self._store()
             return True
-        self._quiet_at = now + QUIET_SECONDS
+        self._next_step_at = now + QUIET_SECONDS
         self._resume()
-        begun, size = self._growing, 0
+        segment_at_start = self._growing
+        size = 0
         for _step in range(STEPS_AT_ONCE):
             if self._is_behind and size < BYTES_AT_ONCE:
                 size += self._add_step(BYTES_AT_ONCE - size)
-        return self._growing is not begun
+        return self._growing is not segment_at_start
 
     def segment_before(self, index: int) -> Segment | None:
         """Return the newest segment that begins before a log index."""
         growing = self._growing
-        return growing if growing.first <= min(growing.last, index - 1) else self._stored_before(index)
+        is_empty = growing.last < growing.first
+        if not is_empty and growing.first < index:
+            return growing
+        return self._stored_before(index)
 
     @property
     def _is_behind(self) -> bool:
@@ -341,7 +419,8 @@ class Indexer:
 
     def _resume(self) -> None:
         """Go on with the segment that was stored last, unless it is full or damaged."""
-        stored, self._unfinished = self._unfinished, None
+        stored = self._resumable
+        self._resumable = None
         if stored is not None and stored.last - stored.first + 1 < min(self._segment_entries, ENTRIES_MAX):
             segment = GrowingSegment(stored.first, self._segment_entries)
             if segment.restore(stored) and not segment.is_full:
@@ -349,11 +428,12 @@ class Indexer:
 
     def _store(self) -> None:
         self._growing.store(self._chat.tables)
-        self._saved = self._growing.last
+        self._last_saved = self._growing.last
 
-    def _add_step(self, most: int) -> int:
-        """Return the bytes that were added and stored; stop early when they reach `most`."""
-        segment, size = self._growing, 0
+    def _add_step(self, bytes_max: int) -> int:
+        """Return the bytes that were added and stored; stop early when they reach `bytes_max`."""
+        segment = self._growing
+        size = 0
         for _index, entry in self._log.entries(segment.last + 1, segment.last + self._step):
             text = searchable_text(entry)
             segment.add(text)
@@ -362,7 +442,7 @@ class Indexer:
                 self._store()
                 self._growing = GrowingSegment(segment.last + 1, self._segment_entries)
                 return size + segment.size
-            if size >= most:
+            if size >= bytes_max:
                 break
         return size
 
@@ -371,5 +451,7 @@ class Indexer:
         tables = self._chat.tables
         for key, row in tables.scan("search", (), before=(index,), limit=1, reverse=True):
             if _is_intact(key, row):
-                return StoredSegment(tables, int(key[0]), int(row[0]), cast(bytes, row[1]), cast(bytes, row[2]))
+                (first,) = key
+                last, words, heads, _checksum = row
+                return StoredSegment(tables, int(first), int(last), cast(bytes, words), cast(bytes, heads))
         return None

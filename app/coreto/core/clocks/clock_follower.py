@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from typing import Any
+from typing import Any, NamedTuple
 
 from coreto.core.application_clock import PPM, CorrectionKind
 from coreto.core.consensus.context import Context
@@ -23,8 +23,19 @@ DRIFT_ROUNDS = 12
 DRIFT_SECONDS_MIN = 10.0
 """Minimum seconds over which a drift is computed."""
 
-Tag = tuple[Epoch, int]
-"""Epoch and number of a round."""
+
+class RoundId(NamedTuple):
+    """Names a round. A later round compares as greater."""
+
+    epoch: Epoch
+    number: int
+
+
+class Correction(NamedTuple):
+    """A correction that was applied to our clock."""
+
+    applied_at: float
+    seconds: float
 
 
 class ClockFollower:
@@ -35,78 +46,79 @@ class ClockFollower:
         self._replica = replica
         self._outbox = context.outbox
         self._clock = context.clock
-        self._last_answered: Tag = (EPOCH_ZERO, 0)
-        self._last_corrected: Tag = (EPOCH_ZERO, 0)
-        self._corrections: deque[tuple[float, float]] = deque(maxlen=DRIFT_ROUNDS)
-        self._how: CorrectionKind | None = None
-        self._round_trip = self._error = 0.0
+        self._last_answered = RoundId(EPOCH_ZERO, 0)
+        self._last_corrected = RoundId(EPOCH_ZERO, 0)
+        self._corrections: deque[Correction] = deque(maxlen=DRIFT_ROUNDS)
+        # About the latest correction, for `status`.
+        self._correction_kind: CorrectionKind | None = None
+        self._round_trip = 0.0
+        self._error = 0.0
 
-    def on_ask(self, message: ClockRequest, now: float) -> None:
+    def on_request(self, message: ClockRequest, now: float) -> None:
         """Send our time to the coordinator. Ignore requests from earlier rounds or epochs (replication.md §11)."""
-        tag = (message.epoch, message.round)
-        if message.epoch < self._replica.epoch or tag < self._last_answered or tag <= self._last_corrected:
+        round_id = RoundId(message.epoch, message.round)
+        if message.epoch < self._replica.epoch or round_id < self._last_answered or round_id <= self._last_corrected:
             return
-        self._last_answered = tag
-        self._outbox.send(
-            message.sender,
-            ClockReply(
-                epoch=message.epoch, round=message.round, attempt=message.attempt, time=self._clock.read_corrected(now)
-            ),
-        )
-
-    def jumped(self) -> None:
-        """Ignore corrections that were computed before the clock jumped."""
-        self._last_corrected = max(self._last_corrected, self._last_answered)
+        self._last_answered = round_id
+        time = self._clock.read_corrected(now)
+        reply = ClockReply(epoch=message.epoch, round=message.round, attempt=message.attempt, time=time)
+        self._outbox.send(message.sender, reply)
 
     def on_adjust(self, message: ClockAdjust, now: float) -> None:
         """Apply a correction if it belongs to the latest round that we answered."""
-        tag = (message.epoch, message.round)
-        if message.epoch < self._replica.epoch or tag != self._last_answered or tag <= self._last_corrected:
+        round_id = RoundId(message.epoch, message.round)
+        if message.epoch < self._replica.epoch or round_id != self._last_answered or round_id <= self._last_corrected:
             return
         if math.isfinite(message.seconds):
-            self.correct(now, tag, message.seconds, message.round_trip, message.error)
+            self.correct(now, round_id, message.seconds, message.round_trip, message.error)
 
-    def correct(self, now: float, tag: Tag, seconds: float, round_trip: float = 0.0, error: float = 0.0) -> None:
+    def on_clock_jumped(self) -> None:
+        """Ignore corrections that were computed before the clock jumped."""
+        self._last_corrected = max(self._last_corrected, self._last_answered)
+
+    def correct(
+        self, now: float, round_id: RoundId, seconds: float, round_trip: float = 0.0, error: float = 0.0
+    ) -> None:
         """Correct our clock by `seconds`."""
-        self._last_corrected = tag
-        self._round_trip, self._error = round_trip, error
+        self._last_corrected = round_id
+        self._round_trip = round_trip
+        self._error = error
         if seconds:
-            self._how = self._clock.correct(now, seconds)
-            (epoch, number) = tag
-            self._outbox.report(
-                ClockCorrected(
-                    role="server",
-                    name=self._name,
-                    epoch=epoch.counter,
-                    round=number,
-                    seconds=seconds,
-                    how=self._how,
-                )
+            self._correction_kind = self._clock.correct(now, seconds)
+            event = ClockCorrected(
+                role="server",
+                name=self._name,
+                epoch=round_id.epoch.counter,
+                round=round_id.number,
+                seconds=seconds,
+                how=self._correction_kind,
             )
-            if self._how == "step":
+            self._outbox.report(event)
+            if self._correction_kind == "step":  # a jump says nothing about the drift
                 self._corrections.clear()
-        self._corrections.append((now, seconds))
+        self._corrections.append(Correction(now, seconds))
 
     def status(self, now: float) -> dict[str, Any]:
         """Return the state of this clock, for the reply to a `status` request."""
         data: dict[str, Any] = {"time": self._clock.read(now)}
         if self._corrections:
-            at, seconds = self._corrections[-1]
+            latest = self._corrections[-1]
             data |= {
-                "clock_offset": 0.0 - seconds,
-                "clock_drift": self._drift(),
+                "clock_offset": 0.0 - latest.seconds,  # a plain minus would turn 0.0 into -0.0
+                "clock_drift": self._drift_ppm(),
                 "clock_round_trip": self._round_trip,
                 "clock_error": self._error,
-                "clock_adjustment": seconds,
-                "clock_how": self._how or "",
-                "clock_age": now - at,
+                "clock_adjustment": latest.seconds,
+                "clock_how": self._correction_kind or "",
+                "clock_age": now - latest.applied_at,
             }
         return data
 
-    def _drift(self) -> float | None:
-        """Return our drift relative to the agreed time, in ppm, or None if it is too early to compute it."""
-        (first, _), (last, _) = self._corrections[0], self._corrections[-1]
-        if last - first < DRIFT_SECONDS_MIN:
+    def _drift_ppm(self) -> float | None:
+        """Return our drift relative to the agreed time, or None if it is too early to compute it."""
+        start = self._corrections[0].applied_at
+        duration = self._corrections[-1].applied_at - start
+        if duration < DRIFT_SECONDS_MIN:
             return None
-        gained = -sum(seconds for at, seconds in self._corrections if at > first)
-        return gained / (last - first) / PPM
+        seconds_gained = -sum(correction.seconds for correction in self._corrections if correction.applied_at > start)
+        return seconds_gained / duration / PPM

@@ -40,7 +40,7 @@ class Connection(msgspec.Struct):
 
     host: str
     topics: int = 0
-    sent_before: int = 0
+    bytes_at_suspicion: int = 0
     """Total bytes that the connection had sent when it last became a suspect."""
 
 
@@ -55,9 +55,9 @@ class ConnectionLimits:
     ) -> None:
         """`total`: maximum connections; `per_host`: maximum connections from one host; `unfinished`: maximum bytes of
         an unfinished message."""
-        self._total = total
-        self._per_host = per_host
-        self._unfinished = unfinished
+        self._total_max = total
+        self._per_host_max = per_host
+        self._unfinished_max = unfinished
         self.suspects: set[int] = set()
         """Connections that have sent many bytes without completing a message."""
         self.is_flooded = False
@@ -71,7 +71,7 @@ class ConnectionLimits:
     def add(self, descriptor: int, host: str) -> bool:
         """Add a connection; return whether it is within the limits."""
         self.remove(descriptor)  # an earlier connection with this file descriptor has closed
-        if len(self._connections) >= self._total or self._hosts[host] >= self._per_host:
+        if len(self._connections) >= self._total_max or self._hosts[host] >= self._per_host_max:
             return False
         self._connections[descriptor] = Connection(host)
         self._hosts[host] += 1
@@ -97,15 +97,15 @@ class ConnectionLimits:
         """
         unfinished = {}
         self.is_flooded = False
-        for descriptor, total in sent.items():
+        for descriptor, total_bytes in sent.items():
             connection = self._connections[descriptor]
-            since = total - connection.sent_before
+            new_bytes = total_bytes - connection.bytes_at_suspicion
             if descriptor in self.suspects:
-                unfinished[descriptor] = since
-            elif since > SUSPICIOUS_BYTES:
+                unfinished[descriptor] = new_bytes
+            elif new_bytes > SUSPICIOUS_BYTES:
                 self.suspects.add(descriptor)
-                connection.sent_before = total
-                self.is_flooded |= since > self._unfinished
+                connection.bytes_at_suspicion = total_bytes
+                self.is_flooded |= new_bytes > self._unfinished_max
         # Unless all messages have been read, one of them may be from a suspect.
         return self._too_large(unfinished) if all_read else []
 
@@ -113,13 +113,13 @@ class ConnectionLimits:
         """Return the connections to close so that the remaining connections are within the limits. Those with the
         largest unfinished messages are closed first."""
         total = sum(unfinished.values())
-        found = []
+        to_close = []
         for descriptor in sorted(unfinished, key=unfinished.__getitem__, reverse=True):
-            if unfinished[descriptor] <= self._unfinished and total <= UNFINISHED_MAX:
+            if unfinished[descriptor] <= self._unfinished_max and total <= UNFINISHED_MAX:
                 break
             total -= unfinished[descriptor]
-            found.append(descriptor)
-        return found
+            to_close.append(descriptor)
+        return to_close
 
     def get(self, descriptor: int) -> Connection | None:
         """Return the state of a connection, or None if it is unknown."""
@@ -130,12 +130,15 @@ class SubscriptionCounter:
     """The subscriptions of all connections to one port."""
 
     def __init__(
-        self, limits: ConnectionLimits, each: int = SUBSCRIPTIONS_PER_CONNECTION, total: int = SUBSCRIPTIONS_MAX
+        self,
+        limits: ConnectionLimits,
+        per_connection: int = SUBSCRIPTIONS_PER_CONNECTION,
+        total: int = SUBSCRIPTIONS_MAX,
     ) -> None:
-        """`each`: maximum subscriptions of one connection; `total`: maximum subscriptions at the port."""
+        """`per_connection`: maximum subscriptions of one connection; `total`: maximum subscriptions at the port."""
         self._limits = limits
-        self._each = each
-        self._total = total
+        self._per_connection_max = per_connection
+        self._total_max = total
         self._topics: Counter[bytes] = Counter()
         self._count = 0
 
@@ -152,7 +155,7 @@ class SubscriptionCounter:
         if connection is None:
             return True
         connection.topics += 1
-        return connection.topics <= self._each and self._count <= self._total
+        return connection.topics <= self._per_connection_max and self._count <= self._total_max
 
     def unsubscribe(self, descriptor: int | None, topic: bytes) -> None:
         """Remove a subscription. `descriptor` is None if the connection has closed."""

@@ -45,10 +45,11 @@ class View:
     """Translates publications for its subscribers. `zone`: the time zone for times in a plain-text dialect, or None for
     the local time zone."""
 
-    def __init__(self, words: Publications, zone: tzinfo | None = None) -> None:
-        self._words = words
+    def __init__(self, dialect: Publications, zone: tzinfo | None = None) -> None:
+        self._dialect = dialect
         self._zone = zone
-        self._seen: OrderedDict[tuple[str, int, int], float] = OrderedDict()
+        self._recent_times: OrderedDict[tuple[str, int, int], float] = OrderedDict()
+        """The time of each recent publication, by topic, seq and a hash of its content."""
         self._effects: list[Effect] = []
 
     def on_subscription(self, raw: bytes) -> None:
@@ -56,17 +57,22 @@ class View:
 
         In a plain-text dialect, the topic may be followed by more text.
         """
-        if raw[:1] in (b"\x00", b"\x01"):
-            self._effects.append(ForwardSubscription(raw.partition(b" ")[0] if self._words.format == "text" else raw))
+        if raw[:1] not in (b"\x00", b"\x01"):
+            return
+        if self._dialect.format == "text":
+            raw, _space, _text = raw.partition(b" ")
+        self._effects.append(ForwardSubscription(raw))
 
     def on_frames(self, frames: Sequence[bytes], time: float) -> None:
         """Handle a publication from the proxy; `time` (Unix seconds) replaces an unusable timestamp."""
-        announced = read_announcement(frames)
+        announcement = read_announcement(frames)
         topic, body = topic_and_body(frames)
-        if announced is not None:
-            name, rank, epoch = announced.coordinator, announced.rank, announced.epoch
-            self._effects.append(Report(Announced(role="view", name=name, rank=rank, epoch=epoch)))
-            self._effects.append(SendToSubscribers(write_announcement_in(self._words, announced)))
+        if announcement is not None:
+            event = Announced(
+                role="view", name=announcement.coordinator, rank=announcement.rank, epoch=announcement.epoch
+            )
+            self._effects.append(Report(event))
+            self._effects.append(SendToSubscribers(write_announcement_in(self._dialect, announcement)))
         elif body and len(topic) <= TOPIC_BYTES_MAX:
             self._on_publication(topic, body, time)
 
@@ -76,16 +82,16 @@ class View:
 
     def _on_publication(self, topic: bytes, raw: bytes, time: float) -> None:
         try:
-            item = read_publication(topic, raw)
+            publication = read_publication(topic, raw)
         except UndecodableError:
-            self._pass_text(topic, raw)
+            self._forward_plain_text(topic, raw)
             return
-        item = msgspec.structs.replace(item, time=as_seconds(item.time) or time)
-        if not self._is_repeated(item):
-            self._effects.append(SendToSubscribers(write_in(self._words, item, self._zone)))
+        publication = msgspec.structs.replace(publication, time=as_seconds(publication.time) or time)
+        if not self._is_repeated(publication):
+            self._effects.append(SendToSubscribers(write_in(self._dialect, publication, self._zone)))
 
-    def _pass_text(self, topic: bytes, raw: bytes) -> None:
-        if self._words.format != "text":
+    def _forward_plain_text(self, topic: bytes, raw: bytes) -> None:
+        if self._dialect.format != "text":
             return
         try:
             line = (topic + b" " + raw).decode()
@@ -94,12 +100,12 @@ class View:
         if "".join(line.split()).isprintable():  # else it is binary data
             self._effects.append(SendToSubscribers((one_line(line).encode(),)))
 
-    def _is_repeated(self, item: Publication) -> bool:
-        if item.seq == 0:
+    def _is_repeated(self, publication: Publication) -> bool:
+        if publication.seq == 0:
             return False
-        key = item.topic, item.seq, hash((item.user, item.message))
-        before = self._seen.pop(key, None)
-        self._seen[key] = item.time
-        if len(self._seen) > RECENT_PUBLICATIONS_MAX:
-            self._seen.popitem(last=False)
-        return before is not None and abs(before - item.time) <= DUPLICATE_TOLERANCE
+        key = publication.topic, publication.seq, hash((publication.user, publication.message))
+        previous_time = self._recent_times.pop(key, None)
+        self._recent_times[key] = publication.time
+        if len(self._recent_times) > RECENT_PUBLICATIONS_MAX:
+            self._recent_times.popitem(last=False)
+        return previous_time is not None and abs(previous_time - publication.time) <= DUPLICATE_TOLERANCE

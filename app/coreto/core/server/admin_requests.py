@@ -13,7 +13,8 @@ import msgspec
 from coreto.core.chat.chat import Chat
 from coreto.core.chat.moderation import current_decisions, silencing_rule
 from coreto.core.chat.replies import error_data, refusal_data
-from coreto.core.clocks.berkeley import HAND_SET_TOLERANCE, Berkeley
+from coreto.core.clocks.average import HAND_SET_TOLERANCE
+from coreto.core.clocks.berkeley import Berkeley
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.election import Election
 from coreto.core.consensus.membership import Membership
@@ -172,7 +173,7 @@ class AdminRequests:
     def _name_request_status(self, now: float, *, for_teacher: bool) -> dict[str, Any]:
         """Return the number of open requests for names, if there are any. The teacher also gets the requests."""
         requests = self._chat.owners.requests
-        listed = requests.listed(self._clock.read(now)) if requests.by_user else []
+        listed = requests.list_open(self._clock.read(now)) if requests.by_user else []
         if not listed:
             return {}
         if for_teacher:

@@ -1,0 +1,68 @@
+"""What the broker remembers about a request until it is answered.
+
+A client may make several *attempts* at one request. The broker may send the servers several *copies* of it.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from coreto.core.effects import Route
+from coreto.wire.services import Incoming
+
+
+class RequestCopy(msgspec.Struct):
+    """A copy of a request that was sent to a server."""
+
+    number: int
+    link: bytes
+    incarnation: int
+    """Of the server, when the copy was sent."""
+    is_lost: bool = False
+    """Whether the server is gone or answered `unknown`. The copy may still be in the log."""
+    is_refused: bool = False
+    """Whether the server refused this copy. It is not in the log."""
+
+    @property
+    def is_in_flight(self) -> bool:
+        """Whether a reply to this copy can still arrive."""
+        return not (self.is_lost or self.is_refused)
+
+
+class UnansweredRequest(msgspec.Struct):
+    """A client's request that the broker has not answered yet."""
+
+    number: int
+    """Names the request in messages to and from servers. A write has its `seq`, and a read a negative number."""
+    is_write: bool
+    routes: list[Route]
+    """The return routes to the client, one for each attempt."""
+    incoming: Incoming
+    deadline: float
+    copies: list[RequestCopy] = []
+    last_copy_number: int = 0
+    session_id: int = 0
+    """The session in which the first copy was sent. Every later copy must have the same key."""
+    refusal_code: str = ""
+    """The code of the latest definite refusal."""
+    refusal_body: bytes = b""
+    """The reply that came with that code."""
+
+    @property
+    def may_be_in_log(self) -> bool:
+        """Whether a copy was sent that no server has refused."""
+        return any(not copy.is_refused for copy in self.copies)
+
+    def find_copy_in_flight(self, copy_number: int, link: bytes) -> RequestCopy | None:
+        for copy in self.copies:
+            if copy.number == copy_number and copy.link == link and copy.is_in_flight:
+                return copy
+        return None
+
+    def is_repeated_by(self, incoming: Incoming) -> bool:
+        """Whether `incoming`, which has the same `id`, is another attempt at this request."""
+        return (
+            incoming.request == self.incoming.request
+            and incoming.shape == self.incoming.shape
+            and incoming.code_hash == self.incoming.code_hash
+        )

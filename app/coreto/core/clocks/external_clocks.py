@@ -1,0 +1,72 @@
+"""Reads and sets the clocks of external servers: those by other authors, which the reference lists.
+
+They understand the `clock` request of the course protocol, which returns the time or sets it. They do not count towards
+the average, because anybody can add a name to the reference's list. They are set only if the difference is larger than
+the error of the measurement.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container
+from typing import Any
+
+from coreto.core.clocks.clock_poll import ClockPoll
+from coreto.core.consensus.outbox import Outbox
+from coreto.wire.names import printable
+from coreto.wire.request_readers import read_address
+from coreto.wire.services import Clock
+
+EXTERNAL_CLOCKS_MAX = 16
+"""Maximum external servers that are synchronised."""
+
+
+class ExternalClocks:
+    """The addresses of external servers, and our unanswered requests to them."""
+
+    def __init__(self, outbox: Outbox) -> None:
+        self._outbox = outbox
+        self._addresses: dict[str, str] = {}
+        """By name."""
+        self._unanswered: dict[int, ClockPoll] = {}
+        """The clocks that we are reading in this round, by request number."""
+        self._last_request_number = 0
+
+    def update_addresses(self, rows: list[dict[str, Any]], member_names: Container[str]) -> None:
+        """Store the servers on the reference's list that are not members of our cluster."""
+        addresses: dict[str, str] = {}
+        for row in rows:
+            if not isinstance(row, dict):
+                continue
+            name = row.get("name")
+            address = read_address(row)
+            if isinstance(name, str) and address.startswith("tcp://") and name not in member_names:
+                addresses[printable(name)] = address
+        self._addresses = dict(list(addresses.items())[:EXTERNAL_CLOCKS_MAX])
+
+    def begin_round(self, member_names: Container[str]) -> list[ClockPoll]:
+        """Return the clocks to read in a new round. Replies to earlier rounds are ignored from now on."""
+        self._unanswered = {}
+        return [
+            ClockPoll(name, address, is_external=True)
+            for name, address in self._addresses.items()
+            if name not in member_names
+        ]
+
+    def request_time(self, poll: ClockPoll) -> None:
+        self._last_request_number += 1
+        self._unanswered[self._last_request_number] = poll
+        self._outbox.ask_server(poll.destination, self._last_request_number, Clock())
+
+    def pop_poll(self, request_number: int) -> ClockPoll | None:
+        """Return the clock that a reply belongs to, or None if no such reply is expected."""
+        return self._unanswered.pop(request_number, None)
+
+    def set_time(self, poll: ClockPoll, adjustment: float, agreed_time: float) -> bool:
+        """Set a clock that is off by `adjustment` seconds, unless that may be an error of measurement. Return whether
+        it was set."""
+        if abs(adjustment) <= poll.error:
+            return False
+        self._last_request_number += 1
+        time_at_arrival = agreed_time + poll.round_trip / 2
+        self._outbox.ask_server(poll.destination, self._last_request_number, Clock(time=time_at_arrival))
+        return True

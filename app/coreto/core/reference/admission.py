@@ -1,0 +1,53 @@
+"""Decides which servers the reference turns away.
+
+Other clusters. The reference serves only one cluster, and tells the servers of others to stop (see
+`broker.served_cluster`). They get no rank, and are not on the list.
+
+External servers. Anybody can start one, so their requests are limited like those of clients. An external server cannot
+get on the list while the class is closed, or from a muted computer: the coordinator's heartbeats say which these are.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from coreto.core.broker.rate_limit import RateLimit
+from coreto.core.broker.served_cluster import ServedCluster
+from coreto.core.effects import Effect, Report, Route
+from coreto.core.settings import Settings
+from coreto.journal.events import ClusterRefused
+from coreto.wire.refusal import RefusalError
+from coreto.wire.services import EVERY_MACHINE, Heartbeat, Incoming, RankRequest
+
+
+class Admission:
+    """The cluster that is served, the computers that are silenced, and the rate limit for external servers."""
+
+    def __init__(self, settings: Settings, cluster: str, emit: Callable[[Effect], None]) -> None:
+        """`cluster`: as for `ServedCluster`. `emit` queues an effect."""
+        self.served = ServedCluster(2 * settings.reference_heartbeat, cluster)
+        self.rate_limit: RateLimit[tuple[Route, Incoming]] = RateLimit(settings.client_rate)
+        self.silenced_machines: tuple[str, ...] = ()
+        """From the latest heartbeat of the coordinator."""
+        self._emit = emit
+
+    def silencing_rule(self, machine: str) -> str:
+        """Return the rule that keeps a new external server at this address off the list, or an empty string."""
+        if machine in ("", "127.0.0.1"):
+            return ""
+        if EVERY_MACHINE in self.silenced_machines:
+            return "class_closed"
+        if machine in self.silenced_machines:
+            return "muted"
+        return ""
+
+    def check_cluster(self, request: RankRequest | Heartbeat, cluster: str, now: float) -> None:
+        """Raise `RefusalError` if the sender's `cluster` is not served."""
+        was_served = isinstance(request, Heartbeat)  # a server sends heartbeats only after it got a rank
+        if self.served.admits(cluster, now, was_served=was_served):
+            return
+        if not self.served.must_stop(cluster):
+            raise RefusalError("no_coordinator")  # the server will ask again
+        if self.served.record_refusal(request.replica):  # the server may stop before the broker has heard of it
+            self._emit(Report(ClusterRefused(role="reference", name="reference", sender=request.user, other=cluster)))
+        raise RefusalError("other_cluster", name=request.user)

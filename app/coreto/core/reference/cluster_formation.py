@@ -1,0 +1,68 @@
+"""Chooses the initial voters of a new cluster whose N servers start on separate computers (replication.md M0).
+
+Each server sends the reference its replica id. The first N names become the initial voters. This set is stored on disk
+before it is sent. There is no other set as long as this cluster lives.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from coreto.core.broker.served_cluster import ServedCluster
+from coreto.core.consensus.bootstrap import cluster_id_of
+from coreto.core.effects import TableWrite
+from coreto.wire.services import RankRequest
+
+VOTERS_MAX = 9
+"""Maximum initial voters of a new cluster."""
+_UNFORMED_CLUSTER = "unborn"
+"""Stands for the id of the cluster that the waiting servers will form."""
+
+
+class ClusterFormation:
+    """The servers that wait for a new cluster, and the initial voters of the latest one."""
+
+    def __init__(
+        self, initial_voters: dict[str, str], served: ServedCluster, store: Callable[[TableWrite], None]
+    ) -> None:
+        """`store` queues a row for the disk."""
+        self._initial_voters = initial_voters
+        """Their names by replica id. Empty until there are enough servers."""
+        self._waiting: dict[str, str] = {}
+        """Replica ids of the servers that wait for a new cluster, by name."""
+        self._served = served
+        self._store = store
+
+    def cluster_of(self, replica: str) -> str:
+        """Return the id of the cluster that was formed with this replica, or an empty string."""
+        return cluster_id_of(self._initial_voters) if replica in self._initial_voters else ""
+
+    def reply_if_occupied(self, replica: str, now: float) -> dict[str, Any] | None:
+        """Return the reply for a server that cannot form a cluster because another one is served, or else None."""
+        if replica in self._initial_voters:
+            return None
+        if self._served.is_free_for(_UNFORMED_CLUSTER, now, was_served=not self._initial_voters):
+            return None
+        if self._served.must_stop(_UNFORMED_CLUSTER):
+            return {"status": "OK", "genesis": []}  # the server is not among the voters
+        return {"status": "OK", "waiting": 1}
+
+    def add_server(self, request: RankRequest, now: float) -> dict[str, Any]:
+        """Count a server in. Return the fields for its reply: the initial voters, or how many servers wait so far."""
+        if request.replica not in self._initial_voters:
+            self._waiting[request.user] = request.replica
+            if len(self._waiting) < min(request.genesis, VOTERS_MAX):
+                return {"waiting": len(self._waiting)}
+            self._form_cluster(now)
+        return {"genesis": [[replica, name] for replica, name in sorted(self._initial_voters.items())]}
+
+    def _form_cluster(self, now: float) -> None:
+        """Make the waiting servers the initial voters of a new cluster."""
+        for replica in self._initial_voters:
+            self._store(TableWrite("genesis", (replica,), None))
+        self._initial_voters = {replica: name for name, replica in self._waiting.items()}
+        self._waiting = {}
+        for replica, name in self._initial_voters.items():
+            self._store(TableWrite("genesis", (replica,), (name,)))
+        self._served.serve(cluster_id_of(self._initial_voters), now)
