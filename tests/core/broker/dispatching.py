@@ -24,7 +24,7 @@ from coreto.wire.log import Epoch
 from coreto.wire.services import Shape
 from tests.support.machines import BROKER, replica, request
 
-START = 2
+SESSION_ID = 2
 WRITE = request("login", user="ana")
 READ = request("users")
 
@@ -43,7 +43,7 @@ class Broker:
         self.machine = Dispatch(BROKER, ApplicationClock(0.0), settings, Catalogue("en"))
         self.work: dict[str, list[WorkItem]] = {}
         self.replies: list[tuple[str, dict[str, Any]]] = []
-        self.opens: list[tuple[str, str]] = []
+        self.registrations: list[tuple[str, str]] = []
         self.probes: list[str] = []
         self.stopped: list[str] = []
         """The servers that were told to stop, because they belong to another cluster."""
@@ -66,10 +66,12 @@ class Broker:
         self.machine.on_ready((link or name).encode(), message, self.now)
         self.flush()
 
-    def opened(self, start: int = START) -> None:
-        """Give the broker its start, as the coordinator does after logging the first command."""
-        link, nonce = self.opens[-1]
-        self.machine.on_session_registered(link.encode(), SessionRegistered(nonce=nonce, session_id=start), self.now)
+    def register_session(self, session_id: int = SESSION_ID) -> None:
+        """Give the broker its session, as the coordinator does after logging the first command."""
+        link, nonce = self.registrations[-1]
+        self.machine.on_session_registered(
+            link.encode(), SessionRegistered(nonce=nonce, session_id=session_id), self.now
+        )
         self.flush()
 
     def request(self, raw: bytes, name: str = "x") -> None:
@@ -115,7 +117,7 @@ class Broker:
                 self.work.setdefault(link.decode(), []).extend(message.items)
                 self.newest.update({(link.decode(), item.number): item.copy for item in message.items})
             case SendServer(link, RegisterSession(nonce=nonce)):
-                self.opens.append((link.decode(), nonce))
+                self.registrations.append((link.decode(), nonce))
             case SendServer(link, OtherCluster()):
                 self.stopped.append(link.decode())
             case ReplyTo(route, body):
@@ -141,9 +143,9 @@ class Broker:
 
 
 def opened_broker(*names: str, settings: Settings = DEFAULTS) -> Broker:
-    """A broker with its start and these servers; the first one coordinates."""
+    """A broker with a session and these servers; the first one coordinates."""
     broker = Broker(settings)
     for place, name in enumerate(names):
         broker.ready(name, leads=place == 0)
-    broker.opened()
+    broker.register_session()
     return broker

@@ -11,7 +11,7 @@ from coreto.wire.broker_messages import AnswerItem, Answers, SessionRegistered
 from coreto.wire.envelope import read, write
 from coreto.wire.log import RequestKey
 from coreto.wire.services import Shape
-from tests.core.broker.dispatching import READ, START, WRITE, Broker, client, opened_broker
+from tests.core.broker.dispatching import READ, SESSION_ID, WRITE, Broker, client, opened_broker
 from tests.support.machines import request
 
 
@@ -94,9 +94,9 @@ def test_no_write_is_sent_before_the_broker_is_registered():
     broker.ready("a", leads=True)
     broker.request(WRITE)
     assert broker.copies() == []
-    broker.opened()
+    broker.register_session()
     assert broker.copies() == [("a", 1)]
-    assert [report.event for report in broker.reports] == [BrokerOpened(role="broker", start=START)]
+    assert [report.event for report in broker.reports] == [BrokerOpened(role="broker", start=SESSION_ID)]
 
 
 def test_no_session_read_is_sent_before_the_broker_is_registered():
@@ -105,7 +105,7 @@ def test_no_session_read_is_sent_before_the_broker_is_registered():
     broker.ready("a", leads=True)
     broker.request(READ)
     assert broker.copies() == []
-    broker.opened()
+    broker.register_session()
     assert broker.copies() == [("a", -1)]
 
 
@@ -136,8 +136,8 @@ def test_only_writes_and_session_reads_wait_until_the_broker_is_registered(raw):
 def test_broker_repeats_its_registration_until_a_server_answers():
     broker = Broker()
     broker.wait(REGISTER_INTERVAL * 3, "a")
-    assert len(broker.opens) >= 3
-    assert len({nonce for _, nonce in broker.opens}) == 1, "a slow answer to the first question counts"
+    assert len(broker.registrations) >= 3
+    assert len({nonce for _, nonce in broker.registrations}) == 1, "a slow answer to the first question counts"
 
 
 def test_answer_to_the_registration_of_another_broker_is_ignored():
@@ -154,22 +154,22 @@ def test_registration_answer_from_the_former_cluster_is_ignored():
     broker.ready("a", leads=True)
     broker.now += REPLACE_AFTER
     broker.ready("d", leads=True, counter=9, cluster="c2")
-    late = SessionRegistered(nonce=broker.opens[0][1], session_id=1_000_000)
+    late = SessionRegistered(nonce=broker.registrations[0][1], session_id=1_000_000)
     broker.machine.on_session_registered(b"a", late, broker.now)
     broker.request(WRITE)
     broker.request(READ)
     assert broker.copies() == []
-    broker.opened()
+    broker.register_session()
     assert [(item.key, item.min_index) for item in broker.work["d"]] == [
-        (RequestKey(START, 1, 1), START),
-        (None, START),
+        (RequestKey(SESSION_ID, 1, 1), SESSION_ID),
+        (None, SESSION_ID),
     ]
 
 
 def test_second_answer_to_the_registration_of_the_broker_is_ignored(broker):
-    broker.opened(99)
+    broker.register_session(99)
     broker.request(WRITE)
-    assert broker.work["a"][0].key == RequestKey(START, 1, 1)
+    assert broker.work["a"][0].key == RequestKey(SESSION_ID, 1, 1)
 
 
 def test_broker_registers_again_in_a_different_cluster(broker):
@@ -177,7 +177,7 @@ def test_broker_registers_again_in_a_different_cluster(broker):
     broker.ready("d", leads=True, counter=9, cluster="c2")
     broker.request(WRITE)
     assert broker.copies() == []
-    broker.opened(77)
+    broker.register_session(77)
     assert broker.work["d"][0].key == RequestKey(77, 1, 1)
 
 
@@ -200,7 +200,7 @@ def test_restarted_broker_gives_no_requests_to_a_cluster_that_started_meanwhile(
     broker.ready("d", leads=True, counter=9, cluster="c2", was_served=False)
     broker.request(WRITE)
     broker.ready("a", leads=True)
-    broker.opened()
+    broker.register_session()
     assert broker.copies() == [("a", 1)]
 
 
@@ -215,7 +215,7 @@ def test_writes_are_numbered_and_carry_the_number_of_the_oldest_unanswered_write
     broker.answer("a", 1, "ok", 9)
     broker.request(WRITE)
     keys = [item.key for item in broker.work["a"]]
-    assert keys == [RequestKey(START, n, floor) for n, floor in ((1, 1), (2, 1), (3, 1), (4, 1), (5, 3))]
+    assert keys == [RequestKey(SESSION_ID, n, floor) for n, floor in ((1, 1), (2, 1), (3, 1), (4, 1), (5, 3))]
 
 
 def test_write_with_an_unknown_outcome_is_not_counted_as_waiting(broker):
@@ -223,7 +223,7 @@ def test_write_with_an_unknown_outcome_is_not_counted_as_waiting(broker):
     broker.wait(4.6, "a", "b", "c")
     broker.copies()
     broker.request(WRITE)
-    assert broker.work["a"][0].key == RequestKey(START, 2, 2)
+    assert broker.work["a"][0].key == RequestKey(SESSION_ID, 2, 2)
 
 
 def test_every_copy_of_a_write_has_the_same_number(broker):

@@ -175,7 +175,7 @@ def test_unsent_write_is_refused_if_no_server_is_alive():
     broker.wait(4.6)
     assert broker.told() == [("x", "no_coordinator")]
     broker.ready("a", leads=True)
-    broker.opened()
+    broker.register_session()
     assert broker.copies() == [], "never logged afterwards"
 
 

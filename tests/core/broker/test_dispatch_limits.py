@@ -15,7 +15,7 @@ from coreto.core.settings import Settings
 from coreto.wire.broker_messages import write_backend
 from coreto.wire.envelope import read
 from coreto.wire.limits import FRAME_BYTES_PEER, NAME_CHARACTERS, TEXT_BYTES
-from tests.core.broker.dispatching import READ, START, WRITE, Broker, client, opened_broker
+from tests.core.broker.dispatching import READ, SESSION_ID, WRITE, Broker, client, opened_broker
 from tests.support.machines import request
 
 LONGEST = "🙂" * NAME_CHARACTERS
@@ -78,11 +78,11 @@ def test_number_of_open_reads_is_limited(broker):
 
 
 def test_write_too_far_ahead_of_the_oldest_unanswered_write_is_refused(broker, monkeypatch):
-    """n - floor < SPREAD_MAX: the servers keep the outcomes of all these writes."""
-    spread_max = 2 * PENDING_WRITES_MAX
-    monkeypatch.setattr("coreto.core.broker.dispatch.SEQ_WINDOW", spread_max)
+    """seq - first_unanswered < SEQ_WINDOW: the servers keep the outcomes of all these writes."""
+    seq_window = 2 * PENDING_WRITES_MAX
+    monkeypatch.setattr("coreto.core.broker.dispatch.SEQ_WINDOW", seq_window)
     broker.request(WRITE, "slow")
-    for n in range(2, spread_max + 1):
+    for n in range(2, seq_window + 1):
         broker.request(WRITE)
         broker.answer("a", n, "ok", 9)
     assert "overloaded" not in {code for _, code in broker.told()}
@@ -135,7 +135,7 @@ def test_minimum_index_of_reads_never_decreases(broker):
 def test_read_through_a_new_broker_reflects_every_entry_committed_before_the_broker_registered(broker):
     """The earlier broker may have shown this entry to the client."""
     broker.request(READ)
-    assert min_indexes(broker) == [START]
+    assert min_indexes(broker) == [SESSION_ID]
 
 
 def test_server_that_lags_for_a_heartbeat_gets_no_reads_while_others_keep_up(broker):
@@ -170,7 +170,7 @@ def test_local_read_does_not_lower_the_minimum_index_of_later_reads():
     broker.ready("a", leads=True)
     broker.request(request("users", level="local"))
     broker.answer("a", -1, "ok", 5)
-    broker.opened(1001)
+    broker.register_session(1001)
     min_indexes(broker)
     broker.request(READ)
     assert min_indexes(broker) == [1001]
@@ -182,7 +182,7 @@ def test_reads_continue_while_the_broker_registers_again(broker):
     broker.answer("a", 1, LOST_SESSION)
     min_indexes(broker)
     broker.request(READ)
-    assert min_indexes(broker) == [START]
+    assert min_indexes(broker) == [SESSION_ID]
 
 
 def test_minimum_index_of_reads_is_reset_in_a_different_cluster(broker):
@@ -191,9 +191,9 @@ def test_minimum_index_of_reads_is_reset_in_a_different_cluster(broker):
     min_indexes(broker)
     broker.now += REPLACE_AFTER
     broker.ready("d", leads=True, counter=9, cluster="c2")
-    broker.opened(START + 1)
+    broker.register_session(SESSION_ID + 1)
     broker.request(READ)
-    assert min_indexes(broker) == [START + 1]
+    assert min_indexes(broker) == [SESSION_ID + 1]
 
 
 # Answers of the broker itself.
@@ -211,7 +211,7 @@ def test_status_contains_the_number_of_open_requests(broker):
     broker.request(WRITE)
     broker.request(READ)
     status = broker.machine.status(broker.now)
-    assert (status["open_writes"], status["open_reads"], status["start"]) == (1, 1, START)
+    assert (status["open_writes"], status["open_reads"], status["start"]) == (1, 1, SESSION_ID)
     assert status["servers"] == ["a", "b", "c"]
 
 

@@ -23,7 +23,7 @@ class Applied(NamedTuple):
 
 
 class Log:
-    """Applies commands; `start` is the index of the first one, an `open`."""
+    """Applies commands; `session_id` is the index of the first one, an `open`."""
 
     def __init__(
         self, *, rows: Mapping[str, Mapping[Any, Any]] | None = None, at: int = 0, command: type[Command] = Command
@@ -37,22 +37,22 @@ class Log:
         self.tables = Tables(self.disk, at, 0)
         self.chat = Chat(self.tables)
         self.n = 0
-        self.start = self.open()
+        self.session_id = self.open()
 
     def apply(self, body: Command | Noop | Config) -> Applied:
         found = self.chat.apply(self.chat.applied + 1, entry(body, time=1.5))
         return Applied(found, found is not None and found.position == self.chat.applied)
 
     def open(self) -> int:
-        """Apply an `open`; return its index, which is a start."""
+        """Apply an `open`; return its index, which is the id of a session."""
         self.apply(self.command("open", RequestKey(0, 0, 0), text="b.1"))
         return self.chat.applied
 
-    def key(self, n: int = 0, floor: int = 0, start: int = 0) -> RequestKey:
-        """The next key of the broker, or this one; its floor moves with n unless told."""
-        self.n = max(self.n, n) if n else self.n + 1
-        n = n or self.n
-        return RequestKey(start or self.start, n, floor or n)
+    def key(self, seq: int = 0, first_unanswered: int = 0, session_id: int = 0) -> RequestKey:
+        """The next key of the broker, or this one; `first_unanswered` is `seq` unless it is given."""
+        self.n = max(self.n, seq) if seq else self.n + 1
+        seq = seq or self.n
+        return RequestKey(session_id or self.session_id, seq, first_unanswered or seq)
 
     def login(self, user: str = "ana", request_id: str = "", key: RequestKey | None = None) -> Applied:
         return self.apply(self.command("login", key or self.key(), request_id, user=user))

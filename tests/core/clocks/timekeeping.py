@@ -62,7 +62,7 @@ class Timekeeper(Server):
         """Return the ignored clocks of the last round, with the reasons."""
         return {name: row.left_out for name, row in self.report().items() if row.left_out}
 
-    def foreign_asked(self) -> list[AskServer]:
+    def external_requests(self) -> list[AskServer]:
         """Return the requests to external servers."""
         found = [effect for effect in self.others if isinstance(effect, AskServer)]
         self.others = [effect for effect in self.others if not isinstance(effect, AskServer)]

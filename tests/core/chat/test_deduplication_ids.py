@@ -76,9 +76,9 @@ def test_refused_request_may_succeed_when_it_is_repeated(log):
 def test_late_copy_of_a_refused_command_has_no_effect(log):
     """Its sender has already received the answer that nothing was stored."""
     floor = log.n + 1
-    early, late = RequestKey(log.start, floor, floor), RequestKey(log.start, floor + 1, floor)
+    early, late = RequestKey(log.session_id, floor, floor), RequestKey(log.session_id, floor + 1, floor)
     assert told(log.apply(Command("publish", late, "1", "ana", "redes", "oi")))[0] == "refused"
-    log.apply(Command("channel", RequestKey(log.start, floor + 2, floor), target="redes"))
+    log.apply(Command("channel", RequestKey(log.session_id, floor + 2, floor), target="redes"))
     assert told(log.apply(Command("publish", early, "1", "ana", "redes", "oi")))[0] == "refused"
     assert not any(topic == "redes" for topic, _ in log.rows("messages"))
 

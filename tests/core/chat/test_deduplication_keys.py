@@ -1,4 +1,4 @@
-"""At most once by the broker key (start, n, floor): replication.md §7, "At apply, in this order"."""
+"""At most once by the request key (session_id, seq, first_unanswered): replication.md §7."""
 
 import pytest
 
@@ -15,13 +15,13 @@ IGNORED = Applied(None, is_new=False)
 @pytest.fixture
 def log():
     made = Log()
-    made.login("ana", key=RequestKey(made.start, 1, 1))
-    made.channel("geral", key=RequestKey(made.start, 2, 1))
+    made.login("ana", key=RequestKey(made.session_id, 1, 1))
+    made.channel("geral", key=RequestKey(made.session_id, 2, 1))
     return made
 
 
-def key(log, n, floor=1):
-    return RequestKey(log.start, n, floor)
+def key(log, seq, first_unanswered=1):
+    return RequestKey(log.session_id, seq, first_unanswered)
 
 
 def test_second_copy_of_a_command_gets_the_outcome_of_the_first_and_has_no_effect(log):
@@ -55,58 +55,58 @@ def test_state_hash_does_not_depend_on_the_order_in_which_outcomes_are_removed(l
 
 def test_late_copy_of_an_already_answered_command_changes_nothing(log):
     """Rule (1), and scenario S30: a copy that arrives a million commands late."""
-    log.publish("newer", key=key(log, 9, floor=8))
+    log.publish("newer", key=key(log, 9, first_unanswered=8))
     tables = {name: log.rows(name) for name in ("starts", "outcomes", "messages", "ids", "sessions")}
-    assert log.publish("late", "some id", key=key(log, 7, floor=1)) == IGNORED
+    assert log.publish("late", "some id", key=key(log, 7, first_unanswered=1)) == IGNORED
     assert {name: log.rows(name) for name in tables} == tables
 
 
 def test_retry_of_a_dropped_command_is_executed_once(log):
     """A dropped entry changes nothing, so a retry (new n, same id) is executed exactly once."""
-    log.publish("newer", key=key(log, 9, floor=8))
+    log.publish("newer", key=key(log, 9, first_unanswered=8))
     log.publish("late", "some id", key=key(log, 7))
-    assert told(log.publish("late", "some id", key=key(log, 10, floor=8))) == ("ok", "", True)
-    assert told(log.publish("late", "some id", key=key(log, 11, floor=8))) == ("ok", "", False)
+    assert told(log.publish("late", "some id", key=key(log, 10, first_unanswered=8))) == ("ok", "", True)
+    assert told(log.publish("late", "some id", key=key(log, 11, first_unanswered=8))) == ("ok", "", False)
 
 
 def test_oldest_unanswered_command_is_still_executed(log):
-    log.publish("newer", key=key(log, 9, floor=8))
+    log.publish("newer", key=key(log, 9, first_unanswered=8))
     assert told(log.publish("late", key=key(log, 8))) == ("ok", "", True)
 
 
 def test_late_copy_does_not_lower_the_number_of_the_oldest_unanswered_command(log):
-    log.publish("newer", key=key(log, 9, floor=8))
-    log.publish("at the floor", key=key(log, 8, floor=1))
-    assert log.publish("late", key=key(log, 5, floor=1)) == IGNORED
+    log.publish("newer", key=key(log, 9, first_unanswered=8))
+    log.publish("at the floor", key=key(log, 8, first_unanswered=1))
+    assert log.publish("late", key=key(log, 5, first_unanswered=1)) == IGNORED
 
 
 def test_outcomes_of_commands_before_the_oldest_unanswered_one_are_removed(log):
-    log.publish("newer", key=key(log, 9, floor=2))
-    assert list(log.rows("outcomes")) == [(log.start, 2), (log.start, 9)]
+    log.publish("newer", key=key(log, 9, first_unanswered=2))
+    assert list(log.rows("outcomes")) == [(log.session_id, 2), (log.session_id, 9)]
 
 
-def test_command_from_an_unknown_run_of_a_broker_has_no_effect(log):
+def test_command_from_an_unknown_session_has_no_effect(log):
     assert log.publish("oi", key=RequestKey(99, 1, 1)) == IGNORED
     assert log.rows("messages") == {}
 
 
-def test_same_command_number_from_another_run_of_the_broker_is_a_separate_command(log):
+def test_same_command_number_from_another_session_is_a_separate_command(log):
     log.publish("oi", key=key(log, 3))
     other = log.open()
     assert told(log.publish("oi", key=RequestKey(other, 3, 1))) == ("ok", "", True)
 
 
-def test_broker_key_is_checked_before_the_client_key(log):
+def test_request_key_is_checked_before_the_client_key(log):
     """Rule (2) before rule (3): the same n is the same request, whatever its id says."""
     first = log.publish("oi", "one", key=key(log, 3))
     assert log.publish("other", "two", key=key(log, 3)) == Applied(first.outcome, is_new=False)
 
 
-def test_outcome_of_a_repeated_command_is_also_stored_under_the_new_broker_key(log):
+def test_outcome_of_a_repeated_command_is_also_stored_under_the_new_request_key(log):
     """Outcomes of 3 and 4 are stored under both keys."""
     first = outcome(log.publish("oi", "one", key=key(log, 3)))
     log.publish("oi", "one", key=key(log, 4))
-    assert log.rows("outcomes")[(log.start, 4)] == first
+    assert log.rows("outcomes")[(log.session_id, 4)] == first
 
 
 def test_repeated_command_that_was_refused_gets_the_same_refusal(log):
@@ -115,17 +115,17 @@ def test_repeated_command_that_was_refused_gets_the_same_refusal(log):
     assert log.channel("geral", key=key(log, 3)) == Applied(first.outcome, is_new=False)
 
 
-def test_least_recently_active_run_of_a_broker_is_removed_with_its_outcomes():
+def test_least_recently_active_session_is_removed_with_its_outcomes():
     log = Log()
-    log.login(key=RequestKey(log.start, 1, 1))
+    log.login(key=RequestKey(log.session_id, 1, 1))
     second = log.open()
     log.login(key=RequestKey(second, 1, 1))
-    log.login(key=RequestKey(log.start, 2, 1))
+    log.login(key=RequestKey(log.session_id, 2, 1))
     for _ in range(SESSIONS_MAX - 1):
         log.open()
     starts = log.rows("starts")
     assert len(starts) == SESSIONS_MAX
-    assert (log.start,) in starts
+    assert (log.session_id,) in starts
     assert (second,) not in starts
     assert all(start != second for start, _ in log.rows("outcomes"))
     assert log.login(key=RequestKey(second, 2, 1)) == IGNORED

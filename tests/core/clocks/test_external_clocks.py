@@ -39,7 +39,7 @@ def keeper():
 @pytest.fixture
 def question(keeper):
     """Return the requests to external servers."""
-    (found,) = keeper.foreign_asked()
+    (found,) = keeper.external_requests()
     return found
 
 
@@ -53,14 +53,14 @@ def test_clock_of_an_external_server_is_read_through_the_course_protocol(keeper,
 
 @pytest.mark.parametrize("place", [{"address": "127.0.0.1:5999"}, {"address": "", "addr": PLACE}])
 def test_address_of_an_external_server_is_read_from_the_field_address_or_addr(place):
-    (question,) = keeper_with({"name": "node", "rank": 9, **place}).foreign_asked()
+    (question,) = keeper_with({"name": "node", "rank": 9, **place}).external_requests()
     assert question.address == PLACE
 
 
 def test_time_sent_to_a_wrong_external_clock_includes_the_expected_delay(keeper, question):
     keeper.time.now += 0.016
     answer(keeper, question, time=now_of(keeper) - 0.008 + 90.0, clock=4)
-    (told,) = keeper.foreign_asked()
+    (told,) = keeper.external_requests()
     assert told.request.time == pytest.approx(now_of(keeper) + 0.008, rel=0, abs=1e-5)
     row = keeper.report()["node"]
     assert row.offset == pytest.approx(90.0)
@@ -71,7 +71,7 @@ def test_time_sent_to_a_wrong_external_clock_includes_the_expected_delay(keeper,
 def test_external_clock_that_is_right_within_the_measurement_error_is_not_set(keeper, question):
     keeper.time.now += 0.016
     answer(keeper, question, time=now_of(keeper) - 0.008 + 0.005)
-    assert keeper.foreign_asked() == []
+    assert keeper.external_requests() == []
     assert keeper.report()["node"].adjustment is None
 
 
@@ -84,7 +84,7 @@ def test_time_in_milliseconds_is_accepted(keeper, question):
 def test_external_server_that_does_not_send_its_time_is_ignored(keeper, question, time):
     answer(keeper, question, time=time, clock="x")
     assert keeper.left_out() == {"node": "no_time"}
-    assert keeper.foreign_asked() == []
+    assert keeper.external_requests() == []
 
 
 def test_unresponsive_external_server_delays_clock_synchronization_only_briefly(keeper, question):
@@ -98,7 +98,7 @@ def test_clock_of_an_external_server_does_not_count_towards_the_average():
     """Anybody can register on the list: three external servers an hour ahead do not change our clocks."""
     rows = [{**STRANGER, "name": f"x{n}", "address": f"tcp://127.0.0.1:{n}"} for n in (1, 2, 3)]
     keeper = keeper_with(*rows)
-    for question in keeper.foreign_asked():
+    for question in keeper.external_requests():
         answer(keeper, question, time=now_of(keeper) + HOUR)
     assert keeper.adjusted()["b"] == 0.0
     assert keeper.offset() == 0.0
@@ -109,11 +109,11 @@ def test_external_clocks_are_not_set_while_our_own_clocks_disagree():
     keeper.node.on_list([STRANGER], keeper.time.now)
     keeper.tell(("b", 0.0))
     keeper.next_round()
-    (question,) = keeper.foreign_asked()
+    (question,) = keeper.external_requests()
     keeper.tell(("b", HOUR))
     answer(keeper, question, time=now_of(keeper) + 90.0)
     assert keeper.told(ClockRound)[-1].agreed is False
-    assert keeper.foreign_asked() == []
+    assert keeper.external_requests() == []
 
 
 @pytest.mark.parametrize(
@@ -131,31 +131,31 @@ def test_external_clocks_are_not_set_while_our_own_clocks_disagree():
 )
 def test_members_and_unusable_addresses_are_not_treated_as_external_servers(row):
     keeper = keeper_with(row)
-    assert keeper.foreign_asked() == []
+    assert keeper.external_requests() == []
 
 
 def test_external_server_that_joins_is_treated_as_a_member():
     keeper = keeper_with(STRANGER)
-    keeper.foreign_asked()
+    keeper.external_requests()
     keeper.turn(keeper.settings.sync_deadline)
     keeper.hear(from_peer("node", Join(name="node", address=PLACE)))
     keeper.next_round()
-    assert keeper.foreign_asked() == []
+    assert keeper.external_requests() == []
     assert {to for to, _question in keeper.asked} == {"b", "node"}
 
 
 def test_coordinator_reads_only_a_limited_number_of_external_clocks():
     rows = [{**STRANGER, "name": f"x{n}", "address": f"tcp://127.0.0.1:{n}"} for n in range(1, 1000)]
-    assert len(keeper_with(*rows).foreign_asked()) == EXTERNAL_CLOCKS_MAX
+    assert len(keeper_with(*rows).external_requests()) == EXTERNAL_CLOCKS_MAX
 
 
 def test_external_server_that_is_no_longer_listed_gets_no_clock_requests():
     keeper = keeper_with(STRANGER)
-    keeper.foreign_asked()
+    keeper.external_requests()
     keeper.turn(keeper.settings.sync_deadline)
     keeper.node.on_list([], keeper.time.now)
     keeper.next_round()
-    assert keeper.foreign_asked() == []
+    assert keeper.external_requests() == []
 
 
 def test_server_list_does_not_change_the_addresses_of_configured_peers():
