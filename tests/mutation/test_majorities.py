@@ -4,7 +4,7 @@ from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, Noop
 from coreto.wire.peer import Append, AppendRejected, Fetch
-from tests.core.consensus.replicating import ack, batch_of, holding, write
+from tests.core.consensus.log_builders import ack, batch_of, server_with_log, write
 from tests.support.machines import (
     Server,
     config_of,
@@ -58,16 +58,16 @@ def test_only_voter_is_its_own_quorum():
 
 
 def test_only_new_entries_on_a_voter_are_progress_for_a_noop():
-    b = holding([batch_of(1, 1, [Noop(), Noop()])])
+    b = server_with_log([batch_of(1, 1, [Noop(), Noop()])])
     made = stand(b, "a", "c")
     b.hear(promise(b, "a"))
     coordinator_state, began = b.node.replica.coordinator_state, b.time.now
     coordinator_state.learners = (replica("x"),)
     coordinator_state.flush(began)
-    coordinator_state.on_append_accepted(ack("a", 1, made=made), began + TIMEOUT / 2)
+    coordinator_state.on_append_accepted(ack("a", 1, in_epoch=made), began + TIMEOUT / 2)
     assert not coordinator_state.is_stalled(began + TIMEOUT)
-    coordinator_state.on_append_accepted(ack("a", 1, made=made), began + TIMEOUT)
-    coordinator_state.on_append_accepted(ack("x", 2, made=made), began + TIMEOUT)
+    coordinator_state.on_append_accepted(ack("a", 1, in_epoch=made), began + TIMEOUT)
+    coordinator_state.on_append_accepted(ack("x", 2, in_epoch=made), began + TIMEOUT)
     assert coordinator_state.is_stalled(began + 1.6 * TIMEOUT)
 
 

@@ -10,8 +10,8 @@ from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import Batch, Config, Epoch, Noop, Position
 from coreto.wire.peer import Append, AppendAccepted, Entries, Fetch, Prepare, Promise, StaleEpoch, TimeoutNow
+from tests.core.consensus.log_builders import VOTERS, batch_of, server_with_log
 from tests.core.consensus.repairing import rows
-from tests.core.consensus.replicating import VOTERS, batch_of, holding
 from tests.support.machines import (
     Server,
     acknowledge,
@@ -113,7 +113,7 @@ def test_candidate_steps_down_if_its_noop_is_not_acknowledged_in_time(b):
 
 def test_candidate_waits_for_its_noop_while_a_voter_copies_the_log():
     """Otherwise the servers would depose each other until the voter has everything."""
-    server = holding(rows(epoch(1), *[1] * 10))
+    server = server_with_log(rows(epoch(1), *[1] * 10))
     stand(server, "a")
     server.hear(promise(server, "a"))
     made = server.node.replica.promised
@@ -127,7 +127,7 @@ def test_candidate_waits_for_its_noop_while_a_voter_copies_the_log():
 
 def test_candidate_adopts_the_best_log_of_all_servers_that_sent_a_promise():
     """P3 and P4; VR Revisited §4.2: the log of the greatest view, not the longest (scenario S3)."""
-    server = holding([OLD])
+    server = server_with_log([OLD])
     stand(server, "c")
     server.hear(promise(server, "c", NEW.position))
     assert [(to, message.upto) for to, message in server.said(Fetch)] == [("c", 2)]
@@ -138,7 +138,7 @@ def test_candidate_adopts_the_best_log_of_all_servers_that_sent_a_promise():
 
 def test_log_of_a_newer_epoch_is_better_than_a_longer_one():
     """§2: "more up to date" compares epochs first."""
-    server = holding([NEW])
+    server = server_with_log([NEW])
     stand(server, "a")
     server.hear(promise(server, "a", OLD.position))
     assert server.said(Fetch) == []
@@ -146,7 +146,7 @@ def test_log_of_a_newer_epoch_is_better_than_a_longer_one():
 
 
 def test_candidate_waits_until_it_has_received_the_better_log():
-    server = holding([OLD])
+    server = server_with_log([OLD])
     stand(server, "c")
     server.hear(promise(server, "c", NEW.position))
     server.turn()
@@ -154,7 +154,7 @@ def test_candidate_waits_until_it_has_received_the_better_log():
 
 
 def test_entries_from_the_wrong_server_or_for_the_wrong_epoch_are_ignored():
-    server = holding([OLD])
+    server = server_with_log([OLD])
     stand(server, "c")
     server.hear(promise(server, "c", NEW.position))
     other = entries_of(server, "a", NEW)
@@ -166,7 +166,7 @@ def test_entries_from_the_wrong_server_or_for_the_wrong_epoch_are_ignored():
 
 def test_log_that_differs_from_the_promised_one_is_not_adopted():
     """P4: if the sender of the log follows a newer epoch meanwhile, the candidate gives up and starts again later."""
-    server = holding([OLD])
+    server = server_with_log([OLD])
     stand(server, "c")
     server.hear(promise(server, "c", position(3, 2, "c")))
     server.hear(entries_of(server, "c", batch_of(2, 1, [Noop(), login(1, "other")])))
@@ -175,7 +175,7 @@ def test_log_that_differs_from_the_promised_one_is_not_adopted():
 
 
 def test_refusal_by_the_server_with_the_best_log_ends_the_candidacy():
-    server = holding([OLD])
+    server = server_with_log([OLD])
     stand(server, "c")
     server.hear(promise(server, "c", NEW.position))
     server.hear(from_peer("c", StaleEpoch(promised=epoch(9, "c"))))
@@ -201,7 +201,7 @@ def test_majority_is_counted_in_the_configuration_of_the_best_log():
 
 def test_server_halts_if_the_best_log_contradicts_a_committed_entry():
     """A4 and D8: it keeps its files."""
-    server = holding([OLD], commit=2)
+    server = server_with_log([OLD], commit=2)
     stand(server, "c")
     server.hear(promise(server, "c", NEW.position))
     server.hear(entries_of(server, "c", NEW, prev=Position(OLD.epoch, 2)))
@@ -211,14 +211,14 @@ def test_server_halts_if_the_best_log_contradicts_a_committed_entry():
 
 def test_server_halts_if_the_best_log_is_shorter_than_its_committed_one():
     """An older copy of a disk has taken part in an election (D6). Otherwise there would never be a coordinator."""
-    server = holding([OLD], commit=2)
+    server = server_with_log([OLD], commit=2)
     stand(server, "c")
     server.hear(promise(server, "c", Position(epoch(4, "c"), 1)))
     assert "would remove entry 2" in server.halted
 
 
 def test_server_sends_its_log_only_to_the_candidate_that_has_its_promise():
-    server = holding([OLD])
+    server = server_with_log([OLD])
     server.hear(from_peer("c", Prepare(epoch=epoch(5, "c"), commit=0)))
     server.hear(from_peer("c", Fetch(epoch=epoch(5, "c"), after=1, upto=9)))
     ((to, lent),) = server.said(Entries)
@@ -231,7 +231,7 @@ def test_server_sends_its_log_only_to_the_candidate_that_has_its_promise():
 
 def test_committing_the_noop_also_commits_the_entries_of_the_old_epoch(b):
     """§12, noop and C1."""
-    server = holding([OLD])
+    server = server_with_log([OLD])
     establish(server, "a")
     assert server.node.replica.commit_index == 4
 

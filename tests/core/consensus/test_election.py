@@ -11,7 +11,7 @@ from coreto.core.consensus.replica import Role
 from coreto.core.settings import COUNTER_AHEAD_MAX, DEFAULTS
 from coreto.wire.log import POSITION_ZERO, Epoch
 from coreto.wire.peer import Append, Fetch, Prepare, PreVote, PreVoteReply
-from tests.core.consensus.group import Group
+from tests.core.consensus.server_group import ServerGroup
 from tests.support.machines import Server, Time, epoch, from_peer
 
 VOTERS = ("a", "b", "c")
@@ -41,14 +41,14 @@ def calls(server):
     return [to for to, _ in server.said(PreVote)]
 
 
-def test_voter_calls_one_election_when_it_starts(b):
+def test_voter_sends_one_pre_vote_when_it_starts(b):
     """E1: as soon as its rank is known."""
     assert calls(b) == ["a", "c"]
     b.turn(0.01)
     assert calls(b) == []
 
 
-def test_server_without_a_rank_does_not_call_an_election():
+def test_server_without_a_rank_sends_no_pre_vote():
     server = Server("b", VOTERS)
     server.wait(3.0)
     assert calls(server) == []
@@ -126,7 +126,7 @@ def test_answers_from_an_earlier_election_round_are_ignored(b):
     assert b.plays(Role.FOLLOWER)
 
 
-def test_server_that_calls_an_election_yields_to_a_server_of_higher_rank_that_answers(b):
+def test_server_that_sends_a_pre_vote_yields_to_a_server_of_higher_rank_that_answers(b):
     """E2 (b), the bully algorithm (Garcia-Molina 1982): the highest live rank wins."""
     b.hear(answer("a"), answer("c", rank=3))
     assert b.plays(Role.FOLLOWER)
@@ -148,7 +148,7 @@ def test_server_yields_to_a_server_of_equal_rank_with_a_larger_replica_id(b):
     assert other.plays(Role.CANDIDATE)
 
 
-def test_server_starts_an_election_round_if_a_server_of_lower_rank_calls_an_election():
+def test_server_starts_an_election_round_if_a_server_of_lower_rank_sends_a_pre_vote():
     """Garcia-Molina 1982: a live server that is called by a lower one starts a round itself."""
     server = Server("c", VOTERS, rank=3)
     server.turn()
@@ -158,7 +158,7 @@ def test_server_starts_an_election_round_if_a_server_of_lower_rank_calls_an_elec
     assert calls(server) == ["a", "b"]
 
 
-def test_server_only_answers_if_a_server_of_higher_rank_calls_an_election(b):
+def test_server_only_answers_if_a_server_of_higher_rank_sends_a_pre_vote(b):
     b.wait(DEFAULTS.call_round + 0.1)
     calls(b)
     b.hear(from_peer("c", PreVote(round=1, rank=3, max_epoch_counter=0)))
@@ -166,7 +166,7 @@ def test_server_only_answers_if_a_server_of_higher_rank_calls_an_election(b):
     assert [to for to, _ in b.said(PreVoteReply)] == ["c"]
 
 
-def test_server_starts_only_one_round_if_a_server_of_lower_rank_calls_many_elections(b):
+def test_server_starts_only_one_round_if_a_server_of_lower_rank_sends_many_pre_votes(b):
     """E1: at most once in each round."""
     calls(b)
     for _ in range(5):
@@ -232,7 +232,7 @@ def test_broken_link_to_a_server_other_than_the_coordinator_does_not_trigger_an_
 @pytest.mark.parametrize("size", [3, 5])
 def test_election_does_not_depend_on_who_notices_the_broken_link_first(size):
     """The highest rank calls while the others still hear the coordinator. They notice the failure 10 ms later."""
-    group = Group(*[f"s{number}" for number in range(1, size + 1)])
+    group = ServerGroup(*[f"s{number}" for number in range(1, size + 1)])
     group.pass_time(8.0)
     (former,) = group.coordinators()
     group.cut.add(former)
@@ -245,7 +245,7 @@ def test_election_does_not_depend_on_who_notices_the_broken_link_first(size):
     assert len(set(group.coordinators()) - {former}) == 1
 
 
-def test_voter_calls_no_election_while_the_candidate_copies_its_log(b):
+def test_voter_sends_no_pre_vote_while_the_candidate_copies_its_log(b):
     b.hear(from_peer("c", Prepare(epoch=epoch(1, "c"), commit=0)))
     calls(b)
     for _ in range(10):
@@ -256,7 +256,7 @@ def test_voter_calls_no_election_while_the_candidate_copies_its_log(b):
     assert calls(b) == ["a", "c"]
 
 
-def test_suspended_server_does_not_call_an_election_when_it_continues(b):
+def test_suspended_server_sends_no_pre_vote_when_it_continues(b):
     """E6: the time between two iterations does not count, and messages are handled before timers."""
     b.hear(heartbeat("c"))
     calls(b)
@@ -279,7 +279,7 @@ def test_forged_epoch_counter_is_ignored(b):
     assert b.node.replica.promised == Epoch(8, "r-b")
 
 
-def test_a_server_outside_the_configuration_never_calls_an_election():
+def test_a_server_outside_the_configuration_never_sends_a_pre_vote():
     """E4: a removed server does not disturb the others."""
     server = Server("x", VOTERS, rank=9)
     server.wait(5.0)

@@ -83,7 +83,7 @@ def test_promise_for_a_newer_epoch_is_on_disk_before_the_append_is_acknowledged(
 
 
 @pytest.mark.parametrize("prev", [position(1, 9, "c"), position(2, 3, "c")])
-def test_append_after_a_missing_or_different_entry_is_answered_with_a_mismatch(b, prev):
+def test_append_after_a_missing_or_different_entry_is_rejected(b, prev):
     """A3: any gap, too, because messages may be lost."""
     b.hear(append(POSITION_ZERO, ONE_TO_FIVE))
     acks(b)
@@ -95,7 +95,7 @@ def test_append_after_a_missing_or_different_entry_is_answered_with_a_mismatch(b
     assert len(b.entries()) == 5
 
 
-def test_mismatch_reply_after_a_gap_contains_the_last_index_of_the_log(b):
+def test_rejection_after_a_gap_contains_the_last_index_of_the_log(b):
     b.hear(append(POSITION_ZERO, ONE_TO_FIVE))
     b.hear(append(position(1, 9, "c")))
     assert b.said(AppendRejected)[0][1].hint == 5

@@ -14,8 +14,8 @@ from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS, Settings
 from coreto.wire.log import POSITION_ZERO, RequestKey
 from coreto.wire.peer import Append, HandoverRequest, Prepare, StaleEpoch, TimeoutNow
-from tests.core.consensus.group import Group
-from tests.core.consensus.leading import Lead
+from tests.core.consensus.coordinator import Coordinator
+from tests.core.consensus.server_group import ServerGroup
 from tests.support.machines import Server, epoch, establish, from_peer, request, stand
 
 VOTERS = ("a", "b", "c")
@@ -195,7 +195,7 @@ def test_learner_of_higher_rank_does_not_request_a_handover():
 
 
 def test_removed_server_of_higher_rank_does_not_request_a_handover():
-    server = Lead("c", VOTERS)
+    server = Coordinator("c", VOTERS)
     server.change("remove", "c")
     server.settle()
     follow(server, 2 * STABLE + 5.0, rank=0, counter=2)
@@ -205,7 +205,7 @@ def test_removed_server_of_higher_rank_does_not_request_a_handover():
 @pytest.fixture
 def lead():
     """It has coordinated long enough to hand over."""
-    made = Lead("b", VOTERS)
+    made = Coordinator("b", VOTERS)
     made.pass_time(DEFAULTS.min_tenure + 0.2)
     return made
 
@@ -310,7 +310,7 @@ def test_wait_before_a_handover_stays_the_same_if_an_ordinary_candidacy_fails():
 
 
 def test_default_wait_before_a_handover_is_stored_only_once():
-    lead = Lead("b", VOTERS)
+    lead = Coordinator("b", VOTERS)
     lead.sleep(DELAY_RESET_AFTER)
     assert lead.disk.meta["stable"] == (STABLE,)
     lead.slow_disk = True
@@ -319,7 +319,7 @@ def test_default_wait_before_a_handover_is_stored_only_once():
 
 
 def test_coordinator_hands_over_to_a_returning_server_of_higher_rank_and_no_write_is_lost():
-    group = Group(*VOTERS)
+    group = ServerGroup(*VOTERS)
     group.pass_time(0.5)
     group.cut = {"c"}
     group.pass_time(4.0)
@@ -335,7 +335,7 @@ def test_coordinator_hands_over_to_a_returning_server_of_higher_rank_and_no_writ
 
 @pytest.mark.parametrize("stable", [STABLE, DELAY_MAX])
 def test_long_wait_before_a_handover_delays_neither_writes_nor_an_election(stable):
-    group = Group(*VOTERS)
+    group = ServerGroup(*VOTERS)
     group.pass_time(0.5)
     group.cut = {"c"}
     group.pass_time(4.0)

@@ -9,7 +9,7 @@ from coreto.core.server.handshake import HELLO_RETRY_INTERVAL
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, make_batch
 from coreto.wire.peer import Append, AppendAccepted, Hello, HelloReply, Prepare, PreVote, PreVoteReply, Promise
-from tests.core.consensus.group import Group
+from tests.core.consensus.server_group import ServerGroup
 from tests.support.machines import Server, config_of, entry, epoch, establish, from_peer, login, promise, request, stand
 
 VOTERS = ("a", "b", "c")
@@ -189,7 +189,7 @@ def put_back(group, name, batches, meta, incarnation):
 
 def test_older_copy_of_a_data_folder_is_detected():
     """Scenario S31: the copy was made in this run, and the server has acknowledged more since."""
-    group = Group(*VOTERS, greeted=False)
+    group = ServerGroup(*VOTERS, greeted=False)
     group.pass_time(0.5)
     disk = group["a"].disk
     copy = list(disk.batches), dict(disk.meta), disk.incarnation
@@ -201,7 +201,7 @@ def test_older_copy_of_a_data_folder_is_detected():
 
 
 def test_unchanged_folder_is_accepted_after_a_restart():
-    group = Group(*VOTERS, greeted=False)
+    group = ServerGroup(*VOTERS, greeted=False)
     group.pass_time(0.5)
     group["a"].start()
     group.pass_time(0.5)

@@ -5,7 +5,7 @@ import pytest
 from coreto.core.server.handshake import HELLO_RETRY_INTERVAL
 from coreto.wire.log import POSITION_ZERO, make_batch
 from coreto.wire.peer import Append, Hello, HelloReply, Prepare, PreVote, Promise
-from tests.core.consensus.group import Group
+from tests.core.consensus.server_group import ServerGroup
 from tests.support.machines import Server, config_of, entry, epoch, from_peer, position, request
 
 
@@ -28,7 +28,7 @@ def elects(group):
 
 @pytest.mark.parametrize("behind", "bc")
 def test_two_of_three_elect_although_the_restarted_one_knows_only_two_voters(behind):
-    group = Group("a", greeted=False)
+    group = ServerGroup("a", greeted=False)
     group.pass_time(0.5)
     promote(group, "b")
     group.deliver()
@@ -44,7 +44,7 @@ def test_two_of_three_elect_although_the_restarted_one_knows_only_two_voters(beh
 
 
 def test_three_of_five_elect_although_one_of_them_knows_neither_of_the_others():
-    group = Group("a", "b", "c", greeted=False)
+    group = ServerGroup("a", "b", "c", greeted=False)
     group.pass_time(0.5)
     group.cut = {"a"}
     for name in "de":

@@ -10,7 +10,7 @@ from coreto.core.settings import DEFAULTS
 from coreto.journal.events import MembersChanged, VoterMissing
 from coreto.wire.log import Voter
 from coreto.wire.peer import Append, AppendAccepted, PreVote, PreVoteReply, TimeoutNow
-from tests.core.consensus.leading import Lead
+from tests.core.consensus.coordinator import Coordinator
 from tests.core.server.chatting import Town
 from tests.support.machines import Server, acknowledge, establish, from_peer, promise, request, stand
 
@@ -20,7 +20,7 @@ VOTERS = ("a", "b", "c")
 @pytest.fixture
 def lead():
     """The coordinator of three; the other two are alive."""
-    return Lead("c", VOTERS)
+    return Coordinator("c", VOTERS)
 
 
 def ask(server, service, name):
@@ -59,7 +59,7 @@ def test_new_voter_counts_towards_the_majority_as_soon_as_its_entry_is_logged(le
 
 
 def test_removed_voter_no_longer_counts_towards_the_majority():
-    lead = Lead("d", ("a", "b", "c", "d"))
+    lead = Coordinator("d", ("a", "b", "c", "d"))
     lead.pass_time(0.1)
     lead.change("remove", "a")
     lead.alive = {"a", "b"}
@@ -169,7 +169,7 @@ def test_the_last_voter_is_not_removed():
 
 
 def test_last_voter_can_be_removed_after_a_learner_is_promoted():
-    lead = Lead("a", ("a", "b"))
+    lead = Coordinator("a", ("a", "b"))
     lead.change("remove", "b")
     lead.settle()
     lead.learn("b")
@@ -222,7 +222,7 @@ def test_removed_coordinator_hands_over_after_its_removal_is_committed(lead):
 
 
 def test_removed_coordinator_hands_over_to_the_voter_with_the_longest_log():
-    lead = Lead("f", "abcdef")
+    lead = Coordinator("f", "abcdef")
     lead.alive = {"b", "c", "d"}
     lead.change("remove", "f")
     lead.turn(DEFAULTS.spare_delay)
@@ -336,7 +336,7 @@ def test_demoted_voter_can_be_promoted_by_command(lead):
 
 
 def test_coordinator_does_not_add_a_sixth_voter_automatically():
-    lead = Lead("g", "abcdefg")
+    lead = Coordinator("g", "abcdefg")
     for name in "ab":
         lead.change("remove", name)
         lead.settle()
@@ -361,7 +361,7 @@ def test_voter_that_has_been_down_for_a_long_time_is_replaced_by_a_learner(lead)
 @pytest.fixture
 def lesson():
     """The coordinator of a cluster on one machine, in which only the teacher decides who votes."""
-    return Lead("c", VOTERS, msgspec.structs.replace(DEFAULTS, votes_by_hand=True))
+    return Coordinator("c", VOTERS, msgspec.structs.replace(DEFAULTS, votes_by_hand=True))
 
 
 def test_dead_voter_is_not_replaced_if_only_the_teacher_may_change_voters(lesson):

@@ -8,7 +8,7 @@ from coreto.core.effects import Connect
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO
 from coreto.wire.peer import Append, AppendAccepted, AppendRejected, Hello, Join, JoinRedirect, JoinRefused
-from tests.core.consensus.leading import Lead
+from tests.core.consensus.coordinator import Coordinator
 from tests.support.machines import Server, epoch, from_peer
 
 VOTERS = ("a", "b", "c")
@@ -17,7 +17,7 @@ VOTERS = ("a", "b", "c")
 @pytest.fixture
 def lead():
     """The coordinator of three; the other two are alive."""
-    return Lead("c", VOTERS)
+    return Coordinator("c", VOTERS)
 
 
 def connected(server):

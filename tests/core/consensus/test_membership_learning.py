@@ -8,7 +8,7 @@ from coreto.core.effects import Connect
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, Config, RequestKey, make_batch
 from coreto.wire.peer import Append, AppendAccepted, Forward, Join, JoinRedirect, JoinRefused, PreVote, PreVoteReply
-from tests.core.consensus.group import Group
+from tests.core.consensus.server_group import ServerGroup
 from tests.support.machines import Server, config_of, entry, epoch, from_peer, login, request
 
 VOTERS = ("a", "b", "c")
@@ -213,7 +213,7 @@ def test_voter_stops_sending_join_requests_when_it_hears_from_the_coordinator():
 
 
 def test_newcomer_that_knows_only_a_former_voter_becomes_a_learner():
-    group = Group(*VOTERS)
+    group = ServerGroup(*VOTERS)
     group.pass_time(0.5)
     group["c"].ask(request("login", user="ana"))
     group.servers["x"] = Server("x", ("a",), group.time)
@@ -224,7 +224,7 @@ def test_newcomer_that_knows_only_a_former_voter_becomes_a_learner():
 
 
 def test_voter_removed_while_it_was_down_becomes_a_learner():
-    group = Group(*VOTERS)
+    group = ServerGroup(*VOTERS)
     group.pass_time(0.5)
     group.cut = {"a"}
     group["c"].ask(request("remove", name="a"))
@@ -237,7 +237,7 @@ def test_voter_removed_while_it_was_down_becomes_a_learner():
 
 def test_removed_coordinator_is_replaced_immediately():
     """C4: no server waits until it suspects the old coordinator."""
-    group = Group(*VOTERS)
+    group = ServerGroup(*VOTERS)
     group.pass_time(0.5)
     group["c"].ask(request("remove", name="c"))
     group.pass_time(DEFAULTS.suspect_min / 2)

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from coreto.core.consensus.replica import Role
 from coreto.wire.log import Config
-from tests.core.consensus.leading import Lead
+from tests.core.consensus.coordinator import Coordinator
 from tests.support.machines import config_of
 
 VOTERS = ("a", "b", "c")
@@ -30,7 +30,7 @@ EVENTS = st.one_of(
 )
 
 
-def happen(lead: Lead, kind: str, what: str) -> None:
+def happen(lead: Coordinator, kind: str, what: str) -> None:
     name = what.removesuffix("2")
     match kind:
         case "promote" | "remove":
@@ -49,14 +49,14 @@ def happen(lead: Lead, kind: str, what: str) -> None:
             lead.sleep(float(what))
 
 
-def configs(lead: Lead) -> list[tuple[int, Config]]:
+def configs(lead: Coordinator) -> list[tuple[int, Config]]:
     """Return every configuration of its log with its index, beginning with the genesis."""
     log = lead.node.log
     rows = [(index, item.body) for index, item in log.entries(1, log.last.index)]
     return [(0, config_of(VOTERS)), *((index, body) for index, body in rows if isinstance(body, Config))]
 
 
-def check(lead: Lead) -> None:
+def check(lead: Coordinator) -> None:
     found = configs(lead)
     for (_, before), (_, config) in pairwise(found):
         assert len(set(before.voters) ^ set(config.voters)) == 1, (before, config)
@@ -68,7 +68,7 @@ def check(lead: Lead) -> None:
 @settings(max_examples=150)
 @given(st.lists(EVENTS, max_size=30))
 def test_consecutive_configurations_differ_by_one_voter_and_at_most_one_is_uncommitted(events):
-    lead = Lead("c", VOTERS)
+    lead = Coordinator("c", VOTERS)
     for kind, what in events:
         if not lead.plays(Role.COORDINATOR):
             break
@@ -79,7 +79,7 @@ def test_consecutive_configurations_differ_by_one_voter_and_at_most_one_is_uncom
 @settings(max_examples=100)
 @given(st.lists(EVENTS, max_size=20))
 def test_each_request_to_change_members_gets_one_answer(events):
-    lead = Lead("c", VOTERS)
+    lead = Coordinator("c", VOTERS)
     asked = answered = 0
     for kind, what in events:
         if not lead.plays(Role.COORDINATOR):

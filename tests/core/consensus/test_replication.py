@@ -7,7 +7,7 @@ from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, Epoch, Noop, RequestKey, make_batch
 from coreto.wire.peer import Append, Entries, Prepare, Promise, StaleEpoch
-from tests.core.consensus.replicating import ack, write
+from tests.core.consensus.log_builders import ack, write
 from tests.support.machines import (
     Server,
     acknowledge,
@@ -108,10 +108,10 @@ def test_disk_write_of_entries_that_were_truncated_does_not_count_towards_a_comm
     lent = Entries(epoch=b.node.replica.promised, prev=POSITION_ZERO, batches=(best,))
     b.hear(from_peer("a", lent))
     assert b.node.log.last.index == 2
-    b.hear(ack("a", 1, made=b.node.replica.promised))
+    b.hear(ack("a", 1, in_epoch=b.node.replica.promised))
     b.sync(1)
     assert b.node.log.durable_index == 0, "the disk is five long, but with other bytes"
-    b.hear(ack("a", 2, made=b.node.replica.promised))
+    b.hear(ack("a", 2, in_epoch=b.node.replica.promised))
     assert b.plays(Role.ESTABLISHING)
     b.sync()
     assert b.plays(Role.COORDINATOR)
@@ -127,14 +127,14 @@ def test_entries_of_an_older_epoch_are_committed_with_a_newer_entry():
     b.wait(DEFAULTS.suspect_low)
     made = stand(b, "a", "c")
     b.hear(promise(b, "a"))
-    b.hear(ack("a", 2, made=made))
+    b.hear(ack("a", 2, in_epoch=made))
     assert b.node.replica.commit_index == 0
-    b.hear(ack("a", 3, made=made))
+    b.hear(ack("a", 3, in_epoch=made))
     assert b.node.replica.commit_index == 3
 
 
 def test_ack_for_a_different_epoch_does_not_count_towards_a_commit(b):
-    b.hear(ack("a", 2, made=epoch(7, "b")))
+    b.hear(ack("a", 2, in_epoch=epoch(7, "b")))
     assert b.node.replica.commit_index == 1
 
 

@@ -92,7 +92,7 @@ def test_new_coordinator_sends_entries_immediately_to_the_follower_that_answers(
     assert message.batches
 
 
-def test_append_is_repeated_from_the_index_given_in_a_mismatch_answer(b):
+def test_append_is_repeated_from_the_index_given_in_its_rejection(b):
     """A3."""
     b.hear(ack("a", 2), from_peer("c", AppendRejected(epoch=epoch(1, "b"), hint=0, seq=10**6)))
     b.turn(DEFAULTS.spare_delay)
@@ -101,7 +101,7 @@ def test_append_is_repeated_from_the_index_given_in_a_mismatch_answer(b):
     assert message.batches[-1].last == 2
 
 
-def test_acknowledged_entries_are_never_sent_again_after_a_mismatch(b):
+def test_acknowledged_entries_are_never_sent_again_after_a_rejection(b):
     b.hear(ack("a", 2))
     sent_to(b, "a")
     b.hear(from_peer("a", AppendRejected(epoch=epoch(1, "b"), hint=0, seq=10**6)))

@@ -9,7 +9,7 @@ from coreto.wire.envelope import read_reply
 from coreto.wire.log import POSITION_ZERO, Noop, make_batch
 from coreto.wire.peer import Append, StaleEpoch
 from coreto.wire.services import TEACHER
-from tests.core.consensus.leading import Lead
+from tests.core.consensus.coordinator import Coordinator
 from tests.support.machines import ROUTE, Server, entry, epoch, from_peer, request
 
 VOTERS = ("a", "b", "c")
@@ -18,7 +18,7 @@ VOTERS = ("a", "b", "c")
 @pytest.fixture
 def lead():
     """The coordinator of three; `x` is a learner."""
-    made = Lead("c", VOTERS)
+    made = Coordinator("c", VOTERS)
     made.learn("x")
     return made
 

@@ -2,7 +2,7 @@
 
 from coreto.core.consensus.replica import Role
 from coreto.wire.log import RequestKey
-from tests.core.consensus.group import Group
+from tests.core.consensus.server_group import ServerGroup
 from tests.support.machines import epoch, request
 
 VOTERS = ("a", "b", "c")
@@ -10,7 +10,7 @@ VOTERS = ("a", "b", "c")
 
 def test_server_with_the_highest_rank_becomes_coordinator_of_a_new_cluster():
     """G5, L2; afterwards no new epoch begins (L3)."""
-    group = Group(*VOTERS)
+    group = ServerGroup(*VOTERS)
     group.pass_time(0.5)
     assert group.coordinators() == ["c"]
     group.pass_time(5.0)
@@ -18,7 +18,7 @@ def test_server_with_the_highest_rank_becomes_coordinator_of_a_new_cluster():
 
 
 def test_server_with_the_next_highest_rank_takes_over_when_the_coordinator_is_cut_off():
-    group = Group(*VOTERS)
+    group = ServerGroup(*VOTERS)
     group.pass_time(0.5)
     group.cut = {"c"}
     group.pass_time(4.0)
@@ -28,7 +28,7 @@ def test_server_with_the_next_highest_rank_takes_over_when_the_coordinator_is_cu
 
 def test_acknowledged_write_reaches_all_servers():
     """G3: the same entries in the same order, and the same state."""
-    group = Group(*VOTERS)
+    group = ServerGroup(*VOTERS)
     group.pass_time(0.5)
     for user in ("ana", "bia"):
         group["c"].work(1, request("login", user=user), RequestKey(9, 1, 1))
@@ -40,7 +40,7 @@ def test_acknowledged_write_reaches_all_servers():
 
 
 def test_follower_forwards_a_write_and_answers_the_client():
-    group = Group(*VOTERS)
+    group = ServerGroup(*VOTERS)
     group.pass_time(0.5)
     assert group["a"].ask(request("login", user="ana")) == {}
     group.pass_time(0.3)
@@ -50,7 +50,7 @@ def test_follower_forwards_a_write_and_answers_the_client():
 
 def test_entries_of_an_isolated_coordinator_are_replaced_when_it_returns():
     """Scenario S6: afterwards its own entries are replaced by those of the majority."""
-    group = Group(*VOTERS)
+    group = ServerGroup(*VOTERS)
     group.pass_time(0.5)
     group.cut = {"c"}
     group["c"].ask(request("login", user="lost"))
@@ -67,7 +67,7 @@ def test_entries_of_an_isolated_coordinator_are_replaced_when_it_returns():
 
 def test_no_entry_is_lost_when_the_server_with_the_highest_rank_returns_with_an_old_log():
     """Scenario S3: it adopts the better log."""
-    group = Group(*VOTERS)
+    group = ServerGroup(*VOTERS)
     group.pass_time(0.5)
     group.cut = {"c"}
     group.pass_time(4.0)

@@ -108,7 +108,7 @@ class Candidacy:
         """Return the promise with the most up-to-date log so far (Raft §5.4.1)."""
         best = self._own_promise()
         for promise in self._promises.values():
-            if promise.last > best.last:  # compares the last entries: by epoch, then by index
+            if promise.last > best.last:  # by last epoch, then by last index
                 best = promise
         return best
 

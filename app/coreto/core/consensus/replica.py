@@ -311,9 +311,9 @@ class Replica:
 
         match_index = append.prev.index
         for batch in append.batches:
-            match_index = adopt_batch(self.log, batch, self.commit_index)  # only in memory so far
+            match_index = adopt_batch(self.log, batch, self.commit_index)  # in memory only
         reply = self._make_append_accepted(append, match_index)
-        self._outbox.send_after_persist(append.sender, reply)  # leaves once the disk has the entries
+        self._outbox.send_after_persist(append.sender, reply)  # waits for the disk
 
         self.commit_index = max(self.commit_index, min(append.commit, match_index))
         self.published_index = max(self.published_index, append.published)

@@ -181,7 +181,7 @@ class CoordinatorState:
         all_voters = self._log.voters  # also those that do not reply
         stored_indexes = [self._last_index_on_disk(voter) for voter in all_voters]
         majority_index = reached_by_majority(stored_indexes)  # the middle value
-        if majority_index >= self.noop_index:  # the noop is the first entry of our epoch
+        if majority_index >= self.noop_index:  # the first entry of our epoch
             self.commit_index = max(self.commit_index, majority_index)
 
     def _last_index_on_disk(self, voter: str) -> int:

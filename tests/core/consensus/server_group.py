@@ -9,13 +9,13 @@ from coreto.wire.peer import PeerMessage
 from tests.support.machines import TURNS_MAX, Server, Time
 
 
-class Group:
+class ServerGroup:
     """Several servers; their messages wait until the test delivers them."""
 
     def __init__(self, *names: str, greeted: bool = True) -> None:
         self.time = Time()
         self.servers = {
-            name: Server(name, names, self.time, rank=place, greeted=greeted) for place, name in enumerate(names, 1)
+            name: Server(name, names, self.time, rank=rank, greeted=greeted) for rank, name in enumerate(names, 1)
         }
         self.cut: set[str] = set()
         """Names of isolated servers."""

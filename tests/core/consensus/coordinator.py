@@ -14,7 +14,7 @@ STEP = 0.1
 ROUNDS_MAX = 20
 
 
-class Lead(Server):
+class Coordinator(Server):
     """A coordinator of `voters`; those in `alive` answer every APPEND, the others never do."""
 
     def __init__(self, name: str, voters: Sequence[str], settings: Settings = DEFAULTS) -> None:
