@@ -74,7 +74,7 @@ def test_lesson_of_format_2_keeps_its_meaning():
 def test_link_of_an_older_lesson_leads_to_code_that_has_moved():
     (term,) = read_own(FILES / "lesson-format-2.md").lesson.terms
     assert not (PACKAGE / term.code).exists()
-    assert source_of(term.code) == (PACKAGE / "core/consensus/tenure.py").read_bytes()
+    assert source_of(term.code) == (PACKAGE / "core/consensus/replication.py").read_bytes()
 
 
 def test_lesson_of_format_3_keeps_its_meaning():

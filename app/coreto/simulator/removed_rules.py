@@ -416,4 +416,4 @@ replace("decisions are applied first", TeacherDecisions, "are_applied", lambda s
 # Wait for the coordinator's own decisions, but not for those of its predecessors.
 replace("inherited decisions are applied first", TeacherDecisions, "_find_last_unapplied", lambda self: 0)
 # Publish the text of a message although the teacher has hidden it since.
-replace("hidden is not published", publisher, "shown_text", lambda tables, index, user, text, catalogue: text)
+replace("hidden is not published", publisher, "visible_text", lambda tables, index, user, text, catalogue: text)
