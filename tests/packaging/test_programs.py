@@ -131,7 +131,7 @@ def test_puzzle_is_solved_in_the_packaged_program_and_shows_its_code(family, bro
         open_puzzle(page, "pizza-twice")
         make_moves(page, puzzles()["pizza-twice"].solution)
         page.keyboard.press("n")
-        assert "if seen is not None" in page.inner_text(".puzzle-code mark")
+        assert "if earlier is not None" in page.inner_text(".puzzle-code mark")
 
 
 @every_kind
