@@ -67,7 +67,7 @@ def test_event_other_than_a_message_is_written_to_the_file_immediately(tmp_path)
 
 def test_journal_stops_growing_at_its_maximum_size(tmp_path):
     path = tmp_path / "j.jsonl"
-    written(path, *[STATE_EVENT] * 50, most=500)
+    written(path, *[STATE_EVENT] * 50, bytes_max=500)
     events = read_journal(path)[1]
     assert isinstance(events[-1], JournalFull)
     assert path.stat().st_size < 1000

@@ -5,7 +5,7 @@ import tracemalloc
 import msgspec
 import pytest
 
-from coreto.journal.message_buffer import PAGE_BYTES, Pages
+from coreto.journal.message_buffer import PAGE_BYTES, MessageBuffer
 from coreto.journal.traffic_events import Item, Sent
 
 MANY = 10**9
@@ -21,7 +21,7 @@ def numbers(pages):
 
 
 def filled(most, most_bytes, count, size):
-    pages = Pages(most, most_bytes)
+    pages = MessageBuffer(most, most_bytes)
     for number in range(count):
         pages.append(message(number, size))
     return pages

@@ -1,7 +1,7 @@
 """The ring that keeps the last events."""
 
 from coreto.journal.events import Applied, BrokerOpened, Received, Sent
-from coreto.journal.sink import RING_EVENTS_MAX, RING_TRAFFIC_MAX, Ring, nowhere
+from coreto.journal.sink import RING_EVENTS_MAX, RING_TRAFFIC_MAX, EventRing, nowhere
 from coreto.journal.traffic_events import AppliedEntry, Item
 
 
@@ -14,7 +14,7 @@ def sent(number):
 
 
 def test_events_are_returned_in_chronological_order():
-    ring = Ring()
+    ring = EventRing()
     ring.record(event(1))
     ring.record(event(3))
     ring.record(sent(2))
@@ -22,7 +22,7 @@ def test_events_are_returned_in_chronological_order():
 
 
 def test_full_buffer_drops_the_oldest_events():
-    ring = Ring()
+    ring = EventRing()
     for start in range(RING_EVENTS_MAX + 3):
         ring.record(event(start))
     kept = ring.events()
@@ -31,7 +31,7 @@ def test_full_buffer_drops_the_oldest_events():
 
 
 def test_many_messages_do_not_displace_other_events():
-    ring = Ring()
+    ring = EventRing()
     ring.record(event(1))
     for number in range(RING_TRAFFIC_MAX + 1):
         ring.record(sent(number))
@@ -45,14 +45,14 @@ def test_stored_messages_are_returned_unchanged():
         Received(role="broker", peer="c", kind="publish", items=(Item("0a", "publish", 7, 3),), time=2.0, ignored=True),
         Applied(role="server", name="s1", first=4, entries=(AppliedEntry(2**32 - 1, 8, "noop"),), time=3.0),
     ]
-    ring = Ring()
+    ring = EventRing()
     for one in events:
         ring.record(one)
     assert ring.events() == events
 
 
 def test_list_of_events_is_returned_as_a_copy():
-    ring = Ring()
+    ring = EventRing()
     ring.events().append(event(1))
     assert ring.events() == []
 

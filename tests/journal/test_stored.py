@@ -8,7 +8,14 @@ import pytest
 
 from coreto.cli import main
 from coreto.journal.events import Received, Sent
-from coreto.journal.events_on_disk import StoredEvents, between, enough_for, in_time_order, state_events, time_span
+from coreto.journal.events_on_disk import (
+    StoredEvents,
+    between,
+    events_for_diagram,
+    in_time_order,
+    state_events,
+    time_span,
+)
 from coreto.journal.file import JournalError, open_journal, read_journal
 from tests.journal.examples import JOURNAL, PICTURES, as_if_large
 
@@ -22,7 +29,7 @@ def test_stored_events_answer_like_a_list(monkeypatch):
         assert (list(other), len(other), other[-3:], other[5]) == (one, len(one), one[-3:], one[5])
         assert list(in_time_order(other)) == list(in_time_order(one))
         assert (state_events(other), time_span(other)) == (state_events(one), time_span(one))
-    assert len(enough_for(stored, since, since)) < len(whole) / 4
+    assert len(events_for_diagram(stored, since, since)) < len(whole) / 4
 
 
 def test_part_of_the_events_can_be_read_after_the_whole_is_gone(monkeypatch):
@@ -58,7 +65,7 @@ def test_message_that_arrives_much_later_is_not_taken_for_lost(monkeypatch, tmp_
     path.write_bytes(
         JOURNAL.read_bytes().partition(b"\n")[0] + b"\n" + msgspec.json.Encoder().encode_lines([*sent, late, last])
     )
-    found = enough_for(open_journal(path)[1], 0, 0)
+    found = events_for_diagram(open_journal(path)[1], 0, 0)
     assert (found[0], found[-2:], len(found) < 200) == (sent[0], [late, last], True)
 
 

@@ -29,20 +29,20 @@ def traffic(told):
     "greeting", [Hello(promised=EPOCH_ZERO, last=0, nonce=1, name="d"), Join(name="d", address="at d")]
 )
 def test_non_voter_is_reported_under_the_name_that_it_sends(traffic, told, greeting):
-    traffic.from_peer(from_peer("d", greeting), taken=True)
+    traffic.from_peer(from_peer("d", greeting), was_handled=True)
     traffic.to_peer("r-d", FETCH, 40)
     traffic.to_peer("r-b", FETCH, 40)
     assert [(type(event), event.peer) for event in told] == [(Received, "d"), (Sent, "d"), (Sent, "b")]
 
 
 def test_peer_is_reported_under_its_name_before_it_sends_a_message(traffic, told):
-    traffic.met("r-d", "d")
+    traffic.remember_name("r-d", "d")
     traffic.to_peer("r-d", FETCH, 40)
     assert (told[0].peer, told[0].size) == ("d", 40)
 
 
 def test_ignored_message_does_not_rename_its_sender(traffic, told):
-    traffic.from_peer(from_peer("b", Join(name="x", address="")), taken=False)
+    traffic.from_peer(from_peer("b", Join(name="x", address="")), was_handled=False)
     assert told[0].peer == "b"
 
 

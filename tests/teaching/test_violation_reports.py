@@ -5,7 +5,7 @@ import pytest
 from coreto.journal.event import Event
 from coreto.journal.events import BrokerOpened, RoleChanged, Violated
 from coreto.journal.file import VERSION, Header, read_journal
-from coreto.journal.sink import Ring
+from coreto.journal.sink import EventRing
 from coreto.teaching.monitor_runner import DUMPS_MAX, Watch
 
 HEADER = Header(journal="coreto", version=VERSION, program="1.0", command="up", started=12.5)
@@ -24,7 +24,7 @@ class Watching:
     def __init__(self, folder):
         self.seen: list[Event] = []
         self.said: list[str] = []
-        self.ring = Ring()
+        self.ring = EventRing()
         self.watch = Watch(self.seen.append, HEADER, self.said.append, self.ring, folder)
 
     def happen(self, *events):

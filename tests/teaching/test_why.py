@@ -9,12 +9,12 @@ import pytest
 from coreto.faults.roles import Kill, Restart
 from coreto.journal.events import (
     Announced,
-    CallEnded,
     ClockJumped,
     Event,
     FaultChanged,
     FirstAcknowledged,
     HandoverChanged,
+    PreVoteEnded,
     Promised,
     Received,
     RoleChanged,
@@ -91,7 +91,7 @@ def test_why_command_for_the_coordinator_lists_events_from_the_kill_to_the_first
     steps = [
         place(chain, FaultChanged, fault="kill", target=story.first),
         place(chain, Suspected, suspect=story.first),
-        place(chain, CallEnded, name=winner, outcome="runs"),
+        place(chain, PreVoteEnded, name=winner, outcome="runs"),
         place(chain, RoleChanged, name=winner, state="candidate"),
         place(chain, Promised, candidate=winner),
         place(chain, RoleChanged, name=winner, state="establishing"),

@@ -9,12 +9,12 @@ from coreto.faults.roles import KILL_POINTS
 from coreto.journal.event_sentences import LEFT_OUT_REASONS
 from coreto.journal.events import (
     AnyEvent,
-    CallEnded,
     ClockReading,
     ClockRound,
     FaultChanged,
     Halted,
     HandoverChanged,
+    PreVoteEnded,
     Violated,
 )
 from coreto.texts import activate
@@ -82,9 +82,9 @@ def test_ignored_clock_is_described_with_the_reason(reason):
     assert f"({reason}" not in words
 
 
-@pytest.mark.parametrize("outcome", [code for kind, code in VARIANTS if kind is CallEnded and code != "in_vain"])
+@pytest.mark.parametrize("outcome", [code for kind, code in VARIANTS if kind is PreVoteEnded and code != "in_vain"])
 def test_every_outcome_of_a_pre_vote_is_described_in_words(outcome):
-    assert "{" not in describe_event(CallEnded(role="server", name="s1", round=1, outcome=outcome))
+    assert "{" not in describe_event(PreVoteEnded(role="server", name="s1", round=1, outcome=outcome))
 
 
 @pytest.mark.parametrize("step", [code for kind, code in VARIANTS if kind is HandoverChanged])

@@ -260,11 +260,11 @@ def _mistakes(values: Mapping[str, Any], names: Mapping[str, list[str]]) -> Iter
 
 
 def _entry_mistakes(key: tuple[str, ...], value: object, known: list[str]) -> Iterator[Difference]:
-    from coreto.texts.toml_shape import closest, near
+    from coreto.texts.toml_shape import closest, suggestion_for
 
     name = key[-1].replace("_", "-")
     if name not in known and (len(key) > 1 or closest(name, known)):
-        yield key, _("there is no such setting: {near}", near=near(name, known))
+        yield key, _("there is no such setting: {near}", near=suggestion_for(name, known))
     elif name not in known:
         yield key, _("there is no such setting; settings have the names of the long options (for example: base-port)")
     elif name == "lang" and len(key) > 1:

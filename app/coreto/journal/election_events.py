@@ -15,7 +15,7 @@ class Suspected(Event, frozen=True, kw_only=True, tag="suspected"):
     """Time since the last message from the coordinator."""
 
 
-class CallStarted(Event, frozen=True, kw_only=True, tag="call_started"):
+class PreVoteStarted(Event, frozen=True, kw_only=True, tag="call_started"):
     """Reports that a server started a pre-vote: it asked the voters whether they still hear from a coordinator.
 
     `reason`: silence (it had not heard from a coordinator), lower_rank (a server with a lower rank had started a
@@ -27,7 +27,7 @@ class CallStarted(Event, frozen=True, kw_only=True, tag="call_started"):
     reason: str
 
 
-class CallEnded(Event, frozen=True, kw_only=True, tag="call_ended"):
+class PreVoteEnded(Event, frozen=True, kw_only=True, tag="call_ended"):
     """Reports the end of a pre-vote.
 
     `outcome`: runs (the server became a candidate), yielded (a server with a higher rank answered), denied (other

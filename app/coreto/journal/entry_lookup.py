@@ -8,22 +8,22 @@ from coreto.journal.election_events import RoleChanged
 from coreto.journal.event import Event
 from coreto.journal.traffic_events import CLIENTS, Applied, AppliedEntry, LogChanged, Message, Sent
 
-CARRYING = frozenset({"append", "entries", "mend_give"})
+KINDS_WITH_ENTRIES = frozenset({"append", "entries", "mend_give"})
 """Kinds of messages that carry entries."""
 
 
-def story_of(events: Iterable[Event], index: int) -> list[Event]:
+def events_about_entry(events: Iterable[Event], index: int) -> list[Event]:
     """Return the events that concern the entry at `index`: the first event of each kind from each role, and every
     change of coordinator."""
-    found: dict[tuple[object, ...], Event] = {}
+    first_events: dict[tuple[object, ...], Event] = {}
     for event in events:
         if isinstance(event, RoleChanged):
             if event.state == "coordinator":
-                found[event.id, event.time] = event
+                first_events[event.id, event.time] = event
         elif _concerns(event, index):
-            way = (event.peer, event.kind) if isinstance(event, Message) else ()
-            found.setdefault((type(event), event.lane, *way), event)
-    return list(found.values())
+            peer_and_kind = (event.peer, event.kind) if isinstance(event, Message) else ()
+            first_events.setdefault((type(event), event.lane, *peer_and_kind), event)
+    return list(first_events.values())
 
 
 def is_acknowledgement(event: Event) -> bool:
@@ -47,7 +47,7 @@ def _concerns(event: Event, index: int) -> bool:
         return event.durable >= index
     if not isinstance(event, Message):
         return False
-    if event.kind in CARRYING:
+    if event.kind in KINDS_WITH_ENTRIES:
         return 0 < event.first <= index <= event.last
     if event.kind == "ack":  # acknowledges all entries up to `last`
         return event.last >= index

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from coreto.texts import N_, _
 
-CALL_REASONS = {
+PRE_VOTE_REASONS = {
     "silence": N_("it has not heard from a coordinator"),
     "lower_rank": N_("it received an election request from a server with a lower rank"),
     "asked": N_("somebody asked for an election"),
@@ -83,17 +83,17 @@ INVARIANTS = {
 """A sentence for the violation of each invariant in replication.md §13."""
 
 
-def in_words(words: Mapping[str, str], code: str, **fields: object) -> str:
+def sentence_for_code(sentences: Mapping[str, str], code: str, **fields: object) -> str:
     """Convert a code to a sentence in the user's language. Return an unknown code unchanged."""
     # A journal may contain any text as a code, so it must not be a template.
-    return _(words[code], **fields) if code in words else code
+    return _(sentences[code], **fields) if code in sentences else code
 
 
 def write_span(seconds: float) -> str:
     """Return a duration with at most two units: `45 s`, `8 h`, `3 h 55 min`, `2 d 1 h`."""
-    left, parts = round(abs(seconds)), []
+    remaining_seconds, parts = round(abs(seconds)), []
     for unit, length in (("d", 86_400), ("h", 3_600), ("min", 60), ("s", 1)):
-        count, left = divmod(left, length)
+        count, remaining_seconds = divmod(remaining_seconds, length)
         if count:
             parts.append(f"{count} {unit}")
         elif parts:

@@ -6,10 +6,10 @@ import msgspec
 
 from coreto.journal.election_events import (
     Announced,
-    CallEnded,
-    CallStarted,
     FirstAcknowledged,
     HandoverChanged,
+    PreVoteEnded,
+    PreVoteStarted,
     Promised,
     PromiseRefused,
     RoleChanged,
@@ -26,8 +26,6 @@ __all__ = [
     "AnyEvent",
     "Applied",
     "BrokerOpened",
-    "CallEnded",
-    "CallStarted",
     "ClockCorrected",
     "ClockJumped",
     "ClockReading",
@@ -44,17 +42,19 @@ __all__ = [
     "Found",
     "Halted",
     "HandoverChanged",
-    "Heard",
     "HostSeen",
     "Inferred",
     "JournalFull",
     "LogChanged",
     "LogDamaged",
-    "LogMended",
+    "LogRepaired",
     "Logged",
     "MembersChanged",
+    "PreVoteEnded",
+    "PreVoteStarted",
     "PromiseRefused",
     "Promised",
+    "PublicationsReceived",
     "Received",
     "RoleChanged",
     "RoleEnded",
@@ -90,7 +90,7 @@ class VoterMissing(Event, frozen=True, kw_only=True, tag="voter_missing"):
     voters: int
 
 
-class Heard(Event, frozen=True, kw_only=True, tag="heard"):
+class PublicationsReceived(Event, frozen=True, kw_only=True, tag="heard"):
     """Reports that a subscriber in a scenario received the messages `first` to `last` of a channel."""
 
     name: str
@@ -127,7 +127,7 @@ class LogDamaged(Event, frozen=True, kw_only=True, tag="log_damaged"):
     last: int
 
 
-class LogMended(Event, frozen=True, kw_only=True, tag="log_mended"):
+class LogRepaired(Event, frozen=True, kw_only=True, tag="log_mended"):
     """Reports that a server has repaired all its damaged log entries."""
 
     name: str
@@ -349,8 +349,8 @@ class JournalFull(Event, frozen=True, kw_only=True, tag="journal_full"):
 
 AnyEvent = (
     Suspected
-    | CallStarted
-    | CallEnded
+    | PreVoteStarted
+    | PreVoteEnded
     | Promised
     | PromiseRefused
     | RoleChanged
@@ -372,9 +372,9 @@ AnyEvent = (
     | VoterMissing
     | ClusterRefused
     | FilesScarce
-    | Heard
+    | PublicationsReceived
     | LogDamaged
-    | LogMended
+    | LogRepaired
     | TablesDiscarded
     | SnapshotChanged
     | ServerListed

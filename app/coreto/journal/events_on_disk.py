@@ -21,7 +21,7 @@ from typing import NamedTuple, overload
 from coreto.journal.event import Event
 from coreto.journal.traffic_events import Received, Sent, Snapshot, Traffic, snapshot_subject
 
-LATE_MAX = 50_000
+LATE_RECEIPTS_MAX = 50_000
 """Maximum messages in memory that arrived more than a block after they were sent."""
 NEIGHBOURS = 2
 """Blocks on each side of a period that may hold the other end of its messages."""
@@ -30,13 +30,13 @@ _time: Callable[[Event], float] = attrgetter("time")
 
 
 class _Block(NamedTuple):
-    place: int
+    offset: int
     size: int
-    length: int
+    event_count: int
     first: float
     last: float
     """The earliest and the latest time of its events."""
-    kept: list[Event]
+    events_in_memory: list[Event]
     """Its state events and late arrivals."""
     subjects: frozenset[object]
     """What its snapshots are about."""
@@ -52,38 +52,48 @@ class StoredEvents(Sequence[Event]):
         weakref.finalize(self._lock, self._file.close)
         self._blocks: list[_Block] = []
         self._since, self._until = -math.inf, math.inf
-        self._latest: dict[str, tuple[int, Received]] = {}
+        self._last_receipts: dict[str, tuple[int, Received]] = {}
         """The last message that each lane received, with the place of its block."""
-        self._sent: set[str] = set()
-        self._late = 0
+        self._ids_sent_in_block: set[str] = set()
+        self._late_receipt_count = 0
         self._subjects: dict[frozenset[object], frozenset[object]] = {}
 
     def add(self, lines: bytes, events: list[Event]) -> None:
         """Append some lines, which hold these events. Raise `OSError` if the disk is full."""
         if not events:
             return
-        place, times = self._file.tell(), list(map(_time, events))
+        offset, times = self._file.tell(), list(map(_time, events))
         self._file.write(lines)
         self._file.flush()
-        before, self._sent = self._sent, {event.message for event in events if type(event) is Sent}
-        kept: list[Event] = []
-        sent, latest, subjects = self._sent, {}, set[object]()
+        ids_sent_earlier, self._ids_sent_in_block = (
+            self._ids_sent_in_block,
+            {event.message for event in events if type(event) is Sent},
+        )
+        events_in_memory: list[Event] = []
+        ids_sent, last_receipts, subjects = self._ids_sent_in_block, {}, set[object]()
         for event in events:
             if type(event) is Sent:
                 continue
             if type(event) is Received:
-                latest[event.lane] = event
-                name = event.message
-                if name not in sent and name and name not in before and self._late < LATE_MAX:
-                    self._late += 1
-                    kept.append(event)
+                last_receipts[event.lane] = event
+                message_id = event.message
+                if (
+                    message_id not in ids_sent
+                    and message_id
+                    and message_id not in ids_sent_earlier
+                    and self._late_receipt_count < LATE_RECEIPTS_MAX
+                ):
+                    self._late_receipt_count += 1
+                    events_in_memory.append(event)
             elif isinstance(event, Snapshot):
                 subjects.add(snapshot_subject(event))
             elif not isinstance(event, Traffic):
-                kept.append(event)
-        self._latest |= {lane: (place, event) for lane, event in latest.items()}
-        shared = self._subjects.setdefault(frozenset(subjects), frozenset(subjects))
-        self._blocks.append(_Block(place, len(lines), len(events), min(times), max(times), kept, shared))
+                events_in_memory.append(event)
+        self._last_receipts |= {lane: (offset, event) for lane, event in last_receipts.items()}
+        shared_subjects = self._subjects.setdefault(frozenset(subjects), frozenset(subjects))
+        self._blocks.append(
+            _Block(offset, len(lines), len(events), min(times), max(times), events_in_memory, shared_subjects)
+        )
 
     @property
     def size(self) -> int:
@@ -91,7 +101,7 @@ class StoredEvents(Sequence[Event]):
         return sum(block.size for block in self._blocks)
 
     def __len__(self) -> int:
-        return sum(block.length if self._has_all(block) else len(self._read(block)) for block in self._blocks)
+        return sum(block.event_count if self._covers(block) else len(self._read(block)) for block in self._blocks)
 
     def __iter__(self) -> Iterator[Event]:
         for block in self._blocks:
@@ -105,8 +115,10 @@ class StoredEvents(Sequence[Event]):
 
     def __getitem__(self, index: int | slice) -> Event | Sequence[Event]:
         if isinstance(index, slice):
-            places = range(len(self))[index]
-            return [event for place, event in enumerate(self) if place in places][:: 1 if places.step > 0 else -1]
+            positions = range(len(self))[index]
+            return [event for position, event in enumerate(self) if position in positions][
+                :: 1 if positions.step > 0 else -1
+            ]
         return next(islice(self, range(len(self))[index], None))
 
     def between(self, since: float, until: float) -> StoredEvents:
@@ -116,36 +128,40 @@ class StoredEvents(Sequence[Event]):
         return view
 
     def state_events(self) -> list[Event]:
-        kept = self._inside([event for block in self._blocks for event in block.kept])
-        return [event for event in kept if not isinstance(event, Traffic)]
+        events_in_memory = self._within_period([event for block in self._blocks for event in block.events_in_memory])
+        return [event for event in events_in_memory if not isinstance(event, Traffic)]
 
     def limits(self) -> list[float]:
         """Return some times, among which are the earliest and the latest."""
-        whole = [time for block in self._blocks if self._has_all(block) for time in (block.first, block.last)]
-        return whole + [event.time for block in self._blocks if not self._has_all(block) for event in self._read(block)]
+        block_limits = [time for block in self._blocks if self._covers(block) for time in (block.first, block.last)]
+        return block_limits + [
+            event.time for block in self._blocks if not self._covers(block) for event in self._read(block)
+        ]
 
     def in_time_order(self) -> Iterator[Event]:
         # No later block has an event before its entry here.
-        firsts = list(accumulate((block.first for block in reversed(self._blocks)), min, initial=math.inf))[-2::-1]
+        earliest_later_times = list(
+            accumulate((block.first for block in reversed(self._blocks)), min, initial=math.inf)
+        )[-2::-1]
         waiting: list[Event] = []
-        for block, next_first in zip(self._blocks, firsts, strict=True):
+        for block, earliest_later_time in zip(self._blocks, earliest_later_times, strict=True):
             waiting += self._read(block)
             waiting.sort(key=_time)
-            count = bisect_right(waiting, next_first, key=_time)
+            count = bisect_right(waiting, earliest_later_time, key=_time)
             yield from waiting[:count]
             del waiting[:count]
 
     def time_before(self, until: float, count: int) -> float:
         """Return a time that is about `count` blocks before `until`."""
-        firsts = [block.first for block in self._blocks if block.first <= until]
-        return firsts[-count] if len(firsts) > count else -math.inf
+        block_starts = [block.first for block in self._blocks if block.first <= until]
+        return block_starts[-count] if len(block_starts) > count else -math.inf
 
     def begin_of_last(self, count: int, seconds: float) -> float:
         """Return a time after which about `count` periods of this length have events; minus infinity if all events
         need fewer."""
         periods, begin = 0.0, math.inf
         for block in reversed(self._blocks):
-            periods += min(block.length, max(0.0, min(block.last, begin, self._until) - block.first) / seconds)
+            periods += min(block.event_count, max(0.0, min(block.last, begin, self._until) - block.first) / seconds)
             if periods > count and begin < math.inf:
                 return begin
             begin = min(begin, block.first)
@@ -154,44 +170,52 @@ class StoredEvents(Sequence[Event]):
     def time_after(self, since: float, count: int) -> float:
         """Return a time that is about `count` events after `since`, or infinity if there are fewer."""
         for block in self._blocks:
-            if block.first >= since and (count := count - block.length) < 0:
+            if block.first >= since and (count := count - block.event_count) < 0:
                 return block.last
         return math.inf
 
     def snapshots_before(self, time: float) -> list[Snapshot]:
         """Return the latest snapshot of each subject before a time."""
-        found: dict[object, Snapshot] = {}
+        by_subject: dict[object, Snapshot] = {}
         for block in reversed(self._blocks):
-            if block.first < time and not block.subjects <= found.keys():
-                some = (event for event in self._read(block) if isinstance(event, Snapshot) and event.time < time)
-                found = {snapshot_subject(event): event for event in some} | found
-        return list(found.values())
+            if block.first < time and not block.subjects <= by_subject.keys():
+                snapshots = (event for event in self._read(block) if isinstance(event, Snapshot) and event.time < time)
+                by_subject = {snapshot_subject(event): event for event in snapshots} | by_subject
+        return list(by_subject.values())
 
     def around(self, since: float, until: float) -> list[Event]:
         blocks = self._blocks
-        places = [place for place, block in enumerate(blocks) if block.last >= since and block.first <= until]
-        near = {place + step for place in places for step in range(-NEIGHBOURS, NEIGHBOURS + 1)}
-        found: list[Event] = []
-        for place, block in enumerate(blocks):
-            if place in near:
-                found += self._read(block)
+        indexes = [index for index, block in enumerate(blocks) if block.last >= since and block.first <= until]
+        nearby_indexes = {index + step for index in indexes for step in range(-NEIGHBOURS, NEIGHBOURS + 1)}
+        events: list[Event] = []
+        for index, block in enumerate(blocks):
+            if index in nearby_indexes:
+                events += self._read(block)
             else:
-                latest = [one for at, one in self._latest.values() if at == block.place and one not in block.kept]
-                found += self._inside(sorted([*block.kept, *latest], key=_time) if latest else block.kept)
-        return found
+                last_receipts = [
+                    receipt
+                    for offset, receipt in self._last_receipts.values()
+                    if offset == block.offset and receipt not in block.events_in_memory
+                ]
+                events += self._within_period(
+                    sorted([*block.events_in_memory, *last_receipts], key=_time)
+                    if last_receipts
+                    else block.events_in_memory
+                )
+        return events
 
-    def _has_all(self, block: _Block) -> bool:
+    def _covers(self, block: _Block) -> bool:
         return self._since <= block.first and block.last <= self._until
 
-    def _inside(self, events: list[Event]) -> list[Event]:
+    def _within_period(self, events: list[Event]) -> list[Event]:
         return [event for event in events if self._since <= event.time <= self._until]
 
     def _read(self, block: _Block) -> list[Event]:
         with self._lock:
-            self._file.seek(block.place)
+            self._file.seek(block.offset)
             lines = self._file.read(block.size)
         events = self._decode(lines)
-        return events if self._has_all(block) else self._inside(events)
+        return events if self._covers(block) else self._within_period(events)
 
 
 def between(events: Sequence[Event], since: float, until: float) -> Sequence[Event]:
@@ -218,7 +242,7 @@ def in_time_order(events: Sequence[Event]) -> Iterator[Event]:
     return events.in_time_order() if isinstance(events, StoredEvents) else iter(sorted(events, key=_time))
 
 
-def enough_for(events: Sequence[Event], since: float, until: float) -> Sequence[Event]:
+def events_for_diagram(events: Sequence[Event], since: float, until: float) -> Sequence[Event]:
     """Return at least what a diagram of a period needs: its messages with their arrivals, all state events, and the
     last message that each lane received."""
     return events.around(since, until) if isinstance(events, StoredEvents) else events

@@ -40,7 +40,7 @@ LARGE_BYTES = 4 << 20
 """A larger journal takes so long to read that people should see its beginning meanwhile."""
 IN_MEMORY_BYTES_MAX = 512 * 1024
 """Size of the largest journal that `open_journal` reads without a temporary file."""
-IN_MEMORY_EVENTS_MAX, LINE_BYTES_USUAL = 32_768, 256
+IN_MEMORY_EVENTS_MAX, LINE_BYTES_TYPICAL = 32_768, 256
 """`open_journal` keeps all events in memory if there are at most this many, in at most 8 MiB."""
 
 
@@ -75,32 +75,32 @@ class JournalFile:
         self,
         path: Path,
         header: Header,
-        trouble: Callable[[str], None],
-        most: int = FILE_BYTES_MAX,
+        report_error: Callable[[str], None],
+        bytes_max: int = FILE_BYTES_MAX,
         *,
         packs: bool = True,
     ) -> None:
         """Create the file (see `new_file`); raise `OSError` if that fails. Later write errors are reported to
-        `trouble`. If `packs` is false, routine messages have a line each."""
+        `report_error`. If `packs` is false, routine messages have a line each."""
         self._path = path
-        self._trouble = trouble
-        self._left = most
+        self._report_error = report_error
+        self._bytes_left = bytes_max
         self._lock = threading.Lock()
         self._encoder = msgspec.json.Encoder()
-        self._file = open_new(path, self._encoder.encode(header), trouble, private=True)
-        self._over = False
+        self._file = open_new(path, self._encoder.encode(header), report_error, private=True)
+        self._has_ended = False
         self._packer = Packer()
         self._packs = packs
         self._write(header)
 
     def record(self, event: Event) -> None:
         with self._lock:
-            if not self._over:
-                self._try(event)
+            if not self._has_ended:
+                self._append(event)
 
     def close(self) -> None:
         with self._lock:
-            rest, self._over = () if self._over else self._packer.rest(), True
+            rest, self._has_ended = () if self._has_ended else self._packer.flush(), True
             try:
                 for line in rest:
                     self._write(line)
@@ -108,26 +108,26 @@ class JournalFile:
             except OSError as error:
                 self._fail(error)
 
-    def _try(self, event: Event) -> None:
+    def _append(self, event: Event) -> None:
         try:
             for line in self._packer.lines(event) if self._packs else (event,):
                 self._write(line)
-            if self._left <= 0:
-                self._over = True
+            if self._bytes_left <= 0:
+                self._has_ended = True
                 self._write(JournalFull(role="cluster", time=event.time, bytes=self._file.tell()))
-            if self._over or not isinstance(event, Traffic):
+            if self._has_ended or not isinstance(event, Traffic):
                 self._file.flush()
         except OSError as error:
-            self._over = True
+            self._has_ended = True
             self._fail(error)
 
     def _write(self, line: Header | Event | Routine) -> None:
-        self._left -= self._file.write(self._encoder.encode(line) + b"\n")
+        self._bytes_left -= self._file.write(self._encoder.encode(line) + b"\n")
 
     def _fail(self, error: OSError) -> None:
         with contextlib.suppress(OSError):  # closing writes the buffer, which fails again
             self._file.close()
-        self._trouble(
+        self._report_error(
             _("The journal {file} cannot be written any more: {reason}", file=self._path, reason=error.strerror)
         )
 
@@ -136,7 +136,7 @@ def read_journal(path: Path) -> tuple[Header, list[Event]]:
     """Read a journal; return its header, and its events in the order of the file. Raise `JournalError` if the journal
     cannot be read completely."""
     events: list[Event] = []
-    return _read(path, events, lambda _lines, more: events.extend(more)), events
+    return _read(path, events, lambda _lines, new_events: events.extend(new_events)), events
 
 
 def open_journal(path: Path) -> tuple[Header, Sequence[Event]]:
@@ -149,7 +149,7 @@ def open_journal(path: Path) -> tuple[Header, Sequence[Event]]:
     if events is None:
         return read_journal(path)
     header = _read(path, events, events.add)
-    is_short = len(events) <= IN_MEMORY_EVENTS_MAX and events.size <= IN_MEMORY_EVENTS_MAX * LINE_BYTES_USUAL
+    is_short = len(events) <= IN_MEMORY_EVENTS_MAX and events.size <= IN_MEMORY_EVENTS_MAX * LINE_BYTES_TYPICAL
     return header, list(events) if is_short else events
 
 
@@ -162,7 +162,7 @@ def read_beginning(path: Path) -> list[Event]:
             with open_as_utf8(path) as file:
                 _read_header(file.readline(LINE_BYTES_MAX), path)
                 lines = file.read(BLOCK_BYTES) + file.readline(LINE_BYTES_MAX)
-                _read_lines(lines, path, 2, events, lambda _lines, more: events.extend(more))
+                _read_lines(lines, path, 2, events, lambda _lines, new_events: events.extend(new_events))
     return events
 
 
@@ -197,14 +197,14 @@ def _read(path: Path, events: Sequence[Event], add: Callable[[bytes, list[Event]
         if path.stat().st_size > READ_BYTES_MAX:
             raise _too_large(path, events)
         with open_as_utf8(path) as file:
-            first = file.readline(LINE_BYTES_MAX)
-            if len(first) >= LINE_BYTES_MAX:
-                raise _wrong(path, 1, _("the line is too long"), events)
-            header, number, left = _read_header(first, path), 2, READ_BYTES_MAX - len(first)
+            header_line = file.readline(LINE_BYTES_MAX)
+            if len(header_line) >= LINE_BYTES_MAX:
+                raise _line_error(path, 1, _("the line is too long"), events)
+            header, line_number, bytes_left = _read_header(header_line, path), 2, READ_BYTES_MAX - len(header_line)
             while lines := file.read(BLOCK_BYTES) + file.readline(LINE_BYTES_MAX):
-                if (left := left - len(lines)) < 0:  # a file that still grows, or a device
+                if (bytes_left := bytes_left - len(lines)) < 0:  # a file that still grows, or a device
                     raise _too_large(path, events)
-                number += _read_lines(lines, path, number, events, add)
+                line_number += _read_lines(lines, path, line_number, events, add)
     except (OSError, UnicodeDecodeError) as error:
         reason = getattr(error, "strerror", None) or error
         sentence = _("The journal {file} cannot be read: {reason}", file=path, reason=reason)
@@ -213,24 +213,27 @@ def _read(path: Path, events: Sequence[Event], add: Callable[[bytes, list[Event]
 
 
 def _read_lines(
-    lines: bytes, path: Path, number: int, events: Sequence[Event], add: Callable[[bytes, list[Event]], None]
+    lines: bytes, path: Path, first_line_number: int, events: Sequence[Event], add: Callable[[bytes, list[Event]], None]
 ) -> int:
     """Read lines, the first of which has this number; return their count."""
     count = lines.count(b"\n")
     with contextlib.suppress(*MALFORMED):
-        if len(lines) < LINE_BYTES_MAX and len(more := _decoder().decode_lines(lines)) == count:
-            add(lines, _events_of(more))
+        if len(lines) < LINE_BYTES_MAX and len(new_events := _decoder().decode_lines(lines)) == count:
+            add(lines, _events_of(new_events))
             return count
     # Empty lines, or an error: read one line after the other, to find it.
-    good: list[tuple[bytes, list[Event]]] = []
+    valid_lines: list[tuple[bytes, list[Event]]] = []
     try:
-        for place, raw in enumerate(BytesIO(lines), number):
+        for line_number, raw in enumerate(BytesIO(lines), first_line_number):
             if len(raw) >= LINE_BYTES_MAX:
-                raise _wrong(path, place, _("the line is too long"), events)
+                raise _line_error(path, line_number, _("the line is too long"), events)
             if not raw.isspace():
-                good.append((raw, _read_line(raw, path, place, events)))
+                valid_lines.append((raw, _read_line(raw, path, line_number, events)))
     finally:
-        add(b"".join(raw for raw, _events in good), [event for _raw, some in good for event in some])
+        add(
+            b"".join(raw for raw, _events in valid_lines),
+            [event for _raw, line_events in valid_lines for event in line_events],
+        )
     return count
 
 
@@ -249,16 +252,16 @@ def _read_header(raw: bytes, path: Path) -> Header:
         header = msgspec.json.decode(raw, type=Header)
     except MALFORMED as error:
         reason = _("a valid journal header is missing ({error})", error=error) if raw else _("the file is empty")
-        raise _wrong(path, 1, reason, []) from None
+        raise _line_error(path, 1, reason, []) from None
     if header.journal != "coreto":
-        raise _wrong(path, 1, _("the header of a Coreto journal is missing"), [])
+        raise _line_error(path, 1, _("the header of a Coreto journal is missing"), [])
     if header.version > VERSION or header.version < 1:
         reason = _(
             "the journal has version {found}, but this program reads only versions up to {known}",
             found=header.version,
             known=VERSION,
         )
-        raise _wrong(path, 1, reason, [])
+        raise _line_error(path, 1, reason, [])
     return header
 
 
@@ -266,9 +269,9 @@ def _read_line(raw: bytes, path: Path, number: int, events: Sequence[Event]) -> 
     try:
         return _events_of([_decoder().decode(raw)])
     except MALFORMED as error:
-        cut = _("the line is incomplete: the program that wrote it was stopped, or the disk was full")
-        raise _wrong(path, number, str(error) if raw.endswith(b"\n") else cut, events) from None
+        incomplete_reason = _("the line is incomplete: the program that wrote it was stopped, or the disk was full")
+        raise _line_error(path, number, str(error) if raw.endswith(b"\n") else incomplete_reason, events) from None
 
 
-def _wrong(path: Path, number: int, reason: str, events: Sequence[Event]) -> JournalError:
+def _line_error(path: Path, number: int, reason: str, events: Sequence[Event]) -> JournalError:
     return JournalError(_("Line {number} of {file}: {reason}.", number=number, file=path, reason=reason), events)

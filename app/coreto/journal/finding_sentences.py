@@ -145,7 +145,7 @@ _CAUSES = {
         "{host} subscribed to “{topic}” at {peer} and receives nothing on that topic; the requests say “{word}”."
     ),
 }  # fmt: skip
-_PLACES = {
+_LOCATIONS = {
     "no_subscription": (N_("The {socket} socket of {peer} drops every publication for it."),),
     "wrong_topic": (
         N_("For {requests} such requests, either the {socket} socket of {publisher} dropped a publication with another "
@@ -156,7 +156,7 @@ _PLACES = {
     "unheard": (N_("Its {socket} socket had no subscription for that topic at that moment."),),
 }  # fmt: skip
 """Where the messages were dropped. The findings in older journals lack the values for these sentences."""
-_CURES = {
+_FIXES = {
     "no_delimiter": (N_("In {host}, send an empty frame before the data. A reply must repeat all frames of its request "
                         "up to and including that empty frame."),),
     "same_routing_id": (N_("Give each socket its own routing id (ZMQ_IDENTITY), or set none."),),
@@ -240,23 +240,23 @@ _CURES = {
 """The first sentence for which a finding has all values is used."""
 
 
-def describe_finding(found: Found) -> str:
+def describe_finding(finding: Found) -> str:
     """Return the sentence for a finding. An unknown code is returned unchanged."""
-    if found.finding not in FINDINGS:
-        return found.finding
-    fields = _fields(found)
-    text = _CAUSES.get((found.finding, fields.get("cause", "")), FINDINGS[found.finding])
+    if finding.finding not in FINDINGS:
+        return finding.finding
+    fields = _fields(finding)
+    text = _CAUSES.get((finding.finding, fields.get("cause", "")), FINDINGS[finding.finding])
     sentence = _(text, **{name: fields.get(name, "?") for name in _placeholders(text)})
-    if found.count > 1 and "count" not in _placeholders(text):
-        sentence = _("{finding} ({count} times)", finding=sentence.removesuffix("."), count=found.count) + "."
-    if place := _first_complete(_PLACES.get(found.finding, ()), fields):
-        sentence = f"{sentence} {place}"
-    return sentence if found.on else _("No longer true: {finding}", finding=sentence)
+    if finding.count > 1 and "count" not in _placeholders(text):
+        sentence = _("{finding} ({count} times)", finding=sentence.removesuffix("."), count=finding.count) + "."
+    if location := _first_complete(_LOCATIONS.get(finding.finding, ()), fields):
+        sentence = f"{sentence} {location}"
+    return sentence if finding.on else _("No longer true: {finding}", finding=sentence)
 
 
-def describe_cure(found: Found) -> str:
+def describe_fix(finding: Found) -> str:
     """Return what to do about a finding, or an empty string."""
-    return _first_complete(_CURES.get(found.finding, ()), _fields(found))
+    return _first_complete(_FIXES.get(finding.finding, ()), _fields(finding))
 
 
 def _first_complete(texts: tuple[str, ...], fields: dict[str, str]) -> str:
@@ -267,8 +267,8 @@ def _first_complete(texts: tuple[str, ...], fields: dict[str, str]) -> str:
     return ""
 
 
-def _fields(found: Found) -> dict[str, str]:
-    return found.fields | dict(zip(("host", "peer"), found.names, strict=False))
+def _fields(finding: Found) -> dict[str, str]:
+    return finding.fields | dict(zip(("host", "peer"), finding.names, strict=False))
 
 
 def _placeholders(text: str) -> list[str]:

@@ -19,7 +19,7 @@ import msgspec
 from coreto.journal.event import Event, incarnation_of
 from coreto.journal.traffic_events import Message, Received, Sent
 
-_Clocks = dict[tuple[int, int], float]
+_ClockOffsets = dict[tuple[int, int], float]
 """For each pair of journals: how far the second clock is ahead of the first one, in seconds."""
 
 
@@ -30,59 +30,62 @@ def merge(journals: Sequence[Sequence[Event]]) -> Sequence[Event]:
     """
     if len(journals) == 1:
         return journals[0]
-    ahead = _ahead_of_first(journals)
+    offsets = _ahead_of_first(journals)
     event_counts = [Counter(map(incarnation_of, events)) for events in journals]
-    richest = {
+    fullest_journal = {
         incarnation: max(range(len(journals)), key=lambda number: event_counts[number][incarnation])
         for incarnation in set().union(*event_counts)
     }
-    moved = (
-        msgspec.structs.replace(event, time=event.time - ahead.get(number, 0.0))
+    shifted_events = (
+        msgspec.structs.replace(event, time=event.time - offsets.get(number, 0.0))
         for number, events in enumerate(journals)
         for event in events
-        if not event.id or richest[incarnation_of(event)] == number
+        if not event.id or fullest_journal[incarnation_of(event)] == number
     )
-    return sorted(moved, key=lambda event: event.time)
+    return sorted(shifted_events, key=lambda event: event.time)
 
 
 def _ahead_of_first(journals: Sequence[Sequence[Event]]) -> dict[int, float]:
     """Return how far each journal's clock is ahead of the first journal's clock. Omit journals that cannot be
     compared."""
-    between = _between(journals)
-    found, new = {0: 0.0}, [0]
-    while new:
-        known = new.pop()
-        for (one, other), seconds in between.items():
-            if one == known and other not in found:
-                found[other] = found[one] + seconds
-                new.append(other)
-    return found
+    pairwise_offsets = _pairwise_offsets(journals)
+    offsets, to_visit = {0: 0.0}, [0]
+    while to_visit:
+        current = to_visit.pop()
+        for (first, second), seconds in pairwise_offsets.items():
+            if first == current and second not in offsets:
+                offsets[second] = offsets[first] + seconds
+                to_visit.append(second)
+    return offsets
 
 
-def _between(journals: Sequence[Sequence[Event]]) -> _Clocks:
+def _pairwise_offsets(journals: Sequence[Sequence[Event]]) -> _ClockOffsets:
     times = [{event.id: event.time for event in events if event.id} for events in journals]
     sent = [_times_of(events, Sent) for events in journals]
     received = [_times_of(events, Received) for events in journals]
-    found: _Clocks = {}
-    for one in range(len(journals)):
-        for other in range(one + 1, len(journals)):
-            seconds = [times[other][name] - times[one][name] for name in times[one].keys() & times[other].keys()]
-            if not seconds:
-                seconds = [
-                    *_fastest(sent[one], received[other]),
-                    *(-back for back in _fastest(sent[other], received[one])),
+    offsets: _ClockOffsets = {}
+    for first in range(len(journals)):
+        for second in range(first + 1, len(journals)):
+            estimates = [
+                times[second][event_id] - times[first][event_id]
+                for event_id in times[first].keys() & times[second].keys()
+            ]
+            if not estimates:
+                estimates = [
+                    *_fastest(sent[first], received[second]),
+                    *(-back for back in _fastest(sent[second], received[first])),
                 ]
-            if seconds:
-                found[one, other], found[other, one] = median(seconds), -median(seconds)
-    return found
+            if estimates:
+                offsets[first, second], offsets[second, first] = median(estimates), -median(estimates)
+    return offsets
 
 
 def _times_of(events: Sequence[Event], kind: type[Message]) -> dict[str, float]:
-    found: dict[str, float] = {}
+    times: dict[str, float] = {}
     for event in events:
         if isinstance(event, kind) and event.message:
-            found.setdefault(event.message, event.time)
-    return found
+            times.setdefault(event.message, event.time)
+    return times
 
 
 def _fastest(sent: Mapping[str, float], received: Mapping[str, float]) -> list[float]:

@@ -20,36 +20,36 @@ _decode = msgspec.msgpack.Decoder[AnyTraffic](AnyTraffic).decode
 
 class _Page:
     def __init__(self) -> None:
-        self._written = bytearray()
+        self._encoded = bytearray()
         self._ends = array("L")
         """The offset at which each message ends."""
 
     @property
     def size(self) -> int:
-        return len(self._written)
+        return len(self._encoded)
 
     @property
     def count(self) -> int:
         return len(self._ends)
 
     def write(self, message: Traffic) -> int:
-        before = len(self._written)
-        _encode_into(message, self._written, -1)
-        self._ends.append(len(self._written))
-        return len(self._written) - before
+        previous_size = len(self._encoded)
+        _encode_into(message, self._encoded, -1)
+        self._ends.append(len(self._encoded))
+        return len(self._encoded) - previous_size
 
     def complete(self) -> None:
         """Free the memory that was reserved for further messages."""
-        self._written = bytearray(self._written)
+        self._encoded = bytearray(self._encoded)
 
     def messages(self) -> Iterator[Traffic]:
         begin = 0
         for end in self._ends:
-            yield _decode(self._written[begin:end])
+            yield _decode(self._encoded[begin:end])
             begin = end
 
 
-class Pages:
+class MessageBuffer:
     """Keeps the latest messages: about `limit` of them, in at most `bytes_max` bytes."""
 
     def __init__(self, limit: int, bytes_max: int) -> None:

@@ -20,40 +20,40 @@ from coreto.texts import _
 
 KIND_BYTES = 16
 """Two files are of the same kind if this many of their first bytes are equal."""
-_USUAL, _PRIVATE = 0o666, 0o600
+_PUBLIC, _PRIVATE = 0o666, 0o600
 """Permissions of a new file, before the user's umask is applied."""
 PICTURE = ".svg"
 PICTURE_BEGIN = b'<svg xmlns="http'
 """The first bytes of each picture that Coreto draws."""
 _OTHER_PICTURES = frozenset({".png", ".jpg", ".jpeg", ".gif", ".webp", ".pdf", ".eps", ".ps"})
 
-Tell = Callable[[str], None]
+Notify = Callable[[str], None]
 """Shows the user a sentence about a file that got another name."""
 
 
-def open_new(path: Path, begin: bytes, tell: Tell, *, private: bool = False) -> BinaryIO:
-    """Open a new file whose content will start with `begin`.
+def open_new(path: Path, first_bytes: bytes, notify: Notify, *, private: bool = False) -> BinaryIO:
+    """Open a new file whose content will start with `first_bytes`.
 
-    If a file with this name exists, it is renamed. If its first bytes differ from `begin`, raise `FileExistsError`
+    If a file with this name exists, it is renamed. If its first bytes differ from `first_bytes`, raise `FileExistsError`
     instead. Raise `OSError` if the new file cannot be opened. Only the owner can read a `private` file.
     """
-    _refuse_another_kind(path, begin)
+    _refuse_another_kind(path, first_bytes)
     if path.is_file() and path.stat().st_size:
-        tell(_("The previous contents of {file} are now in {kept}.", file=path, kept=keep_beside(path)))
-    path.touch(_PRIVATE if private else _USUAL)
+        notify(_("The previous contents of {file} are now in {kept}.", file=path, kept=keep_beside(path)))
+    path.touch(_PRIVATE if private else _PUBLIC)
     return path.open("wb")
 
 
-def write_new(path: Path, text: str, tell: Tell, *, private: bool = False) -> None:
+def write_new(path: Path, text: str, notify: Notify, *, private: bool = False) -> None:
     """Write a file as `open_new` does, unless the file already has this content."""
     content = text.encode()
     if path.is_file() and path.stat().st_size == len(content) and path.read_bytes() == content:
         return
-    with open_new(path, content, tell, private=private) as file:
+    with open_new(path, content, notify, private=private) as file:
         file.write(content)
 
 
-def write_new_parts(path: Path, parts: Iterable[str], tell: Tell, *, private: bool = True) -> None:
+def write_new_parts(path: Path, parts: Iterable[str], notify: Notify, *, private: bool = True) -> None:
     """Like `write_new`, for a file that is too long for the memory. It gets its name when it is complete, so if
     `parts` raises an error, nothing has changed."""
     if path.exists() and not path.is_file():  # a pipe or a device cannot be replaced
@@ -70,7 +70,7 @@ def write_new_parts(path: Path, parts: Iterable[str], tell: Tell, *, private: bo
                 file.write(part.encode())
         if not (path.is_file() and filecmp.cmp(path, unfinished, shallow=False)):
             with unfinished.open("rb") as written:
-                open_new(path, written.read(KIND_BYTES), tell, private=private).close()
+                open_new(path, written.read(KIND_BYTES), notify, private=private).close()
             if not private:
                 shutil.copymode(path, unfinished)
             unfinished.replace(path.resolve())
@@ -87,28 +87,28 @@ def check_picture(path: Path) -> None:
         path.unlink()
 
 
-def _refuse_another_kind(path: Path, begin: bytes) -> None:
+def _refuse_another_kind(path: Path, first_bytes: bytes) -> None:
     if not path.is_file():
         return
     with path.open("rb") as file:
-        found = file.read(KIND_BYTES)
-    if found and found != begin[:KIND_BYTES]:
+        existing_bytes = file.read(KIND_BYTES)
+    if existing_bytes and existing_bytes != first_bytes[:KIND_BYTES]:
         raise FileExistsError(errno.EEXIST, _("a file with this name already exists; it was left unchanged"), str(path))
 
 
 def keep_beside(path: Path) -> Path:
     """Rename a file by adding the next free number to its name; return its new path."""
     for number in itertools.count(1):
-        kept = path.with_name(f"{path.stem}.{number}{path.suffix}")
+        numbered_path = path.with_name(f"{path.stem}.{number}{path.suffix}")
         try:
             os.close(
-                os.open(kept, os.O_WRONLY | os.O_CREAT | os.O_EXCL, _PRIVATE)
+                os.open(numbered_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, _PRIVATE)
             )  # so that no other program takes the name
         except FileExistsError:
             continue
         break
-    path.replace(kept)
-    return kept
+    path.replace(numbered_path)
+    return numbered_path
 
 
 def is_picture(name: str) -> bool:
@@ -116,11 +116,11 @@ def is_picture(name: str) -> bool:
     return Path(name).suffix.lower() in {PICTURE, *_OTHER_PICTURES}
 
 
-def picture_path(name: str, tell: Tell) -> Path:
+def picture_path(name: str, notify: Notify) -> Path:
     """Return the path for a picture. Coreto only draws SVG, so `.png` and the like become `.svg`."""
     path = Path(name)
     if path.suffix.lower() not in _OTHER_PICTURES:
         return path
-    drawn = path.with_suffix(PICTURE)
-    tell(_("Coreto draws pictures only as SVG, so this one is saved as {file}.", file=drawn))
-    return drawn
+    svg_path = path.with_suffix(PICTURE)
+    notify(_("Coreto draws pictures only as SVG, so this one is saved as {file}.", file=svg_path))
+    return svg_path

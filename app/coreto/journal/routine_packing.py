@@ -22,14 +22,16 @@ from msgspec.structs import replace
 from coreto.journal.event import Event
 from coreto.journal.traffic_events import Received, Sent
 
-KINDS = frozenset({"ready", "heartbeat", "list", "answer", "append", "ack", "clock_ask", "clock_tell", "clock_adjust"})
+ROUTINE_KINDS = frozenset(
+    {"ready", "heartbeat", "list", "answer", "append", "ack", "clock_ask", "clock_tell", "clock_adjust"}
+)
 """An append is routine only without entries, and an ack only if it confirms nothing new."""
 EVENTS_MIN, EVENTS_MAX = 3, 2_000
 """Events in one line."""
 BYTES_OF_EVENT_MIN, SHAPE_BYTES_MAX = 2, 1_000
 UNPACKED_BYTES_MAX = 1_000_000
 """These three limit the memory that a line from a stranger can take. A real event takes five bytes or more."""
-WAYS_MAX = 1_000
+LINKS_MAX = 1_000
 """Maximum pairs of roles whose latest ack is remembered."""
 
 _NUMBERED = re.compile(r"(.*:)([1-9][0-9]{0,14})")
@@ -72,12 +74,12 @@ class Packer:
 
     def lines(self, event: Event) -> Sequence[Event | Routine]:
         """Return the lines that are due after this event."""
-        if (type(event) is Sent or type(event) is Received) and event.kind in KINDS and self._is_routine(event):
+        if (type(event) is Sent or type(event) is Received) and event.kind in ROUTINE_KINDS and self._is_routine(event):
             self._waiting.append(event)
-            return self.rest() if len(self._waiting) >= EVENTS_MAX else ()
-        return (*self.rest(), event) if self._waiting else (event,)
+            return self.flush() if len(self._waiting) >= EVENTS_MAX else ()
+        return (*self.flush(), event) if self._waiting else (event,)
 
-    def rest(self) -> Sequence[Event | Routine]:
+    def flush(self) -> Sequence[Event | Routine]:
         """Return the lines of the events that were held back."""
         events, self._waiting = self._waiting, []
         line = _packed(events) if len(events) >= EVENTS_MIN else None
@@ -85,11 +87,11 @@ class Packer:
 
     def _is_routine(self, event: Sent | Received) -> bool:
         if event.kind == "ack":
-            way, position = (type(event), event.lane, event.peer), (event.epoch, event.last)
-            if self._acknowledged.get(way) != position:
-                if len(self._acknowledged) >= WAYS_MAX:
+            link, position = (type(event), event.lane, event.peer), (event.epoch, event.last)
+            if self._acknowledged.get(link) != position:
+                if len(self._acknowledged) >= LINKS_MAX:
                     self._acknowledged.clear()
-                self._acknowledged[way] = position
+                self._acknowledged[link] = position
                 return False
         return not (event.first or event.pattern or event.items)
 
@@ -116,7 +118,9 @@ def _packed(events: Sequence[Sent | Received]) -> Routine | None:
         ahead.append(now[0] - was[0])
         number.append(now[1] - was[1])
     clocks, stamps = [event.clock for event in events], [event.stamp for event in events]
-    columns = _Columns(list(shapes), shape, _steps(times), _steps(clocks), _steps(stamps), ahead, number)
+    columns = _Columns(
+        list(shapes), shape, _differences(times), _differences(clocks), _differences(stamps), ahead, number
+    )
     raw = msgspec.msgpack.encode(columns)
     packed = zlib.compress(raw)
     fits = len(raw) < UNPACKED_BYTES_MAX // 2 and len(packed) >= BYTES_OF_EVENT_MIN * len(events)
@@ -144,7 +148,7 @@ def unpacked(line: Routine) -> list[Event]:
 
 
 def _events(columns: _Columns) -> Iterator[Event]:
-    shapes = [columns.shapes[place] for place in columns.shape]
+    shapes = [columns.shapes[index] for index in columns.shape]
     times, apps, numbers = list(accumulate(columns.time)), [], []
     before: dict[str, tuple[int, int]] = {}
     for shape, time, ahead, number in zip(shapes, times, columns.ahead, columns.number, strict=True):
@@ -162,8 +166,8 @@ def _events(columns: _Columns) -> Iterator[Event]:
         )  # fmt: skip
 
 
-def _steps(numbers: Sequence[int]) -> list[int]:
-    return [number - before for before, number in pairwise((0, *numbers))]
+def _differences(numbers: Sequence[int]) -> list[int]:
+    return [number - previous for previous, number in pairwise((0, *numbers))]
 
 
 def _bits(times: list[float]) -> Sequence[int]:

@@ -10,7 +10,7 @@ from collections import deque
 from collections.abc import Callable
 
 from coreto.journal.event import Event
-from coreto.journal.message_buffer import Pages
+from coreto.journal.message_buffer import MessageBuffer
 from coreto.journal.traffic_events import Traffic
 
 RING_EVENTS_MAX = 10_000
@@ -28,12 +28,12 @@ def nowhere(_event: Event) -> None:
     """Drop an event."""
 
 
-class Ring:
+class EventRing:
     """Keeps the latest events."""
 
     def __init__(self, traffic_max: int = RING_TRAFFIC_MAX, traffic_bytes: int = RING_TRAFFIC_BYTES) -> None:
         self._state_events: deque[Event] = deque(maxlen=RING_EVENTS_MAX)
-        self._traffic = Pages(traffic_max, traffic_bytes)
+        self._traffic = MessageBuffer(traffic_max, traffic_bytes)
         self._lock = threading.Lock()
         """Guards the pages."""
 

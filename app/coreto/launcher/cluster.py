@@ -20,7 +20,7 @@ from msgspec.structs import replace
 from coreto.faults.fault import ControlRequest
 from coreto.faults.roles import Restart
 from coreto.journal.file import fan_out
-from coreto.journal.sink import Ring, Sink, nowhere
+from coreto.journal.sink import EventRing, Sink, nowhere
 from coreto.launcher.admin.control import ControlWorker
 from coreto.launcher.admin.requests import (
     Endpoints,
@@ -75,7 +75,7 @@ class ClusterOutputs(NamedTuple):
     """Shows a sentence to the user."""
     sink: Sink = nowhere
     page: ClusterPage | None = None
-    watch: Callable[[Sink, Ring, Path], Sink] = lambda sink, ring, folder: sink
+    watch: Callable[[Sink, EventRing, Path], Sink] = lambda sink, ring, folder: sink
     """Puts a checker before `sink`. It may save the latest events in the data folder."""
     on_failure: Callable[[ThreadError], object] = escalate
     """Called in a thread that has died and cannot be restarted. Another thread must then stop the cluster."""
@@ -92,7 +92,7 @@ class Cluster:
         else:
             self.folder = DataFolder(description.data)
         self.context = make_context()
-        self.ring = Ring()
+        self.ring = EventRing()
         """The latest events."""
         self._page = outputs.page
         self._resting_servers = RestingServers(self.context)

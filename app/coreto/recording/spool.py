@@ -25,40 +25,42 @@ TRAFFIC_MAX = 200_000
 class Spool:
     """A journal without a name, of which nothing is left after a crash. May be used from any thread."""
 
-    def __init__(self, most: int = FILE_BYTES_MAX) -> None:
+    def __init__(self, bytes_max: int = FILE_BYTES_MAX) -> None:
         self._file: IO[bytes] = tempfile.TemporaryFile(prefix="coreto-")  # noqa: SIM115 -- closed in `close`
-        self._most = most
+        self._bytes_max = bytes_max
         self._size = 0
         self._lock = threading.Lock()
-        self._end = b""
+        self._last_line = b""
         """The last line, once the spool or the disk is full."""
 
     def record(self, event: Event) -> None:
         line = msgspec.json.encode(event) + b"\n"
         with self._lock:
-            if self._end or self._file.closed:
+            if self._last_line or self._file.closed:
                 return
             with suppress(OSError):
-                if self._size + len(line) <= self._most:
+                if self._size + len(line) <= self._bytes_max:
                     self._size += self._file.write(line)
                     return
-            self._end = msgspec.json.encode(JournalFull(role="cluster", time=event.time, bytes=self._size)) + b"\n"
+            self._last_line = (
+                msgspec.json.encode(JournalFull(role="cluster", time=event.time, bytes=self._size)) + b"\n"
+            )
 
     def lines(self) -> Iterator[bytes]:
         """Yield the events so far, as the lines of a journal. Raise `OSError` if the disk is full."""
         with self._lock:
-            place, size, end = 0, self._size, self._end
-        while place < size:
+            offset, size, last_line = 0, self._size, self._last_line
+        while offset < size:
             with self._lock:
-                self._file.seek(place)
-                block = self._file.readlines(min(BLOCK_BYTES, size - place))
+                self._file.seek(offset)
+                block = self._file.readlines(min(BLOCK_BYTES, size - offset))
                 self._file.seek(self._size)
             if not block:
                 break
-            place += sum(map(len, block))
+            offset += sum(map(len, block))
             yield from block
-        if end:
-            yield end
+        if last_line:
+            yield last_line
 
     def latest(self) -> list[Event]:
         """Return all state events and the latest other events, ordered by time."""

@@ -48,11 +48,11 @@ class _Traffic:
         self._recorder = recorder
         self._heartbeats = recorder.heartbeats
 
-    def _received(self, peer: str, kind: str, message: str, stamp: int = 0, **more: Any) -> None:  # noqa: ANN401
-        self._recorder.note(Received(role=self._role, peer=peer, kind=kind, message=message, stamp=stamp, **more))
+    def _received(self, peer: str, kind: str, message: str, stamp: int = 0, **fields: Any) -> None:  # noqa: ANN401
+        self._recorder.note(Received(role=self._role, peer=peer, kind=kind, message=message, stamp=stamp, **fields))
 
-    def _sent(self, peer: str, kind: str, message: str, stamp: int = 0, **more: Any) -> None:  # noqa: ANN401
-        self._recorder.note(Sent(role=self._role, peer=peer, kind=kind, message=message, stamp=stamp, **more))
+    def _sent(self, peer: str, kind: str, message: str, stamp: int = 0, **fields: Any) -> None:  # noqa: ANN401
+        self._recorder.note(Sent(role=self._role, peer=peer, kind=kind, message=message, stamp=stamp, **fields))
 
 
 class BrokerTraffic(_Traffic):
@@ -63,14 +63,14 @@ class BrokerTraffic(_Traffic):
         self._name = name
         super().__init__("broker", recorder)
         self._links: dict[bytes, Ready] = {}
-        self._asked: list[Item] = []
-        self._answered: list[Item] = []
+        self._requests: list[Item] = []
+        self._replies: list[Item] = []
 
     def from_client(self, route: Route, raw: bytes) -> None:
-        self._asked.append(_item(route, raw))
+        self._requests.append(_item(route, raw))
 
     def to_client(self, route: Route, body: bytes) -> None:
-        self._answered.append(_item(route, body))
+        self._replies.append(_item(route, body))
 
     def from_server(self, link: bytes, message: BackendMessage) -> None:
         if isinstance(message, Ready):
@@ -82,28 +82,28 @@ class BrokerTraffic(_Traffic):
                 return
         server = self._links.get(link)
         if server is not None:
-            name = server_message_id(server.replica, server.incarnation, message.clock)
-            self._received(server.name, _kind_of(message), name, stamp=message.clock, count=count_of(message))
+            message_id = server_message_id(server.replica, server.incarnation, message.clock)
+            self._received(server.name, _kind_of(message), message_id, stamp=message.clock, count=count_of(message))
 
     def to_server(self, link: bytes, message: BackendMessage) -> None:
         server = self._links.get(link)
-        name = other_message_id(self._name, message.clock)
+        message_id = other_message_id(self._name, message.clock)
         self._sent(
-            server.name if server else "", _kind_of(message), name, stamp=message.clock, items=items_of(message),
+            server.name if server else "", _kind_of(message), message_id, stamp=message.clock, items=items_of(message),
             count=count_of(message),
         )  # fmt: skip
 
     def report_requests(self) -> None:
         """Report the requests received in this loop iteration. Call this after all input has been read."""
-        if self._asked:
-            self._received(CLIENTS, "requests", "", items=tuple(self._asked), count=len(self._asked))
-            self._asked = []
+        if self._requests:
+            self._received(CLIENTS, "requests", "", items=tuple(self._requests), count=len(self._requests))
+            self._requests = []
 
     def report_replies(self) -> None:
         """Report the replies sent in this loop iteration. Call this at the end of the iteration."""
-        if self._answered:
-            self._sent(CLIENTS, "replies", "", items=tuple(self._answered), count=len(self._answered))
-            self._answered = []
+        if self._replies:
+            self._sent(CLIENTS, "replies", "", items=tuple(self._replies), count=len(self._replies))
+            self._replies = []
 
 
 class ServerTraffic(_Traffic):
@@ -111,7 +111,7 @@ class ServerTraffic(_Traffic):
 
     def __init__(self, node: Node, recorder: Recorder) -> None:
         self._node = node
-        self._me = node.identity
+        self._identity = node.identity
         super().__init__("server", recorder)
         self._published = 0
         self._names: dict[str, str] = {}
@@ -122,16 +122,16 @@ class ServerTraffic(_Traffic):
 
     # Input; called after the node has handled the message.
 
-    def from_peer(self, message: PeerMessage, *, taken: bool) -> None:
-        """Record a message from a server. `taken`: False if the node ignored the message."""
-        if taken and isinstance(message, Hello | Join):
-            self.met(message.sender, message.name)
-        if self._is_heartbeat(message, self._me.replica) and not self._heartbeats.records_received:
+    def from_peer(self, message: PeerMessage, *, was_handled: bool) -> None:
+        """Record a message from a server. `was_handled`: False if the node ignored the message."""
+        if was_handled and isinstance(message, Hello | Join):
+            self.remember_name(message.sender, message.name)
+        if self._is_heartbeat(message, self._identity.replica) and not self._heartbeats.records_received:
             return
         epoch, first, last = entries_of(message)
         self._received(
             self._name_of(message.sender), _kind_of(message), peer_message_id(message), message.clock,
-            epoch=epoch, first=first, last=last, ignored=not taken,
+            epoch=epoch, first=first, last=last, ignored=not was_handled,
         )  # fmt: skip
 
     def from_broker(self, message: BackendMessage) -> None:
@@ -142,8 +142,8 @@ class ServerTraffic(_Traffic):
             if isinstance(message, RegisterSession)
             else ""
         )
-        name = other_message_id(broker, message.clock)
-        self._received("broker", _kind_of(message), name, message.clock, count=count_of(message))
+        message_id = other_message_id(broker, message.clock)
+        self._received("broker", _kind_of(message), message_id, message.clock, count=count_of(message))
 
     def from_reference(self, data: dict[str, Any]) -> None:
         if not self._heartbeats.records_received:
@@ -159,17 +159,17 @@ class ServerTraffic(_Traffic):
                 STREAM, "append", "", newest.last_lamport, epoch=newest.epoch.counter, first=first, last=newest.last
             )
 
-    def from_anybody(self, raw: bytes) -> None:
+    def from_direct_client(self, raw: bytes) -> None:
         """Record a request that did not come through the cluster's broker."""
         service, stamp = stamp_of(raw)
         self._received(CLIENTS, service, "", stamp)
 
     def announced(self, announcement: Announcement) -> None:
         """Record a received message that announces the coordinator."""
-        name = _announcement_id(announcement)
-        self._received(announcement.coordinator, "announcement", name, announcement.clock)
+        message_id = _announcement_id(announcement)
+        self._received(announcement.coordinator, "announcement", message_id, announcement.clock)
 
-    def met(self, replica: str, name: str) -> None:
+    def remember_name(self, replica: str, name: str) -> None:
         """Remember the name of a server."""
         if name:
             self._names[replica] = name
@@ -188,11 +188,11 @@ class ServerTraffic(_Traffic):
             case Publish():
                 self.published(effect)
             case ReplyTo(_route, body):
-                self.to_anybody(body)
+                self.to_direct_client(body)
             case AskReference(request, clock, _timestamp):
                 self.to_reference(request, clock)
             case Connect(replica, name, _address):
-                self.met(replica, name)
+                self.remember_name(replica, name)
 
     def to_peer(self, replica: str, message: PeerMessage, size: int) -> None:
         """Record a message to a server, and its size in bytes."""
@@ -212,20 +212,20 @@ class ServerTraffic(_Traffic):
     def to_broker(self, message: BackendMessage) -> None:
         if isinstance(message, Ready) and not self._heartbeats.records_sent:
             return
-        name = server_message_id(self._me.replica, self._me.incarnation, message.clock)
+        message_id = server_message_id(self._identity.replica, self._identity.incarnation, message.clock)
         self._sent(
-            "broker", _kind_of(message), name, message.clock, items=items_of(message), count=count_of(message),
-            last=acknowledged(message),
+            "broker", _kind_of(message), message_id, message.clock, items=items_of(message), count=count_of(message),
+            last=highest_acknowledged_index(message),
         )  # fmt: skip
 
     def to_reference(self, request: Request, stamp: int) -> None:
         """Record a request to the reference."""
         if isinstance(request, Heartbeat | ListServers) and not self._heartbeats.records_sent:
             return
-        name = other_message_id(self._me.name, stamp) if getattr(request, "user", "") else ""
-        self._sent("reference", str(request.__struct_config__.tag), name, stamp)
+        message_id = other_message_id(self._identity.name, stamp) if getattr(request, "user", "") else ""
+        self._sent("reference", str(request.__struct_config__.tag), message_id, stamp)
 
-    def to_anybody(self, body: bytes) -> None:
+    def to_direct_client(self, body: bytes) -> None:
         """Record a reply to a request that did not come through the cluster's broker."""
         service, stamp = stamp_of(body)
         data = read_reply(body)[1] if service in WRITES else {}
@@ -252,20 +252,20 @@ class ServerTraffic(_Traffic):
         """Whether a message is an append without entries, or an ack that confirms nothing new."""
         if not isinstance(message, AppendAccepted):
             return isinstance(message, Append) and not message.batches
-        way, confirmed = (message.sender, receiver), (message.epoch, message.match)
-        if self._latest_ack.get(way) == confirmed:
+        link, confirmed_position = (message.sender, receiver), (message.epoch, message.match)
+        if self._latest_ack.get(link) == confirmed_position:
             return True
         if len(self._latest_ack) >= NAMES_MAX:
             self._latest_ack.clear()
-        self._latest_ack[way] = confirmed
+        self._latest_ack[link] = confirmed_position
         return False
 
     def _name_of(self, replica: str) -> str:
         return self._names.get(replica) or self._node.log.name_of(replica)
 
-    def _received(self, peer: str, kind: str, message: str, stamp: int = 0, **more: Any) -> None:  # noqa: ANN401
-        clock = 0 if more.get("ignored") else self._node.lamport.value_at_last_receive
-        super()._received(peer, kind, message, stamp, clock=clock, **more)
+    def _received(self, peer: str, kind: str, message: str, stamp: int = 0, **fields: Any) -> None:  # noqa: ANN401
+        clock = 0 if fields.get("ignored") else self._node.lamport.value_at_last_receive
+        super()._received(peer, kind, message, stamp, clock=clock, **fields)
 
 
 EntryRange = tuple[int, int, int]
@@ -315,7 +315,7 @@ def count_of(message: BackendMessage) -> int:
     return len(message.items) if isinstance(message, Work | Answers) else 1
 
 
-def acknowledged(message: BackendMessage) -> int:
+def highest_acknowledged_index(message: BackendMessage) -> int:
     """Return the highest log index of the writes that a message acknowledges, or 0 if there are none."""
     items = message.items if isinstance(message, Answers) else ()
     # Only writes have positive numbers.

@@ -207,12 +207,12 @@ class Serving:
             if isinstance(message_or_request, PeerMessage):
                 taken = self.node.on_peer(message_or_request, now)
                 if self._traffic:
-                    self._traffic.from_peer(message_or_request, taken=taken)
+                    self._traffic.from_peer(message_or_request, was_handled=taken)
             else:
                 self._clients.on_request(message_or_request, now)
                 if self._traffic:
                     _route, raw = message_or_request
-                    self._traffic.from_anybody(raw)
+                    self._traffic.from_direct_client(raw)
         for message in self._sockets.from_broker():
             self.node.on_backend(message, now)
             if self._traffic:
@@ -222,7 +222,7 @@ class Serving:
         for route, raw in self._sockets.from_external_broker():
             self.node.on_request(route, raw, now, trusted=False, source="")
             if self._traffic:
-                self._traffic.from_anybody(raw)
+                self._traffic.from_direct_client(raw)
         for data in self._sockets.from_reference():
             self.node.on_reference(data, now)
             if self._traffic:

@@ -14,7 +14,7 @@ from typing import Any
 
 import msgspec
 
-from coreto.journal.new_file import Tell
+from coreto.journal.new_file import Notify
 from coreto.journal.sink import Sink
 from coreto.simulator.run import SeedReport, run
 from coreto.simulator.shrink import shrink, write_failure
@@ -88,7 +88,7 @@ def _leave_interrupts_to_the_parent() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
 
 
-def keep(report: SeedReport, folder: Path, tell: Tell) -> Path | None:
+def keep(report: SeedReport, folder: Path, tell: Notify) -> Path | None:
     """Shrink a failed run and write it to a file for `replay`. Return the path, or None if the run cannot be replayed.
 
     Raise `OSError` if the file cannot be written.

@@ -388,7 +388,7 @@ class Server(VirtualRole):
         if isinstance(item, PeerMessage):
             taken = node.on_peer(item, now)
             if traffic is not None:
-                traffic.from_peer(item, taken=taken)
+                traffic.from_peer(item, was_handled=taken)
         elif isinstance(item, BackendMessage):
             node.on_backend(item, now)
             if traffic is not None:
@@ -396,7 +396,7 @@ class Server(VirtualRole):
         elif isinstance(item, Asked):
             node.on_request(item.route, item.raw, now, source=item.source)
             if traffic is not None:
-                traffic.from_anybody(item.raw)
+                traffic.from_direct_client(item.raw)
         elif isinstance(item, Ranked):
             node.on_rank(item.rank, now)
         elif isinstance(item, Listed):

@@ -25,8 +25,8 @@ from coreto.core.consensus.replica import Role
 from coreto.core.effects import Halt, Persist, Publish, Route
 from coreto.core.interfaces import DamageError
 from coreto.core.settings import DEFAULTS, Settings
-from coreto.journal.event_sentences import CALL_REASONS, ROLE_REASONS
-from coreto.journal.events import CallStarted, ClusterRefused, Event, LogDamaged, MembersChanged, RoleChanged
+from coreto.journal.event_sentences import PRE_VOTE_REASONS, ROLE_REASONS
+from coreto.journal.events import ClusterRefused, Event, LogDamaged, MembersChanged, PreVoteStarted, RoleChanged
 from coreto.journal.sink import Sink
 from coreto.simulator.broker import Broker
 from coreto.simulator.checkers import Checkers
@@ -319,9 +319,9 @@ class Stage(Cluster):
                 state, why = Line(event.state), Line(ROLE_REASONS[event.reason])
                 message = N_("{who} is {state} in epoch {epoch}: {why}")
                 self.say(message, who=name, state=state, epoch=event.epoch, why=why)
-            case CallStarted():
+            case PreVoteStarted():
                 self.calls[name] += 1
-                self.detail(N_("{who} starts a pre-vote: {why}"), who=name, why=Line(CALL_REASONS[event.reason]))
+                self.detail(N_("{who} starts a pre-vote: {why}"), who=name, why=Line(PRE_VOTE_REASONS[event.reason]))
             case MembersChanged():
                 self.say(N_("{who} proposes the voters {voters}"), who=name, voters=" ".join(event.voters))
             case LogDamaged():

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.journal.new_file import Tell, write_new
+from coreto.journal.new_file import Notify, write_new
 from coreto.journal.sink import Sink
 from coreto.simulator.faults import Variant
 from coreto.simulator.run import SeedReport, Simulation, run
@@ -47,7 +47,7 @@ def shrink(report: SeedReport) -> Failure:
     return _Shrinker(report).shrink()
 
 
-def write_failure(failure: Failure, folder: Path, tell: Tell) -> Path:
+def write_failure(failure: Failure, folder: Path, tell: Notify) -> Path:
     """Write `failure` to a file for `replay`, and return the path. Raise `OSError` if the file cannot be written."""
     path = folder / f"coreto-seed-{failure.seed}-servers-{failure.servers}.json"
     write_new(path, msgspec.json.format(msgspec.json.encode(failure)).decode() + "\n", tell)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from coreto.journal.event import Event
 from coreto.journal.events import Violated
-from coreto.journal.sink import Ring, Sink
+from coreto.journal.sink import EventRing, Sink
 from coreto.texts import _
 from coreto.views.monitor import Monitor, describe_violation
 
@@ -23,7 +23,7 @@ DUMPS_MAX = 10
 class Watch:
     """A sink that passes every event on to another sink, and to the monitor."""
 
-    def __init__(self, sink: Sink, header: Header, alarm: Callable[[str], None], ring: Ring, folder: Path) -> None:
+    def __init__(self, sink: Sink, header: Header, alarm: Callable[[str], None], ring: EventRing, folder: Path) -> None:
         """`header` is the first line of each journal that is written after a violation. `alarm` receives descriptions
         of violations. After each one, the events in `ring` are written to `folder`."""
         self._sink = sink
@@ -47,7 +47,7 @@ class Watch:
         if number <= DUMPS_MAX:
             self._dump(_free_name(self._folder), self._ring)
 
-    def _dump(self, path: Path, ring: Ring) -> None:
+    def _dump(self, path: Path, ring: EventRing) -> None:
         try:
             from coreto.journal.file import JournalFile  # the prompt does not need it
 

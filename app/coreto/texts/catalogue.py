@@ -45,26 +45,26 @@ def activate(lang: str) -> None:
 @contextmanager
 def speaking(lang: str) -> Iterator[None]:
     """Make `_` use this language inside the block, in this thread or task only."""
-    token = _reader.set(_catalogue(lang))
+    token = _catalogue_of_context.set(_catalogue(lang))
     try:
         yield
     finally:
-        _reader.reset(token)
+        _catalogue_of_context.reset(token)
 
 
 def language() -> str:
     """Return the language of `_`: `en` or `pt`."""
-    return (_reader.get() or _active).lang
+    return (_catalogue_of_context.get() or _active).lang
 
 
 def _(message: str, /, **fields: object) -> str:
     """Translate a message into the active language and fill in its placeholders."""
-    return (_reader.get() or _active).text(message, **fields)
+    return (_catalogue_of_context.get() or _active).text(message, **fields)
 
 
-def plural(count: int, one: str, other: str, /, **fields: object) -> str:
-    """Like `_`, with the message `one` if `count` is 1, else `other`. Mark both with `N_`; both may use `{count}`."""
-    return _(one if count == 1 else other, count=count, **fields)
+def plural(count: int, singular: str, plural_form: str, /, **fields: object) -> str:
+    """Like `_`, with the message `singular` if `count` is 1, else `plural_form`. Mark both with `N_`; both may use `{count}`."""
+    return _(singular if count == 1 else plural_form, count=count, **fields)
 
 
 @cache  # every role makes a catalogue of its own, and reading the file takes long
@@ -79,4 +79,4 @@ def _load(lang: str) -> gettext.NullTranslations:
 
 _catalogue = cache(Catalogue)
 _active = Catalogue("en")
-_reader: ContextVar[Catalogue | None] = ContextVar("reader", default=None)
+_catalogue_of_context: ContextVar[Catalogue | None] = ContextVar("reader", default=None)

@@ -14,14 +14,14 @@ _NAMES = {
 def choose_language(flag: str | None, environ: Mapping[str, str]) -> str:
     """Return the language from the command-line option `--lang`, else from CORETO_LANG, else from the system. If it is
     not Portuguese, return English."""
-    wishes = [flag, *(environ.get(name) for name in ("CORETO_LANG", "LC_ALL", "LC_MESSAGES", "LANG"))]
-    wish = next((wish for wish in wishes if wish), "") or _language_of_windows()
-    return "pt" if wish.lower().startswith("pt") or language_code(wish) == "pt" else "en"
+    preferences = [flag, *(environ.get(name) for name in ("CORETO_LANG", "LC_ALL", "LC_MESSAGES", "LANG"))]
+    preference = next((preference for preference in preferences if preference), "") or _language_of_windows()
+    return "pt" if preference.lower().startswith("pt") or language_code(preference) == "pt" else "en"
 
 
-def language_code(wish: str) -> str:
-    """Return `pt` or `en` for a tag or name such as `pt-BR`, `en_US.UTF-8` or `Português`; else return `wish`."""
-    return _NAMES.get(re.split(r"[-_. ]", wish.strip().lower(), maxsplit=1)[0], wish)
+def language_code(preference: str) -> str:
+    """Return `pt` or `en` for a tag or name such as `pt-BR`, `en_US.UTF-8` or `Português`; else return `preference`."""
+    return _NAMES.get(re.split(r"[-_. ]", preference.strip().lower(), maxsplit=1)[0], preference)
 
 
 def _language_of_windows() -> str:

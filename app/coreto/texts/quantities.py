@@ -27,13 +27,13 @@ class UnreadableError(ValueError):
 def read_delay(text: str) -> tuple[float, float]:
     """Parse a delay such as `200ms±50`; return the delay and its spread in seconds. A spread without a unit has the
     unit of the delay."""
-    main, *spread = _SPREAD.split(text)
-    found = _DURATION.fullmatch(main)
-    if found and len(spread) < 2:
-        seconds = _seconds(main)
-        wide = _seconds(spread[0], found[2]) if spread else 0.0
-        if seconds is not None and wide is not None and 0 <= seconds <= DELAY_MAX and 0 <= wide <= DELAY_MAX:
-            return seconds, wide
+    delay_text, *spread_texts = _SPREAD.split(text)
+    match = _DURATION.fullmatch(delay_text)
+    if match and len(spread_texts) < 2:
+        seconds = _seconds(delay_text)
+        spread = _seconds(spread_texts[0], match[2]) if spread_texts else 0.0
+        if seconds is not None and spread is not None and 0 <= seconds <= DELAY_MAX and 0 <= spread <= DELAY_MAX:
+            return seconds, spread
     raise UnreadableError(
         _("I can't read '{text}' as a delay: try 200ms or 200ms±50 (maximum: {limit} s).", text=text, limit=60)
     )
@@ -54,18 +54,18 @@ def read_jump(text: str) -> float:
 
 def read_share(text: str) -> float:
     """Convert a percentage such as `30%` to a number from 0 to 1."""
-    found = _PERCENT.fullmatch(text)
-    if not found or float(found[1]) > 100:
+    match = _PERCENT.fullmatch(text)
+    if not match or float(match[1]) > 100:
         raise UnreadableError(_("I can't read '{text}' as a percentage: try 30%.", text=text))
-    return float(found[1]) / 100
+    return float(match[1]) / 100
 
 
 def read_ppm(text: str) -> float:
     """Convert a clock drift such as `+300ppm` to microseconds per second."""
-    found = _PPM.fullmatch(text)
-    if not found or abs(float(found[1])) > PPM_MAX:
+    match = _PPM.fullmatch(text)
+    if not match or abs(float(match[1])) > PPM_MAX:
         raise UnreadableError(_("I can't read '{text}' as a clock drift: try +300ppm.", text=text))
-    return float(found[1])
+    return float(match[1])
 
 
 def write_duration(seconds: float) -> str:
@@ -83,7 +83,7 @@ def write_share(share: float) -> str:
 
 
 def _seconds(text: str, unit: str | None = None) -> float | None:
-    found = _DURATION.fullmatch(text)
-    if not found:
+    match = _DURATION.fullmatch(text)
+    if not match:
         return None
-    return float(found[1]) * _UNITS[found[2] or unit or "s"]
+    return float(match[1]) * _UNITS[match[2] or unit or "s"]

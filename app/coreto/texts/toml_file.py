@@ -37,11 +37,15 @@ class Problem(msgspec.Struct, frozen=True):
     line: int
     key: str
     """The key, such as `steps[2].do`; empty for the whole file."""
-    what: str
+    description: str
 
     def in_file(self, file: object) -> str:
         """Return the error as one line for the user."""
-        return f"{file}:{self.line}: {self.key}: {self.what}" if self.key else f"{file}:{self.line}: {self.what}"
+        return (
+            f"{file}:{self.line}: {self.key}: {self.description}"
+            if self.key
+            else f"{file}:{self.line}: {self.description}"
+        )
 
 
 class TomlError(ExplainedError):
@@ -67,23 +71,23 @@ class TomlFile:
         try:
             self.values: dict[str, Any] = parse(self._text)
         except TomlSyntaxError as error:
-            raise TomlError(name, [Problem(error.line, error.key, _sentence(error.reason))]) from None
+            raise TomlError(name, [Problem(error.line, error.key, _with_full_stop(error.reason))]) from None
 
-    def convert(self, wanted: type[T]) -> T:
-        """Return the values as `wanted`, or raise `TomlError`. `toml_shape` lists the types that are understood."""
-        self.refuse(differences(self.values, wanted))
+    def convert(self, expected_type: type[T]) -> T:
+        """Return the values as `expected_type`, or raise `TomlError`. `toml_shape` lists the types that are understood."""
+        self.refuse(differences(self.values, expected_type))
         try:
-            return msgspec.convert(self.values, wanted)
+            return msgspec.convert(self.values, expected_type)
         except msgspec.ValidationError as error:  # from a pattern, or from `__post_init__`
-            raise TomlError(self.name, [Problem(1, "", _sentence(str(error)))]) from None
+            raise TomlError(self.name, [Problem(1, "", _with_full_stop(str(error)))]) from None
 
-    def refuse(self, wrong: Iterable[Difference]) -> None:
+    def refuse(self, mistakes: Iterable[Difference]) -> None:
         """Raise `TomlError` with these errors in the order of their lines, unless there is none."""
-        if problems := [self.problem(key, what) for key, what in islice(wrong, PROBLEMS_MAX)]:
+        if problems := [self.problem(key, description) for key, description in islice(mistakes, PROBLEMS_MAX)]:
             raise TomlError(self.name, sorted(problems, key=lambda problem: problem.line))
 
-    def problem(self, key: Key, what: str) -> Problem:
-        return Problem(self.line_of(key), written(key), _sentence(what))
+    def problem(self, key: Key, description: str) -> Problem:
+        return Problem(self.line_of(key), key_as_text(key), _with_full_stop(description))
 
     def line_of(self, key: Key) -> int:
         """Return the line of a key. If the key is not in the file, return that of the nearest table around it."""
@@ -102,18 +106,24 @@ def read_toml_file(path: Path, bytes_max: int = BYTES_MAX, *, name: object = Non
     try:
         return TomlFile(read_file(path, bytes_max), name)
     except UnreadableError as error:
-        raise TomlError(name, [Problem(error.line, "", _sentence(error.reason))]) from None
+        raise TomlError(name, [Problem(error.line, "", _with_full_stop(error.reason))]) from None
     except OSError as error:
-        kind = MissingFileError if isinstance(error, FileNotFoundError) else TomlError
-        raise kind(name, [Problem(1, "", _("The file cannot be read: {reason}.", reason=reason_of(error)))]) from None
+        error_class = MissingFileError if isinstance(error, FileNotFoundError) else TomlError
+        raise error_class(
+            name, [Problem(1, "", _("The file cannot be read: {reason}.", reason=reason_of(error)))]
+        ) from None
 
 
-def written(key: Key) -> str:
+def key_as_text(key: Key) -> str:
     """Return a key as text, with positions counted from 1: `steps[2].do`."""
-    words = [f"[{part + 1}]" if isinstance(part, int) else f".{excerpt(part)}" for part in key]
-    return "".join(words).removeprefix(".")
+    parts = [f"[{part + 1}]" if isinstance(part, int) else f".{excerpt(part)}" for part in key]
+    return "".join(parts).removeprefix(".")
 
 
-def _sentence(what: str) -> str:
+def _with_full_stop(description: str) -> str:
     """End the text with a full stop, unless it ends with TOML that the reader might copy."""
-    return what if what.endswith(("?", ".", "'")) or re.search(r'[\w"] = ', what) else f"{what}."
+    return (
+        description
+        if description.endswith(("?", ".", "'")) or re.search(r'[\w"] = ', description)
+        else f"{description}."
+    )

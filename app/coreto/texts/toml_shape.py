@@ -22,10 +22,10 @@ from coreto.texts.user_text import excerpt
 
 Difference = tuple[Key, str]
 """A key, and what is wrong with it."""
-Hint: TypeAlias = Any
+TypeHint: TypeAlias = Any
 """A type annotation."""
 
-WORDS: dict[type, str] = {
+TYPE_DESCRIPTIONS: dict[type, str] = {
     str: N_("text in quotes"),
     int: N_("a whole number"),
     float: N_("a number"),
@@ -37,86 +37,90 @@ NUMBER_MAX = 2**63
 """TOML's own limit for whole numbers, which `tomllib` does not enforce."""
 
 
-def differences(value: object, wanted: Hint, key: Key = ()) -> Iterator[Difference]:
-    origin: Hint = typing.get_origin(wanted)
-    arguments = typing.get_args(wanted)
-    if wanted is Any:
+def differences(value: object, expected_type: TypeHint, key: Key = ()) -> Iterator[Difference]:
+    origin: TypeHint = typing.get_origin(expected_type)
+    arguments = typing.get_args(expected_type)
+    if expected_type is Any:
         return
     if origin is Annotated:
-        yield from list(differences(value, arguments[0], key)) or _bounds(value, arguments[1:], key)
+        yield from list(differences(value, arguments[0], key)) or _bound_differences(value, arguments[1:], key)
     elif origin in (UnionType, typing.Union):
-        yield from _one_of(value, [one for one in arguments if one is not NoneType], key)
+        yield from _union_differences(value, [choice for choice in arguments if choice is not NoneType], key)
     elif origin is Literal:
-        if not any(value == one and type(value) is type(one) for one in arguments):
-            words = ", ".join(map(str, arguments))
-            yield key, _("choose one of these, not {value}: {words}", value=_shown(value), words=words)
-    elif not _is_a(value, _kind(wanted)):
-        yield key, _wrong(value, [wanted])
+        if not any(value == choice and type(value) is type(choice) for choice in arguments):
+            choices = ", ".join(map(str, arguments))
+            yield key, _("choose one of these, not {value}: {words}", value=_describe_value(value), words=choices)
+    elif not _is_a(value, _toml_type(expected_type)):
+        yield key, _wrong_type_sentence(value, [expected_type])
     elif isinstance(value, dict):
-        yield from _table(value, wanted, key)
+        yield from _table_differences(value, expected_type, key)
     elif isinstance(value, list):
-        yield from _items(value, wanted, key)
+        yield from _item_differences(value, expected_type, key)
     elif isinstance(value, int | float) and not abs(value) < NUMBER_MAX:
-        yield key, _("the number {value} cannot be used", value=_shown(value))
+        yield key, _("the number {value} cannot be used", value=_describe_value(value))
 
 
-def near(word: str, words: Sequence[str]) -> str:
+def suggestion_for(word: str, valid_words: Sequence[str]) -> str:
     """Return a hint for an unknown word: the most similar valid word, or all valid words if none is similar."""
-    if close := closest(word, words):
-        return _("did you mean {word}?", word=close)
-    return _("choose from {words}", words=", ".join(words))
+    if similar_word := closest(word, valid_words):
+        return _("did you mean {word}?", word=similar_word)
+    return _("choose from {words}", words=", ".join(valid_words))
 
 
-def closest(word: str, words: Sequence[str]) -> str:
-    """Return the most similar of `words`, in any case of letters, or an empty string if none is similar."""
-    by_letters = {one.casefold(): one for one in words}
-    close = difflib.get_close_matches(excerpt(word).casefold(), by_letters, 1)
-    return by_letters[close[0]] if close else ""
+def closest(word: str, valid_words: Sequence[str]) -> str:
+    """Return the most similar of `valid_words`, in any case of letters, or an empty string if none is similar."""
+    by_casefold = {choice.casefold(): choice for choice in valid_words}
+    matches = difflib.get_close_matches(excerpt(word).casefold(), by_casefold, 1)
+    return by_casefold[matches[0]] if matches else ""
 
 
-def _table(value: dict[str, object], wanted: Hint, key: Key) -> Iterator[Difference]:
-    if not isinstance(wanted, type) or not issubclass(wanted, msgspec.Struct):
-        names, parts = typing.get_args(wanted) or (str, Any)
+def _table_differences(value: dict[str, object], expected_type: TypeHint, key: Key) -> Iterator[Difference]:
+    if not isinstance(expected_type, type) or not issubclass(expected_type, msgspec.Struct):
+        key_type, value_type = typing.get_args(expected_type) or (str, Any)
         for name, part in value.items():
-            yield from differences(name, names, (*key, name))
-            yield from differences(part, parts, (*key, name))
+            yield from differences(name, key_type, (*key, name))
+            yield from differences(part, value_type, (*key, name))
         return
-    fields = {field.encode_name: field for field in msgspec.structs.fields(wanted)}
-    meant = set()
+    fields = {field.encode_name: field for field in msgspec.structs.fields(expected_type)}
+    misspelt_keys = set()
     for name, part in value.items():
         if name in fields:
             yield from differences(part, fields[name].type, (*key, name))
         else:
-            meant.add(closest(name, list(fields)))
-            yield (*key, name), _("there is no such key: {near}", near=near(name, list(fields)))
+            misspelt_keys.add(closest(name, list(fields)))
+            yield (*key, name), _("there is no such key: {near}", near=suggestion_for(name, list(fields)))
     for name, field in fields.items():
-        if field.required and name not in value and name not in meant:
+        if field.required and name not in value and name not in misspelt_keys:
             yield (*key, name), _("this key is missing")
 
 
-def _items(value: list[object], wanted: Hint, key: Key) -> Iterator[Difference]:
-    kinds = typing.get_args(wanted) or (Any, ...)
-    origin: Hint = typing.get_origin(wanted)
-    is_fixed = origin is tuple and kinds[-1] is not ...
-    if is_fixed and len(value) != len(kinds):
-        yield key, _("write a list of {count} items", count=len(kinds))
+def _item_differences(value: list[object], expected_type: TypeHint, key: Key) -> Iterator[Difference]:
+    item_types = typing.get_args(expected_type) or (Any, ...)
+    origin: TypeHint = typing.get_origin(expected_type)
+    is_fixed = origin is tuple and item_types[-1] is not ...
+    if is_fixed and len(value) != len(item_types):
+        yield key, _("write a list of {count} items", count=len(item_types))
         return
     for number, part in enumerate(value):
-        yield from differences(part, kinds[number if is_fixed else 0], (*key, number))
+        yield from differences(part, item_types[number if is_fixed else 0], (*key, number))
 
 
-def _one_of(value: object, choices: Sequence[Hint], key: Key) -> Iterator[Difference]:
-    found = [list(differences(value, one, key)) for one in choices if _is_a(value, _kind(one))]
-    yield from min(found, key=len) if found else [(key, _wrong(value, choices))]
+def _union_differences(value: object, choices: Sequence[TypeHint], key: Key) -> Iterator[Difference]:
+    differences_by_choice = [
+        list(differences(value, choice, key)) for choice in choices if _is_a(value, _toml_type(choice))
+    ]
+    yield from (
+        min(differences_by_choice, key=len) if differences_by_choice else [(key, _wrong_type_sentence(value, choices))]
+    )
 
 
-def _bounds(value: object, notes: Sequence[object], key: Key) -> Iterator[Difference]:
-    for meta in (note for note in notes if isinstance(note, msgspec.Meta)):
+def _bound_differences(value: object, annotations: Sequence[object], key: Key) -> Iterator[Difference]:
+    for meta in (annotation for annotation in annotations if isinstance(annotation, msgspec.Meta)):
         if isinstance(value, int | float):
             if meta.ge is not None and value < meta.ge:
-                yield key, _("write {limit} or more, not {value}", limit=meta.ge, value=_shown(value))
+                yield key, _("write {limit} or more, not {value}", limit=meta.ge, value=_describe_value(value))
             if meta.le is not None and value > meta.le:
-                yield key, _("write {limit} or less, not {value}", limit=meta.le, value=_shown(value))
+                yield key, _("write {limit} or less, not {value}", limit=meta.le, value=_describe_value(value))
         elif isinstance(value, str | list | dict):
             if len(value) < (meta.min_length or 0):
                 yield key, _("this is too short: the least length is {limit}", limit=meta.min_length)
@@ -124,30 +128,30 @@ def _bounds(value: object, notes: Sequence[object], key: Key) -> Iterator[Differ
                 yield key, _("this is too long: the greatest length is {limit}", limit=meta.max_length)
 
 
-def _kind(wanted: Hint) -> type:
-    """Return the type that `tomllib` gives to a value of the type `wanted`."""
-    origin: Hint = typing.get_origin(wanted) or wanted
+def _toml_type(expected_type: TypeHint) -> type:
+    """Return the type that `tomllib` gives to a value of the type `expected_type`."""
+    origin: TypeHint = typing.get_origin(expected_type) or expected_type
     if origin is Annotated:
-        return _kind(typing.get_args(wanted)[0])
+        return _toml_type(typing.get_args(expected_type)[0])
     if origin is Literal:
-        return type(typing.get_args(wanted)[0])
+        return type(typing.get_args(expected_type)[0])
     if origin in (tuple, list, set, frozenset):
         return list
-    return next((kind for kind in WORDS if kind is origin), dict)
+    return next((kind for kind in TYPE_DESCRIPTIONS if kind is origin), dict)
 
 
 def _is_a(value: object, kind: type) -> bool:
     return type(value) is kind or (kind is float and type(value) is int)
 
 
-def _wrong(value: object, choices: Sequence[Hint]) -> str:
-    wanted = _(", or ").join(dict.fromkeys(_(WORDS[_kind(one)]) for one in choices))
-    return _("write {wanted} here, not {value}", wanted=wanted, value=_shown(value))
+def _wrong_type_sentence(value: object, choices: Sequence[TypeHint]) -> str:
+    expected_types = _(", or ").join(dict.fromkeys(_(TYPE_DESCRIPTIONS[_toml_type(choice)]) for choice in choices))
+    return _("write {wanted} here, not {value}", wanted=expected_types, value=_describe_value(value))
 
 
-def _shown(value: object) -> str:
+def _describe_value(value: object) -> str:
     if isinstance(value, dict | list):
-        return _(WORDS[type(value)])
+        return _(TYPE_DESCRIPTIONS[type(value)])
     if isinstance(value, bool):
         return str(value).lower()
     return f'"{excerpt(value)}"' if isinstance(value, str) else excerpt(str(value))

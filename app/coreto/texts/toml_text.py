@@ -42,7 +42,7 @@ _TOKEN = re.compile(
 )
 _HYPHENS = dict.fromkeys((*range(0x2010, 0x2015), 0x2212), "-")
 _WINDOWS_PATH = re.compile(r'"([A-Za-z]:\\[^\\"][^"]*)"')
-_PLACE = re.compile(r" \(at (?:line (\d+), column (\d+)|end of document)\)")
+_ERROR_POSITION = re.compile(r" \(at (?:line (\d+), column (\d+)|end of document)\)")
 _ENTRY = re.compile(r"\s*([^\s=#\[\]{}\"']+)\s*=\s*(.*?)\s*(?: #.*)?$")
 _SHOWN_LINE_MAX = 400
 """Longer lines get no suggestion."""
@@ -73,47 +73,47 @@ def parse(text: str) -> dict[str, Any]:
     try:
         return tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
-        raise _explained(text, str(error)) from None
+        raise _explain_syntax_error(text, str(error)) from None
 
 
 def lines_of_keys(text: str) -> dict[Key, int]:
     """Return the line of each table, key and list item of valid TOML."""
-    places: dict[Key, int] = {}
+    key_lines: dict[Key, int] = {}
     lengths: dict[Key, int] = {}
     table: Key = ()
-    tokens = _whole_values(_tokens(text))
+    tokens = _one_token_per_value(_tokens(text))
     for token in tokens:
         if token.text == "[":
-            table = _header(tokens, token.line, places, lengths)
+            table = _read_table_header(tokens, token.line, key_lines, lengths)
         elif token.kind != "mark":
-            _entry(token, tokens, table, places)
-    return places
+            _read_entry(token, tokens, table, key_lines)
+    return key_lines
 
 
 # Repairs and limits.
 
 
-def _repair(found: re.Match[str]) -> str:
-    match found.lastgroup:
+def _repair(match: re.Match[str]) -> str:
+    match match.lastgroup:
         case "fence":
             return ""
         case "long":
-            return f'"""{found["long"]}"""'
+            return f'"""{match["long"]}"""'
         case "double":
-            return '"' + re.sub(r'(?<!\\)"', r'\\"', found["double"]) + '"'
+            return '"' + re.sub(r'(?<!\\)"', r'\\"', match["double"]) + '"'
         case "single":
-            return f"'{found['single']}'"
+            return f"'{match['single']}'"
         case "word":
-            return found[0].translate(_HYPHENS)
-    return found[0]
+            return match[0].translate(_HYPHENS)
+    return match[0]
 
 
 def _tokens(text: str) -> Iterator[_Token]:
     line = 1
-    for found in _TOKEN.finditer(text):
-        if found.lastgroup != "skipped":
-            yield _Token(found.lastgroup or "", found[0], line)
-        line += found[0].count("\n")
+    for match in _TOKEN.finditer(text):
+        if match.lastgroup != "skipped":
+            yield _Token(match.lastgroup or "", match[0], line)
+        line += match[0].count("\n")
 
 
 def _check_limits(text: str) -> None:
@@ -137,24 +137,24 @@ def _check_limits(text: str) -> None:
 # Syntax errors. The messages of `tomllib` are in English, and name what it expected instead of what to write.
 
 
-def _explained(text: str, message: str) -> TomlSyntaxError:
+def _explain_syntax_error(text: str, message: str) -> TomlSyntaxError:
     lines = text.split("\n")
-    place = _PLACE.search(message)
-    number = int(place[1]) if place and place[1] else text.rstrip("\n").count("\n") + 1
+    position = _ERROR_POSITION.search(message)
+    line_number = int(position[1]) if position and position[1] else text.rstrip("\n").count("\n") + 1
     if text.lstrip().lower().startswith(("<!doctype", "<html")):
         return TomlSyntaxError(_("this is a web page: copy the text that it shows into a plain text file"), 1)
-    if (token := _left_open(text)) and (token.line <= number or "Expected \"'" in message):
-        what = _("the quotes are not closed") if token.kind != "mark" else _("the bracket is not closed")
-        return TomlSyntaxError(what, token.line, _key_in(lines[token.line - 1]))
-    line = lines[number - 1]
-    rest = line[int(place[2]) - 1 :] if place and place[2] else ""
-    what = _cause(message, rest) or _suggestion(line, message)
+    if (token := _first_unclosed(text)) and (token.line <= line_number or "Expected \"'" in message):
+        reason = _("the quotes are not closed") if token.kind != "mark" else _("the bracket is not closed")
+        return TomlSyntaxError(reason, token.line, _key_in(lines[token.line - 1]))
+    line = lines[line_number - 1]
+    rest = line[int(position[2]) - 1 :] if position and position[2] else ""
+    reason = _cause(message, rest) or _suggestion(line, message)
     return TomlSyntaxError(
-        what or _("this is not valid TOML: {text}", text=excerpt(line.strip())), number, _key_in(line)
+        reason or _("this is not valid TOML: {text}", text=excerpt(line.strip())), line_number, _key_in(line)
     )
 
 
-def _left_open(text: str) -> _Token | None:
+def _first_unclosed(text: str) -> _Token | None:
     """Return the first string that has no closing quotes, or else the first bracket that is never closed."""
     brackets: list[_Token] = []
     previous = "\n"
@@ -218,14 +218,14 @@ def _better_entry(key: str, value: str) -> str:
     return _("write it this way: {line}", line=excerpt(f"{name} = {_as_value(value)}", _SHOWN_LINE_MAX))
 
 
-def _as_value(typed: str) -> str:
+def _as_value(typed_value: str) -> str:
     """Return what a person probably meant by a value, as TOML."""
-    plain = typed.rstrip(",;")
+    plain = typed_value.rstrip(",;")
     number = re.sub(r"^(-?\d+),(\d{1,2}|\d{4,})$", r"\1.\2", plain)  # 1,000 might be one, or a thousand
-    for value in (typed, plain, plain.lower(), number, re.sub(r"^\.", "0.", plain), plain.lstrip("0")):
+    for value in (typed_value, plain, plain.lower(), number, re.sub(r"^\.", "0.", plain), plain.lstrip("0")):
         if _is_value(value):
             return value
-    return f"'{typed}'" if "\\" in typed or '"' in typed else f'"{typed}"'
+    return f"'{typed_value}'" if "\\" in typed_value or '"' in typed_value else f'"{typed_value}"'
 
 
 def _is_value(text: str) -> bool:
@@ -244,7 +244,7 @@ def _key_in(line: str) -> str:
 # The lines of keys.
 
 
-def _whole_values(tokens: Iterator[_Token]) -> Iterator[_Token]:
+def _one_token_per_value(tokens: Iterator[_Token]) -> Iterator[_Token]:
     """Keep only the first token of each number or date: `1.5` has three."""
     brackets: list[str] = []
     previous = "\n"
@@ -262,7 +262,7 @@ def _whole_values(tokens: Iterator[_Token]) -> Iterator[_Token]:
         yield token
 
 
-def _name(first: _Token, tokens: Iterator[_Token]) -> Key:
+def _read_key(first: _Token, tokens: Iterator[_Token]) -> Key:
     """Read a dotted key, and the `=` or `]` after it."""
     parts = [first.text]
     while next(tokens).text == ".":
@@ -270,30 +270,30 @@ def _name(first: _Token, tokens: Iterator[_Token]) -> Key:
     return tuple(tomllib.loads(f"key = {part}")["key"] if part[0] in "\"'" else part for part in parts)
 
 
-def _header(tokens: Iterator[_Token], line: int, places: dict[Key, int], lengths: dict[Key, int]) -> Key:
+def _read_table_header(tokens: Iterator[_Token], line: int, key_lines: dict[Key, int], lengths: dict[Key, int]) -> Key:
     first = next(tokens)
     is_list = first.text == "["
-    name = _name(next(tokens) if is_list else first, tokens)
+    name = _read_key(next(tokens) if is_list else first, tokens)
     table: Key = ()
     for count, part in enumerate(name, 1):
         table = (*table, part)
-        places.setdefault(table, line)
+        key_lines.setdefault(table, line)
         if is_list and count == len(name):
             lengths[table] = lengths.get(table, 0) + 1
         if table in lengths:
             table = (*table, lengths[table] - 1)
-            places.setdefault(table, line)
+            key_lines.setdefault(table, line)
     return table
 
 
-def _entry(first: _Token, tokens: Iterator[_Token], table: Key, places: dict[Key, int]) -> None:
-    for part in _name(first, tokens):
+def _read_entry(first: _Token, tokens: Iterator[_Token], table: Key, key_lines: dict[Key, int]) -> None:
+    for part in _read_key(first, tokens):
         table = (*table, part)
-        places.setdefault(table, first.line)
-    _value(next(tokens), tokens, table, places)
+        key_lines.setdefault(table, first.line)
+    _read_value(next(tokens), tokens, table, key_lines)
 
 
-def _value(first: _Token, tokens: Iterator[_Token], key: Key, places: dict[Key, int]) -> None:
+def _read_value(first: _Token, tokens: Iterator[_Token], key: Key, key_lines: dict[Key, int]) -> None:
     """Read a value that begins with `first`, and note the lines of its parts."""
     if first.text not in ("[", "{"):
         return
@@ -302,8 +302,8 @@ def _value(first: _Token, tokens: Iterator[_Token], key: Key, places: dict[Key, 
         if token.text in ("]", "}"):
             return
         if token.kind != "mark" and first.text == "{":
-            _entry(token, tokens, key, places)
+            _read_entry(token, tokens, key, key_lines)
         elif token.text not in (",", "\n"):
-            places[(*key, count)] = token.line
-            _value(token, tokens, (*key, count), places)
+            key_lines[(*key, count)] = token.line
+            _read_value(token, tokens, (*key, count), key_lines)
             count += 1

@@ -27,10 +27,10 @@ _DASHES = r"\u2010-\u2015\u2212"
 _FLAG = re.compile(rf"(?<!\S)[-{_DASHES}]+(?=(\d|\w(?!\w))?)(?=\w)")
 """Dashes in front of a word; the group matches if they stand for one hyphen: before a number or a single letter."""
 _SPACES = (0xA0, 0x202F, 0x205F, 0x3000, *range(0x2000, 0x200B))
-_TYPED = {**dict.fromkeys(map(ord, HIDDEN)), **dict.fromkeys(_SPACES, " ")}
+_PLAIN_CHARACTERS = {**dict.fromkeys(map(ord, HIDDEN)), **dict.fromkeys(_SPACES, " ")}
 _HOME = re.compile(r"(?:~|\$HOME|\$\{HOME\}|%USERPROFILE%)(?=[/\\]|$)", re.IGNORECASE)
 _FENCE = re.compile(r"(?:`{3,}|~{3,}) ?[\w-]*")
-_SIGN = re.compile(r"(?:\w[\w .-]{0,63}(?<![ -]))?> +")
+_PROMPT_SIGN = re.compile(r"(?:\w[\w .-]{0,63}(?<![ -]))?> +")
 _DOCUMENTS = (b"{\\rtf", b"PK\x03\x04", b"%PDF-", b"\xd0\xcf\x11\xe0")
 """The first bytes of RTF (the default of TextEdit), of DOCX and ODT, of PDF, and of DOC."""
 EXCERPT_MAX = 60
@@ -49,10 +49,10 @@ class UnreadableError(ValueError):
 # Files.
 
 
-def read_file(path: Path, bytes_max: int, otherwise: str = "") -> str:
+def read_file(path: Path, bytes_max: int, fallback_encoding: str = "") -> str:
     r"""Return the text of a file with `\n` line endings; raise `OSError` or `UnreadableError` if it cannot be read.
 
-    `otherwise` is the encoding to assume if the file has no byte order mark and is not UTF-8.
+    `fallback_encoding` is the encoding to assume if the file has no byte order mark and is not UTF-8.
     """
     with path.open("rb") as file:
         raw = file.read(bytes_max + 1)
@@ -62,9 +62,9 @@ def read_file(path: Path, bytes_max: int, otherwise: str = "") -> str:
         raise UnreadableError(_("the file has more than {limit} bytes", limit=bytes_max))
     encoding = encoding_of(raw)
     # A file with one damaged byte among its UTF-8 letters is not in another encoding.
-    is_other = otherwise and encoding == "utf-8" and raw.decode("utf-8", "ignore").isascii()
+    uses_fallback = fallback_encoding and encoding == "utf-8" and raw.decode("utf-8", "ignore").isascii()
     try:
-        text = raw.decode(otherwise if is_other else encoding)
+        text = raw.decode(fallback_encoding if uses_fallback else encoding)
     except UnicodeDecodeError as error:
         reason = _('the file is not in UTF-8: save it again with "Save as" and the encoding UTF-8')
         raise UnreadableError(reason, raw.count(b"\n", 0, error.start) + 1) from None
@@ -83,16 +83,16 @@ def open_as_utf8(path: Path) -> BinaryIO:
     return codecs.EncodedFile(file, "utf-8", encoding)
 
 
-def encoding_of(begin: bytes) -> str:
+def encoding_of(first_bytes: bytes) -> str:
     """Return the encoding of a file that starts with these bytes: UTF-8, UTF-16 or UTF-32."""
-    if begin.startswith(codecs.BOM_UTF8):
+    if first_bytes.startswith(codecs.BOM_UTF8):
         return "utf-8-sig"
-    if begin.startswith((codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE)):
+    if first_bytes.startswith((codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE)):
         return "utf-32"
-    if begin.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+    if first_bytes.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         return "utf-16"
-    if b"\0" in begin[:2]:
-        return "utf-16-be" if begin.startswith(b"\0") else "utf-16-le"
+    if b"\0" in first_bytes[:2]:
+        return "utf-16-be" if first_bytes.startswith(b"\0") else "utf-16-le"
     return "utf-8"
 
 
@@ -123,13 +123,13 @@ def reason_of(error: OSError) -> str:
 
 def as_typed(text: str) -> str:
     """Return copied text with plain spaces, and without invisible characters."""
-    return text if text.isascii() else text.translate(_TYPED)
+    return text if text.isascii() else text.translate(_PLAIN_CHARACTERS)
 
 
 def excerpt(text: str, length_max: int = EXCERPT_MAX) -> str:
     """Return a part of a file for an error message: short, on one line, and without control characters."""
-    shown = "".join(letter if letter.isprintable() else "?" for letter in text[:length_max])
-    return shown if len(text) <= length_max else f"{shown}…"
+    printable_text = "".join(letter if letter.isprintable() else "?" for letter in text[:length_max])
+    return printable_text if len(text) <= length_max else f"{printable_text}…"
 
 
 def bare(line: str) -> str:
@@ -159,7 +159,7 @@ def script_lines(lines: Iterable[str]) -> Iterator[str]:
         if _FENCE.fullmatch(text) and (is_fenced or is_session is None):
             is_fenced = True
         elif text and not text.startswith("#"):
-            sign = _SIGN.match(text)
+            sign = _PROMPT_SIGN.match(text)
             if is_session is None:
                 is_session = sign is not None and (text[0] == ">" or text[sign.end() :].startswith("/"))
             if is_session and sign:
@@ -168,10 +168,10 @@ def script_lines(lines: Iterable[str]) -> Iterator[str]:
                 yield line
 
 
-def with_hyphens(words: str) -> str:
+def with_hyphens(text: str) -> str:
     """Replace a long dash at the start of a word with hyphens: two before a long flag, one before a short flag or a
     number."""
-    return _FLAG.sub(lambda dash: dash[0] if dash[0].isascii() else "--" if dash[1] is None else "-", words)
+    return _FLAG.sub(lambda dash: dash[0] if dash[0].isascii() else "--" if dash[1] is None else "-", text)
 
 
 def without_quotes(word: str) -> str:

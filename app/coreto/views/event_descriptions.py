@@ -8,16 +8,16 @@ from coreto.faults.active import fault_of
 from coreto.journal import events as ev
 from coreto.journal.event import Event
 from coreto.journal.event_sentences import (
-    CALL_REASONS,
     CORRECTIONS,
     DISCARD_REASONS,
     END_REASONS,
     LEFT_OUT_REASONS,
     LOSS_REASONS,
+    PRE_VOTE_REASONS,
     REFUSAL_REASONS,
     ROLE_REASONS,
     SNAPSHOT_REASONS,
-    in_words,
+    sentence_for_code,
     write_span,
 )
 from coreto.journal.finding_sentences import describe_finding
@@ -36,21 +36,21 @@ Variant = tuple[type[Event], str]
 SENTENCES: dict[Variant, str] = {
     (ev.Suspected, "silence"): N_("{who} suspects {suspect}: no message from it for {time}"),
     (ev.Suspected, "link_broken"): N_("{who} suspects {suspect}: its connection was lost"),
-    (ev.CallStarted, ""): N_(
+    (ev.PreVoteStarted, ""): N_(
         "{who} starts a pre-vote (round {round}, {why}): it asks the voters whether they still hear from a coordinator"
     ),
-    (ev.CallEnded, "runs"): N_(
+    (ev.PreVoteEnded, "runs"): N_(
         "{who} wins the pre-vote and runs for coordinator: a majority has not heard from a coordinator, and none of "
         "the servers that answered ({answered}) has a higher rank"
     ),
-    (ev.CallEnded, "in_vain"): N_(
+    (ev.PreVoteEnded, "in_vain"): N_(
         "{who} runs for coordinator: it had withdrawn in favour of {higher}, which did not take over"
     ),
-    (ev.CallEnded, "yielded"): N_("{who} withdraws in favour of {higher}, which has a higher rank"),
-    (ev.CallEnded, "denied"): N_(
+    (ev.PreVoteEnded, "yielded"): N_("{who} withdraws in favour of {higher}, which has a higher rank"),
+    (ev.PreVoteEnded, "denied"): N_(
         "{who} loses the pre-vote and does not run for coordinator: {denied} heard from a coordinator"
     ),
-    (ev.CallEnded, "unreached"): N_(
+    (ev.PreVoteEnded, "unreached"): N_(
         "{who} does not win the pre-vote: it got no answer from a majority (answers: {answered})"
     ),
     (ev.Promised, ""): N_(
@@ -87,7 +87,7 @@ SENTENCES: dict[Variant, str] = {
     (ev.StreamTrouble, ""): N_("{who} can use the NATS stream again"),
     (ev.StreamTrouble, "more"): N_("{who} reports: {why}"),
     (ev.LogDamaged, ""): N_("{who} finds damaged entries in its log: {first} to {last}"),
-    (ev.LogMended, ""): N_("{who} has repaired its log"),
+    (ev.LogRepaired, ""): N_("{who} has repaired its log"),
     (ev.TablesDiscarded, ""): N_("{who} rebuilds its tables from its log: {why}"),
     (ev.SnapshotChanged, "begun"): N_(
         "{who} is far behind entry {index}: instead of applying every entry, it asks {source} for a snapshot"
@@ -102,8 +102,8 @@ SENTENCES: dict[Variant, str] = {
     (ev.ServerListed, ""): N_("the reference lists {who} with rank {rank}"),
     (ev.BrokerOpened, ""): N_("the broker starts to forward writes, at entry {start} of the log"),
     (ev.MembersChanged, ""): N_("{who} proposes the voters {voters}"),
-    (ev.Heard, ""): N_("{who} receives message {span} of the topic {topic}"),
-    (ev.Heard, "more"): N_("{who} receives messages {span} of the topic {topic}"),
+    (ev.PublicationsReceived, ""): N_("{who} receives message {span} of the topic {topic}"),
+    (ev.PublicationsReceived, "more"): N_("{who} receives messages {span} of the topic {topic}"),
     (ev.ClusterRefused, ""): N_("{who} refuses a server that another user of this machine started"),
     (ev.ClusterRefused, "older"): N_("{who} refuses a server that runs an older version"),
     (ev.ClusterRefused, "more"): N_("{who} refuses a server from another cluster ({other})"),
@@ -141,12 +141,12 @@ SENTENCES: dict[Variant, str] = {
 LABELS: dict[Variant, tuple[str, ...]] = {
     (ev.Suspected, "silence"): (N_("suspects {suspect}"), N_("no message for {time}")),
     (ev.Suspected, "link_broken"): (N_("suspects {suspect}"), N_("connection lost")),
-    (ev.CallStarted, ""): (N_("pre-vote, round {round}"), N_("asks the voters")),
-    (ev.CallEnded, "runs"): (N_("pre-vote granted"), N_("becomes candidate")),
-    (ev.CallEnded, "in_vain"): (N_("pre-vote granted"), N_("becomes candidate")),
-    (ev.CallEnded, "yielded"): (N_("withdraws"), N_("in favour of {higher}")),
-    (ev.CallEnded, "denied"): (N_("pre-vote denied"), "{denied}"),
-    (ev.CallEnded, "unreached"): (N_("pre-vote fails"), N_("no majority")),
+    (ev.PreVoteStarted, ""): (N_("pre-vote, round {round}"), N_("asks the voters")),
+    (ev.PreVoteEnded, "runs"): (N_("pre-vote granted"), N_("becomes candidate")),
+    (ev.PreVoteEnded, "in_vain"): (N_("pre-vote granted"), N_("becomes candidate")),
+    (ev.PreVoteEnded, "yielded"): (N_("withdraws"), N_("in favour of {higher}")),
+    (ev.PreVoteEnded, "denied"): (N_("pre-vote denied"), "{denied}"),
+    (ev.PreVoteEnded, "unreached"): (N_("pre-vote fails"), N_("no majority")),
     (ev.Promised, ""): (N_("promise for epoch {epoch}"), N_("to {candidate}")),
     (ev.PromiseRefused, ""): (N_("refuses epoch {epoch}"), N_("to {candidate}")),
     (ev.RoleChanged, "candidate"): (N_("candidate"), N_("epoch {epoch}")),
@@ -166,7 +166,7 @@ LABELS: dict[Variant, tuple[str, ...]] = {
     (ev.StreamTrouble, ""): (N_("NATS works again"),),
     (ev.StreamTrouble, "more"): (N_("problem with NATS"),),
     (ev.LogDamaged, ""): (N_("log damaged"), "{span}"),
-    (ev.LogMended, ""): (N_("log repaired"),),
+    (ev.LogRepaired, ""): (N_("log repaired"),),
     (ev.TablesDiscarded, ""): (N_("rebuilds its tables"),),
     (ev.SnapshotChanged, "begun"): (N_("asks for a snapshot"),),
     (ev.SnapshotChanged, "progress"): (N_("receives a snapshot"), "{kilobytes} kB"),
@@ -177,8 +177,8 @@ LABELS: dict[Variant, tuple[str, ...]] = {
     (ev.ServerListed, ""): (N_("adds {who} to the list"), N_("rank {rank}")),
     (ev.BrokerOpened, ""): (N_("forwards writes"), N_("from entry {start}")),
     (ev.MembersChanged, ""): (N_("proposes voters"), "{voters}"),
-    (ev.Heard, ""): ("{topic}", "{span}"),
-    (ev.Heard, "more"): ("{topic}", "{span}"),
+    (ev.PublicationsReceived, ""): ("{topic}", "{span}"),
+    (ev.PublicationsReceived, "more"): ("{topic}", "{span}"),
     (ev.ClusterRefused, ""): (N_("refuses a server from another cluster"), ""),
     (ev.ClusterRefused, "older"): (N_("refuses an older version"), ""),
     (ev.ClusterRefused, "more"): (N_("refuses a server from another cluster"), "{other}"),
@@ -203,7 +203,7 @@ LABELS: dict[Variant, tuple[str, ...]] = {
 """The labels of events, with at most two lines each."""
 
 REASONS = {
-    ev.CallStarted: CALL_REASONS,
+    ev.PreVoteStarted: PRE_VOTE_REASONS,
     ev.PromiseRefused: REFUSAL_REASONS,
     ev.RoleChanged: ROLE_REASONS,
     ev.RoleEnded: END_REASONS,
@@ -282,9 +282,9 @@ def _variant(event: Event) -> Variant:
             pass
         case ev.RoleChanged(coordinator=coordinator):
             code = "follows" if coordinator else ""
-        case ev.CallEnded(outcome="runs", higher=higher):
+        case ev.PreVoteEnded(outcome="runs", higher=higher):
             code = "in_vain" if higher else "runs"
-        case ev.CallEnded(outcome=code) | ev.HandoverChanged(step=code) | ev.Suspected(reason=code):
+        case ev.PreVoteEnded(outcome=code) | ev.HandoverChanged(step=code) | ev.Suspected(reason=code):
             pass
         case ev.SnapshotChanged(step=code):
             pass
@@ -300,7 +300,7 @@ def _variant(event: Event) -> Variant:
             code = "more" if detail else ""
         case ev.ClockSet(by=by):
             code = "more" if "." in by or ":" in by else ""
-        case ev.Heard(first=first, last=last):
+        case ev.PublicationsReceived(first=first, last=last):
             code = "more" if last > first else ""
         case _:
             code = _tapped_variant(event)
@@ -328,7 +328,7 @@ def _placeholder_values(event: Event) -> dict[str, Any]:
         if isinstance(fields.get(name), list | tuple):
             fields[name] = ", ".join(fields[name]) or _("nobody")
     fields["who"] = fields.get("name") or event.lane
-    fields["its_role"] = in_words(ROLE_NAMES, event.role)
+    fields["its_role"] = sentence_for_code(ROLE_NAMES, event.role)
     fields["kilobytes"] = fields.get("bytes", 0) // 1000
     fields["excerpt"] = fields.get("text", "")[:EXCERPT_CHARACTERS]
     match event:
@@ -337,7 +337,7 @@ def _placeholder_values(event: Event) -> dict[str, Any]:
         case ev.Violated():
             fields["why"] = describe_violation(event)
         case ev.ClockCorrected(how=how):
-            fields["why"] = in_words(CORRECTIONS, how)
+            fields["why"] = sentence_for_code(CORRECTIONS, how)
         case ev.Applied(first=first, entries=entries):
             fields["last"] = first + len(entries) - 1
         case ev.DiskRoom(free=free):
@@ -345,7 +345,7 @@ def _placeholder_values(event: Event) -> dict[str, Any]:
         case ev.Sent() | ev.Received():
             fields["cargo"] = _message_summary(event)
         case _ if type(event) in REASONS:
-            fields["why"] = in_words(REASONS[type(event)], fields["reason"])
+            fields["why"] = sentence_for_code(REASONS[type(event)], fields["reason"])
     if "seconds" in fields:
         seconds = fields["seconds"]
         fields["time"] = write_duration(round(seconds, 3))
@@ -369,7 +369,9 @@ def _write_jump(seconds: float) -> str:
 
 
 def _describe_clock_round(event: ev.ClockRound) -> str:
-    excluded = [f"{row.name} ({in_words(LEFT_OUT_REASONS, row.left_out)})" for row in event.clocks if row.left_out]
+    excluded = [
+        f"{row.name} ({sentence_for_code(LEFT_OUT_REASONS, row.left_out)})" for row in event.clocks if row.left_out
+    ]
     fields = {"who": event.name, "number": event.round, "count": len(event.clocks), "names": ", ".join(excluded)}
     if not event.agreed:
         return _(

@@ -14,7 +14,7 @@ import msgspec
 from coreto.core.application_clock import PPM
 from coreto.journal.entry_lookup import is_acknowledgement
 from coreto.journal.event import Event, incarnation_of
-from coreto.journal.event_sentences import INVARIANTS, SIMULATED, in_words
+from coreto.journal.event_sentences import INVARIANTS, SIMULATED, sentence_for_code
 from coreto.journal.events import (
     Applied,
     ClockCorrected,
@@ -100,11 +100,11 @@ class Monitor:
 def describe_violation(event: Violated) -> str:
     name, peer, kind = [*event.names, "", "", ""][:3]  # a rule may give fewer names and values
     if event.rule == SIMULATED:
-        return f"{in_words(INVARIANTS, name)} ({event.message})."
+        return f"{sentence_for_code(INVARIANTS, name)} ({event.message})."
     values = [f"{value:.6g}" for value in event.values]
     first, second = [*values, "", ""][:2]
     fields = {"who": name, "peer": peer, "kind": kind, "first": first, "second": second, "message": event.message}
-    return in_words(SENTENCES, event.rule, **fields)
+    return sentence_for_code(SENTENCES, event.rule, **fields)
 
 
 ACKNOWLEDGEMENTS_MAX = 1_000

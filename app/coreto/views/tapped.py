@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from coreto.journal import events as ev
 from coreto.journal.event import Event
-from coreto.journal.event_sentences import in_words
+from coreto.journal.event_sentences import sentence_for_code
 from coreto.journal.tapped_sentences import ROLE_NAMES
 from coreto.journal.traffic_events import Message
 from coreto.texts import _
@@ -72,7 +72,7 @@ def inference_legend(events: Sequence[Event], lanes: Sequence[str]) -> Iterator[
     hosts_by_role: dict[str, list[str]] = {}
     for host in (hosts[lane] for lane in lanes if lane in hosts):
         mark = "" if host.corrected or host.role == "unknown" else "≈ "
-        hosts_by_role.setdefault(mark + in_words(ROLE_NAMES, host.role), []).append(host.name)
+        hosts_by_role.setdefault(mark + sentence_for_code(ROLE_NAMES, host.role), []).append(host.name)
     if hosts_by_role:
         role_list = "; ".join(f"{', '.join(names)} ({role})" for role, names in hosts_by_role.items())
         yield _("Roles, where ≈ means inferred: {roles}.", roles=role_list)

@@ -28,7 +28,7 @@ LIFECYCLE_EVENTS = (
     ev.ServerLost,
     ev.FaultChanged,
     ev.LogDamaged,
-    ev.LogMended,
+    ev.LogRepaired,
     ev.TablesDiscarded,
 )
 LIFECYCLE_OR_STREAM_EVENTS = (*LIFECYCLE_EVENTS, ev.StreamTrouble)
@@ -216,7 +216,15 @@ def why_order(events: Sequence[Event], index: int) -> tuple[str, list[tuple[Even
     return _describe_entry(applied, index), steps
 
 
-ELECTION_EVENTS = (ev.RoleEnded, ev.Halted, ev.Suspected, ev.CallStarted, ev.CallEnded, ev.Promised, ev.RoleChanged)
+ELECTION_EVENTS = (
+    ev.RoleEnded,
+    ev.Halted,
+    ev.Suspected,
+    ev.PreVoteStarted,
+    ev.PreVoteEnded,
+    ev.Promised,
+    ev.RoleChanged,
+)
 _ONE_COMMAND_SECONDS = 1.0
 """Faults that begin within this time count as one cause, like the cuts of one partition."""
 _CHAIN_EVENTS_MAX = 20
@@ -300,7 +308,7 @@ def _led_to(event: Event, elected: ev.RoleChanged, old_coordinator: str) -> bool
             return (coordinator, number) == (elected.name, elected.epoch)
         case ev.Promised() | ev.PromiseRefused():
             return (event.epoch, event.epoch_id) == epoch or event.time <= elected.time
-        case ev.CallStarted() | ev.CallEnded() | ev.HandoverChanged() | ev.RoleChanged() | ev.Suspected():
+        case ev.PreVoteStarted() | ev.PreVoteEnded() | ev.HandoverChanged() | ev.RoleChanged() | ev.Suspected():
             return event.time <= elected.time
         case _:
             return event.time <= elected.time and (

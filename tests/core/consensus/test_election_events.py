@@ -5,11 +5,11 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from coreto.journal.event_sentences import CALL_REASONS, REFUSAL_REASONS, ROLE_REASONS
+from coreto.journal.event_sentences import PRE_VOTE_REASONS, REFUSAL_REASONS, ROLE_REASONS
 from coreto.journal.events import (
-    CallEnded,
-    CallStarted,
     HandoverChanged,
+    PreVoteEnded,
+    PreVoteStarted,
     Promised,
     PromiseRefused,
     RoleChanged,
@@ -68,14 +68,14 @@ def test_end_of_an_election_round_is_reported_with_outcome_and_voters(b, answers
     for name, changes in answers:
         b.node.on_peer(answer(name, **changes), b.time.now)
     b.turn()
-    (ended,) = told(b, CallEnded)
+    (ended,) = told(b, PreVoteEnded)
     assert (ended.outcome, ended.denied, ended.higher) == (outcome, denied, higher)
     assert set(ended.answered) == {"a", "c"}
 
 
 def test_election_round_without_answers_is_reported_as_unanswered(b):
     b.wait(0.5)
-    assert told(b, CallEnded)[0].outcome == "unreached"
+    assert told(b, PreVoteEnded)[0].outcome == "unreached"
 
 
 def test_suspected_coordinator_is_reported_with_the_time_since_its_last_message(b):
@@ -160,10 +160,10 @@ def test_election_event_says_that_a_server_of_lower_rank_triggered_the_election(
     server.events.clear()
     server.node.on_peer(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)), server.time.now)
     server.turn()
-    assert [event.reason for event in told(server, CallStarted)] == ["lower_rank"]
+    assert [event.reason for event in told(server, PreVoteStarted)] == ["lower_rank"]
 
 
 def test_every_documented_reason_for_an_election_event_is_used_in_the_code():
     source = "".join(path.read_text("utf-8") for path in MACHINES.rglob("*.py"))
-    for code in {*ROLE_REASONS, *CALL_REASONS, *REFUSAL_REASONS}:
+    for code in {*ROLE_REASONS, *PRE_VOTE_REASONS, *REFUSAL_REASONS}:
         assert f'"{code}"' in source, f"nobody says {code}"

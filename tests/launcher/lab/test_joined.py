@@ -10,7 +10,7 @@ from coreto.client.chat import NetworkChat
 from coreto.client.errors import ClientError, RefusedError
 from coreto.faults.links import Heal, Inject, Partition
 from coreto.faults.roles import Kill, Pause, Restart, Resume, Skew
-from coreto.journal.events import CallStarted, ClockSet, FaultChanged, Received, RoleChanged, RoleEnded, RoleStarted
+from coreto.journal.events import ClockSet, FaultChanged, PreVoteStarted, Received, RoleChanged, RoleEnded, RoleStarted
 from coreto.launcher.admin.control_client import ControlClient, RemoteJournalClient
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.data.key_file import own_key
@@ -137,7 +137,7 @@ def test_joined_servers_can_be_cut_off_from_each_other(room):
         return [event for event in events if isinstance(event, Received) and {event.lane, event.peer} == set(LEARNERS)]
 
     begun = last(room, FaultChanged, fault="cut").time
-    wait_until(lambda: last(room, CallStarted).time > begun, "one of them misses the coordinator")
+    wait_until(lambda: last(room, PreVoteStarted).time > begun, "one of them misses the coordinator")
     assert not heard()
     room.control.ask(Heal())
     wait_until(heard, "they hear each other")

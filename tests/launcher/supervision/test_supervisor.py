@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from coreto.faults.roles import Kill, Pause, Restart
-from coreto.journal.sink import Ring, nowhere
+from coreto.journal.sink import EventRing, nowhere
 from coreto.launcher.monitoring.cluster_events import ClusterEvents
 from coreto.launcher.supervision.runner import RoleExit, StartError
 from coreto.launcher.supervision.supervisor import Supervisor
@@ -72,7 +72,7 @@ class Runner:
 
 
 def started(description, say=print):
-    supervisor = Supervisor(description, Runner, ClusterEvents(Ring(), nowhere, say), {}, lambda job: None)
+    supervisor = Supervisor(description, Runner, ClusterEvents(EventRing(), nowhere, say), {}, lambda job: None)
     supervisor.start(description)
     supervisor.runner.begun.clear()
     return supervisor

@@ -1,6 +1,6 @@
 """A journal whose texts try to become HTML."""
 
-from coreto.journal.election_events import CallEnded, HandoverChanged, RoleChanged
+from coreto.journal.election_events import HandoverChanged, PreVoteEnded, RoleChanged
 from coreto.journal.events import (
     ClockReading,
     ClockRound,
@@ -22,7 +22,7 @@ def hostile(text):
     return [
         RoleChanged(**common, name=text, state=text, epoch=1, reason=text, time=BEGUN),
         RoleChanged(**common, name=text, state="coordinator", epoch=2**62, reason=text, time=BEGUN + 1),
-        CallEnded(**common, name=text, round=1, outcome=text, answered=(text,), time=BEGUN + 2),
+        PreVoteEnded(**common, name=text, round=1, outcome=text, answered=(text,), time=BEGUN + 2),
         HandoverChanged(**common, name=text, asker=text, epoch=1, step=text, time=BEGUN + 2),
         Halted(**common, name=text, reason=text, fields={"who": text}, time=BEGUN + 3),
         RoleEnded(**common, name=text, reason=text, detail=text, time=BEGUN + 3),

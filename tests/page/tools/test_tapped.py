@@ -52,7 +52,7 @@ def test_spool_keeps_all_state_events_and_the_latest_traffic(monkeypatch):
 
 
 def test_full_spool_ends_with_an_event_that_says_so():
-    kept = Spool(most=500)
+    kept = Spool(bytes_max=500)
     for number in range(100):
         kept.record(logged(number))
     *lines, last = kept.latest()

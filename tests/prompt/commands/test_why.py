@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.journal.events import Announced, CallEnded, RoleChanged, RoleEnded, Sent
+from coreto.journal.events import Announced, PreVoteEnded, RoleChanged, RoleEnded, Sent
 from coreto.launcher.admin.requests import Events
 from coreto.output.json_data import data_of
 from coreto.output.results import Rows
@@ -29,7 +29,8 @@ def test_trace_command_shows_the_last_events(session, control):
 
 def test_long_time_without_a_coordinator_is_explained_on_one_screen(session, control):
     vain = [
-        CallEnded(role="server", name="s3", round=1, outcome="unreached", time=10.0 + number) for number in range(500)
+        PreVoteEnded(role="server", name="s3", round=1, outcome="unreached", time=10.0 + number)
+        for number in range(500)
     ]
     control.happened = [
         RoleChanged(role="server", name="s1", state="coordinator", reason="majority", epoch=1, time=1.0),

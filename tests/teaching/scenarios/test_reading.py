@@ -15,7 +15,7 @@ GOOD = text_of("coordinator-killed")
 def problems(text):
     with pytest.raises(ScenarioError) as caught:
         parsed(text, "x.toml", RUNNER)
-    return [(problem.line, problem.key, problem.what) for problem in caught.value.problems]
+    return [(problem.line, problem.key, problem.description) for problem in caught.value.problems]
 
 
 def line_of(text, part):

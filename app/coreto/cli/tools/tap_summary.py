@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import msgspec
 
 from coreto.cli.printing import columns, show_data
-from coreto.journal.event_sentences import in_words, write_span
+from coreto.journal.event_sentences import sentence_for_code, write_span
 from coreto.journal.tapped_sentences import GUESSES, ROLE_NAMES
 from coreto.output.control_characters import visible, write_lines
 from coreto.output.render import render
@@ -69,7 +69,7 @@ def _hosts(hosts: list[HostSummary]) -> Rows:
     order = list(ROLE_NAMES)
     rows = tuple(
         (
-            host.name, host.address, _marked(in_words(ROLE_NAMES, host.role), host.corrected or host.role == "unknown"),
+            host.name, host.address, _marked(sentence_for_code(ROLE_NAMES, host.role), host.corrected or host.role == "unknown"),
             ", ".join(host.sockets), host.sent, host.received,
         )
         for host in sorted(hosts, key=lambda host: (order.index(host.role), host.name))
@@ -87,7 +87,7 @@ def _guesses(summary: Summary) -> Iterator[str]:
     field = _marked(summary.lamport, summary.lamport_reason == "corrected") if summary.lamport else _("unknown")
     if others := [name for name in summary.lamport_fields if name != summary.lamport]:
         field = _("{field}, in some messages {others}", field=field, others=", ".join(others))
-    yield _("Lamport field: {field} ({why})", field=field, why=in_words(GUESSES, summary.lamport_reason))
+    yield _("Lamport field: {field} ({why})", field=field, why=sentence_for_code(GUESSES, summary.lamport_reason))
     if summary.coordinator is None:
         yield _("Coordinator: unknown (no announcement was seen)")
     else:

@@ -33,7 +33,7 @@ from coreto.core.consensus.context import Environment
 from coreto.core.consensus.outbox import Outbox, ServerIdentity
 from coreto.core.effects import Connect, Effect, Persist, RepairWrite
 from coreto.core.interfaces import DamagedRange, LogView
-from coreto.journal.events import LogDamaged, LogMended
+from coreto.journal.events import LogDamaged, LogRepaired
 from coreto.wire.log import Batch, Epoch, Voter, is_intact
 from coreto.wire.peer import Join, PeerMessage, RepairReply, RepairRequest
 from coreto.wire.request_readers import read_address
@@ -244,4 +244,4 @@ class Repair:
 
     def _finish(self) -> None:
         self._damaged_ranges.clear()
-        self._outbox.report(LogMended(role="server", name=self._identity.name))
+        self._outbox.report(LogRepaired(role="server", name=self._identity.name))

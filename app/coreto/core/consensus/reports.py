@@ -7,10 +7,10 @@ from collections.abc import Callable, Sequence
 from coreto.core.consensus.context import Context
 from coreto.journal.election_events import (
     Announced,
-    CallEnded,
-    CallStarted,
     FirstAcknowledged,
     HandoverChanged,
+    PreVoteEnded,
+    PreVoteStarted,
     Promised,
     PromiseRefused,
     RoleChanged,
@@ -45,13 +45,13 @@ class Reports:
         self._report(Suspected, suspect=self._log.name_of(replica), reason=reason, seconds=seconds)
 
     def pre_vote_started(self, round_number: int, reason: str) -> None:
-        self._report(CallStarted, round=round_number, reason=reason)
+        self._report(PreVoteStarted, round=round_number, reason=reason)
 
     def pre_vote_ended(
         self, round_number: int, outcome: str, *, replied: list[str], rejected: list[str], higher_ranks: list[str]
     ) -> None:
         self._report(
-            CallEnded,
+            PreVoteEnded,
             round=round_number,
             outcome=outcome,
             answered=self._names_of(replied),

@@ -5,10 +5,10 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
-from coreto.journal.entry_lookup import story_of
+from coreto.journal.entry_lookup import events_about_entry
 from coreto.journal.events import BrokerOpened, ClusterRefused, Event, FilesScarce, StreamTrouble
 from coreto.journal.recorder import Recorder
-from coreto.journal.sink import Ring, Sink
+from coreto.journal.sink import EventRing, Sink
 from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX, Events
 from coreto.launcher.jetstream.stream_troubles import StreamTroubles
 from coreto.launcher.monitoring.notices import notice
@@ -18,7 +18,7 @@ from coreto.net.open_file_limit import files_max
 class ClusterEvents:
     """Any thread may call the methods."""
 
-    def __init__(self, ring: Ring, sink: Sink, notify: Callable[[str], None]) -> None:
+    def __init__(self, ring: EventRing, sink: Sink, notify: Callable[[str], None]) -> None:
         self._ring = ring
         self._sink = sink
         self.notify = notify
@@ -59,6 +59,6 @@ class ClusterEvents:
         events = self._ring.events() if request.traffic or request.index else self._ring.state_events()
         events = [event for event in events if request.since <= event.time <= request.until]
         if request.index:
-            events = story_of(events, request.index)
+            events = events_about_entry(events, request.index)
         count = max(1, min(request.count, EVENTS_PER_REPLY_MAX))
         return events[-count:]

@@ -14,7 +14,7 @@ from coreto.journal.events import (
     Event,
     FilesScarce,
     LogDamaged,
-    LogMended,
+    LogRepaired,
     SnapshotChanged,
     StreamTrouble,
     TablesDiscarded,
@@ -34,7 +34,7 @@ def notice(event: Event) -> str:
                 first=first,
                 last=last,
             )
-        case LogMended(name=name):
+        case LogRepaired(name=name):
             return _("The log of {name} is complete again.", name=name)
         case SnapshotChanged() | TablesDiscarded():
             return _tables_notice(event)

@@ -82,7 +82,7 @@ class OwnLessons(NamedTuple):
 def read_own(file: Path, shown: str = "") -> Plan:
     """Read a teacher's file, or raise `LessonError`. `shown` is its name in the error."""
     try:
-        return read_plan(_printable(file.name), read_file(file, BYTES_MAX, otherwise=WINDOWS_ANSI), _check)
+        return read_plan(_printable(file.name), read_file(file, BYTES_MAX, fallback_encoding=WINDOWS_ANSI), _check)
     except OSError as error:
         raise LessonError(f"{excerpt(shown or file.name)}: {reason_of(error)}") from None
     except UnreadableError as error:

@@ -14,7 +14,7 @@ import msgspec
 
 from coreto.journal.event import Event
 from coreto.journal.events import Found, Logged, Sent
-from coreto.journal.finding_sentences import describe_cure
+from coreto.journal.finding_sentences import describe_fix
 from coreto.page.web.routes import Call, Part, line
 from coreto.texts import LANGUAGES, speaking
 
@@ -31,7 +31,7 @@ def about_finding(found: Found) -> dict[str, object]:
     advice = {}
     for language in LANGUAGES:
         with speaking(language):
-            advice[language] = describe_cure(found)
+            advice[language] = describe_fix(found)
     return {"advice": advice, "order": rank_of(found)}
 
 

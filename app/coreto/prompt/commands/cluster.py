@@ -12,7 +12,7 @@ import msgspec
 from coreto.client.cluster_state import SurveyedServer
 from coreto.client.membership import Members, may_fail
 from coreto.journal.event import Event
-from coreto.journal.event_sentences import LEFT_OUT_REASONS, in_words
+from coreto.journal.event_sentences import LEFT_OUT_REASONS, sentence_for_code
 from coreto.journal.events import ClockRound
 from coreto.journal.new_file import is_picture, picture_path
 from coreto.launcher.admin.control_client import JournalClient
@@ -185,7 +185,7 @@ def _clocks(session: ChatSession) -> Rows:
 def _left_out_clocks_footer(journal: JournalClient) -> str:
     last_round = next((event for event in reversed(journal.events()) if isinstance(event, ClockRound)), None)
     rows = [row for row in last_round.clocks if row.left_out] if last_round is not None else []
-    names = ", ".join(f"{row.name} ({in_words(LEFT_OUT_REASONS, row.left_out)})" for row in rows)
+    names = ", ".join(f"{row.name} ({sentence_for_code(LEFT_OUT_REASONS, row.left_out)})" for row in rows)
     return _("Servers left out of the last clock average: {names}.", names=names) if names else ""
 
 

@@ -16,7 +16,7 @@ from coreto.faults.fault import Fault
 from coreto.faults.links import Drop, Heal, Partition
 from coreto.faults.roles import Kill, Pause, Restart, Resume, RoleFault
 from coreto.journal.event import Event
-from coreto.journal.event_sentences import in_words
+from coreto.journal.event_sentences import sentence_for_code
 from coreto.journal.events import CoordinatorNamed, Found, Sent
 from coreto.journal.tapped_sentences import ROLE_NAMES
 from coreto.output.results import Column, Done, Leave, Result, Rows
@@ -119,7 +119,7 @@ class TappedProject:
         rows = []
         for name in sorted(self.run.containers):
             host = hosts.get(name)
-            role = in_words(ROLE_NAMES, host.role if host else "unknown")
+            role = sentence_for_code(ROLE_NAMES, host.role if host else "unknown")
             role = _("{role}, coordinator", role=role) if name == summary.coordinator else role
             sign = "≈ " if host and host.role != "unknown" and not host.corrected else ""
             counts = (host.sent, host.received) if host else (0, 0)

@@ -16,7 +16,7 @@ from coreto.journal.event import Event
 from coreto.journal.events import AnyEvent
 from coreto.journal.traffic_events import Traffic
 from coreto.texts import _
-from coreto.texts.toml_shape import Difference, differences, near
+from coreto.texts.toml_shape import Difference, differences, suggestion_for
 from coreto.texts.toml_text import Key
 
 KIND = "event"
@@ -55,7 +55,7 @@ def mistakes(pattern: Mapping[str, Any], key: Key, *, counted: bool) -> Iterator
         yield (*key, KIND), _("this key is missing")
         return
     if kind not in KINDS:
-        yield (*key, KIND), _("there is no event {kind}: {near}", kind=kind, near=near(kind, list(KINDS)))
+        yield (*key, KIND), _("there is no event {kind}: {near}", kind=kind, near=suggestion_for(kind, list(KINDS)))
         return
     fields = {field.name: field.type for field in msgspec.structs.fields(KINDS[kind])}
     for name, value in pattern.items():
@@ -63,7 +63,10 @@ def mistakes(pattern: Mapping[str, Any], key: Key, *, counted: bool) -> Iterator
             if not isinstance(value, int) or isinstance(value, bool) or value < 1:
                 yield (*key, name), _("write a whole number, 1 or more")
         elif name != KIND and name not in fields:
-            yield (*key, name), _("{kind} has no such field: {near}", kind=kind, near=near(name, list(fields)))
+            yield (
+                (*key, name),
+                _("{kind} has no such field: {near}", kind=kind, near=suggestion_for(name, list(fields))),
+            )
         elif name != KIND:
             yield from _never_equal(value, fields[name], (*key, name))
 
@@ -73,7 +76,7 @@ def _never_equal(value: object, wanted: object, key: Key) -> Iterator[Difference
     if wanted in (str, bool, int, float):
         yield from differences(value, float if wanted is int else wanted, key)
     if key[-1] == "fault" and isinstance(value, str) and value not in BY_CODE:
-        yield key, _("there is no {word}: {near}", word=value, near=near(value, list(BY_CODE)))
+        yield key, _("there is no {word}: {near}", word=value, near=suggestion_for(value, list(BY_CODE)))
 
 
 def _fits(wanted: object, value: object) -> bool:

@@ -17,7 +17,7 @@ from coreto.teaching.scenarios.rules import ALWAYS, RULES
 from coreto.teaching.scenarios.workload import BARE
 from coreto.texts import _
 from coreto.texts.toml_file import Problem, TomlError, TomlFile, read_toml_file
-from coreto.texts.toml_shape import Difference, differences, near
+from coreto.texts.toml_shape import Difference, differences, suggestion_for
 from coreto.texts.toml_text import Key
 from coreto.views.picture.event_selection import AROUND, CATEGORIES
 from coreto.views.picture.panels import PANELS
@@ -69,7 +69,7 @@ def _file(wanted: str) -> TomlFile:
         return read_toml_file(_OURS / f"{wanted}{SUFFIX}", FILE_BYTES_MAX, name=wanted)
     if wanted.endswith(SUFFIX) or Path(wanted).name != wanted or os.path.isfile(wanted):  # noqa: PTH113 -- never raises
         return read_toml_file(Path(wanted), FILE_BYTES_MAX, name=wanted)
-    what = _("There is no scenario {name}: {near}", name=wanted, near=near(wanted, names()))
+    what = _("There is no scenario {name}: {near}", name=wanted, near=suggestion_for(wanted, names()))
     raise ScenarioError(wanted, [Problem(1, "", what)])
 
 
@@ -127,7 +127,7 @@ def _settings(scenario: Scenario) -> Iterator[Difference]:
     for name, value in scenario.cluster.settings.items():
         key = ("cluster", "settings", name)
         if name not in known:
-            yield key, _("there is no such setting: {near}", near=near(name, list(known)))
+            yield key, _("there is no such setting: {near}", near=suggestion_for(name, list(known)))
         elif type(known[name].default) not in (int, float, bool):
             yield key, _("this setting cannot be changed here")
         else:
@@ -148,7 +148,9 @@ def _channels(scenario: Scenario) -> Iterator[Difference]:
     for number, channel in enumerate(work.listened):
         if channel not in work.channels:
             what = _(
-                "no client writes in the channel {channel}: {near}", channel=channel, near=near(channel, work.channels)
+                "no client writes in the channel {channel}: {near}",
+                channel=channel,
+                near=suggestion_for(channel, work.channels),
             )
             yield ("workload", "listened", number), what
 
@@ -184,7 +186,7 @@ def _steps(scenario: Scenario, runner: CommandRunner) -> Iterator[Difference]:
 def _braces(values: Iterable[Any], key: Key) -> Iterator[Difference]:
     for value in values:
         for name in unknown_names(value) if isinstance(value, str) else ():
-            yield key, _("there is no placeholder {name}: {near}", name=f"{{{name}}}", near=near(name, NAMES))
+            yield key, _("there is no placeholder {name}: {near}", name=f"{{{name}}}", near=suggestion_for(name, NAMES))
 
 
 def _expected(scenario: Scenario) -> Iterator[Difference]:
@@ -194,7 +196,7 @@ def _expected(scenario: Scenario) -> Iterator[Difference]:
             if rule not in RULES:
                 yield (
                     ("expect", key, number),
-                    _("there is no rule {rule}: {near}", rule=rule, near=near(rule, list(RULES))),
+                    _("there is no rule {rule}: {near}", rule=rule, near=suggestion_for(rule, list(RULES))),
                 )
             elif key == "break" and rule in ALWAYS:
                 yield ("expect", key, number), _("a scenario cannot expect {rule} to be broken", rule=rule)
@@ -215,9 +217,15 @@ def _picture(scenario: Scenario) -> Iterator[Difference]:
     ):
         for number, word in enumerate(words):
             if word not in known:
-                yield ("picture", key, number), _("there is no {word}: {near}", word=word, near=near(word, known))
+                yield (
+                    ("picture", key, number),
+                    _("there is no {word}: {near}", word=word, near=suggestion_for(word, known)),
+                )
     if part.around and part.around not in AROUND:
-        yield ("picture", "around"), _("there is no {word}: {near}", word=part.around, near=near(part.around, AROUND))
+        yield (
+            ("picture", "around"),
+            _("there is no {word}: {near}", word=part.around, near=suggestion_for(part.around, AROUND)),
+        )
     for key, pattern in (("from", part.begin), ("to", part.end)):
         if pattern and part.around:
             yield ("picture", key), _("`around` already sets the start and end of the picture: remove this key")

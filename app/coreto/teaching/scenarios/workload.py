@@ -12,7 +12,7 @@ from coreto.client.direct_requests import subscribed_socket
 from coreto.client.errors import ClientError, ProtocolError
 from coreto.client.inbox import InboxWorker, Received
 from coreto.core.settings import Settings
-from coreto.journal.events import Heard
+from coreto.journal.events import PublicationsReceived
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink
 from coreto.net.sockets import Context, receive_all
@@ -235,7 +235,7 @@ class Listener:
 
     def _tell(self, name: str, recorder: Recorder, heard: Iterable[tuple[str, int]]) -> None:
         for topic, first, last in stretches(heard):
-            recorder.note(Heard(role="listener", name=name, topic=topic, first=first, last=last))
+            recorder.note(PublicationsReceived(role="listener", name=name, topic=topic, first=first, last=last))
 
 
 def stretches(heard: Iterable[tuple[str, int]]) -> Iterator[tuple[str, int, int]]:

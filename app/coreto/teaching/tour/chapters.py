@@ -23,7 +23,7 @@ from coreto.journal.events import (
     Suspected,
 )
 from coreto.journal.file import Header, JournalFile, fan_out, read_journal
-from coreto.journal.new_file import Tell, write_new
+from coreto.journal.new_file import Notify, write_new
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink, nowhere
 from coreto.teaching.scenarios.command_runner import CommandRunner
@@ -340,7 +340,7 @@ JOURNAL = "journal.jsonl"
 DIAGRAM, PLOT = "diagram.svg", "plot.svg"
 
 
-def draw_results(journal: Path, tell: Tell) -> tuple[Path, ...]:
+def draw_results(journal: Path, tell: Notify) -> tuple[Path, ...]:
     """Draw the plots and the diagram of a finished run; return their files."""
     _header, events = read_journal(journal)
     diagram, plot = journal.with_name(DIAGRAM), journal.with_name(PLOT)

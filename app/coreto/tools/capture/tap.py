@@ -7,7 +7,7 @@ from collections.abc import Callable, Hashable, Mapping
 
 from coreto.journal.event import Event
 from coreto.journal.events import CoordinatorNamed, Found, Logged, RoleEnded, RoleStarted
-from coreto.journal.finding_sentences import describe_cure, describe_finding
+from coreto.journal.finding_sentences import describe_finding, describe_fix
 from coreto.journal.sink import Sink
 from coreto.texts import _
 from coreto.tools.capture.conversations import Conversations, Side
@@ -379,5 +379,5 @@ def _finding_summary(found: Found) -> FindingSummary:
         found.message,
         found.inferred,
         found.lines,
-        describe_cure(found),
+        describe_fix(found),
     )

@@ -12,10 +12,10 @@ from collections.abc import Iterable, Sequence
 import msgspec
 
 from coreto.journal import events as ev
-from coreto.journal.entry_lookup import requests_answered, story_of
+from coreto.journal.entry_lookup import events_about_entry, requests_answered
 from coreto.journal.event import Event
-from coreto.journal.events import Halted, Heard, RoleEnded
-from coreto.journal.events_on_disk import StoredEvents, enough_for, state_events, time_span
+from coreto.journal.events import Halted, PublicationsReceived, RoleEnded
+from coreto.journal.events_on_disk import StoredEvents, events_for_diagram, state_events, time_span
 from coreto.journal.tapped_events import is_tapped
 from coreto.journal.traffic_events import Applied, Message, Received, Sent, Snapshot, Traffic
 from coreto.texts import N_, ExplainedError, _, plural
@@ -73,10 +73,10 @@ def select_events(events: Sequence[Event], filters: DiagramFilter) -> Selection:
     if window.last and isinstance(events, StoredEvents):
         for block_count in LAST_BLOCKS:
             since = events.time_before(window.until, block_count)
-            selection = _select_in_window(enough_for(events, since, window.until), filters, window)
+            selection = _select_in_window(events_for_diagram(events, since, window.until), filters, window)
             if len(selection.history.events) >= window.last and selection.history.events[0].time >= since:
                 return selection
-    return _select_in_window(enough_for(events, window.since, window.until), filters, window)
+    return _select_in_window(events_for_diagram(events, window.since, window.until), filters, window)
 
 
 def _select_in_window(events: Sequence[Event], filters: DiagramFilter, window: Window) -> Selection:
@@ -201,7 +201,7 @@ class _EventPicker:
             return id_of(event) in self._focus_ids or bool({"applied", "log"} & set(self._filters.kinds))
         if isinstance(event, _INFERENCES):
             return "members" in self._filters.kinds
-        if isinstance(event, Heard):
+        if isinstance(event, PublicationsReceived):
             return "clients" in self._filters.kinds
         if category_of(event) == STATE_EVENT:
             return True
@@ -308,7 +308,7 @@ def _events_about_entries(events: Sequence[Event], entries: set[int]) -> tuple[l
     entries."""
     entry_events: list[Traffic] = []
     for index in sorted(entries):
-        entry_events += [event for event in story_of(events, index) if isinstance(event, Traffic)]
+        entry_events += [event for event in events_about_entry(events, index) if isinstance(event, Traffic)]
     request_numbers: set[str] = set()
     for event in entry_events:
         if isinstance(event, Message) and event.kind == "answers":
@@ -554,7 +554,7 @@ def category_of(event: Event) -> str:
         return "members"
     if isinstance(event, Traffic):
         return "log"
-    if isinstance(event, ev.Heard):
+    if isinstance(event, ev.PublicationsReceived):
         return "clients"
     if isinstance(event, _ROUTINE_EVENTS):
         return "members" if isinstance(event, ev.ServerListed) else "clocks"
