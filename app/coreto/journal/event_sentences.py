@@ -91,7 +91,8 @@ def sentence_for_code(sentences: Mapping[str, str], code: str, **fields: object)
 
 def write_span(seconds: float) -> str:
     """Return a duration with at most two units: `45 s`, `8 h`, `3 h 55 min`, `2 d 1 h`."""
-    remaining_seconds, parts = round(abs(seconds)), []
+    remaining_seconds = round(abs(seconds))
+    parts = []
     for unit, length in (("d", 86_400), ("h", 3_600), ("min", 60), ("s", 1)):
         count, remaining_seconds = divmod(remaining_seconds, length)
         if count:

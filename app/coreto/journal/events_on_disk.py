@@ -14,7 +14,7 @@ import weakref
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
 from copy import copy
-from itertools import accumulate, islice
+from itertools import islice
 from operator import attrgetter
 from typing import NamedTuple, overload
 
@@ -51,9 +51,10 @@ class StoredEvents(Sequence[Event]):
         self._lock = threading.Lock()
         weakref.finalize(self._lock, self._file.close)
         self._blocks: list[_Block] = []
-        self._since, self._until = -math.inf, math.inf
+        self._since = -math.inf
+        self._until = math.inf
         self._last_receipts: dict[str, tuple[int, Received]] = {}
-        """The last message that each lane received, with the place of its block."""
+        """The last message that each lane received, with the offset of its block."""
         self._ids_sent_in_block: set[str] = set()
         self._late_receipt_count = 0
         self._subjects: dict[frozenset[object], frozenset[object]] = {}
@@ -62,7 +63,8 @@ class StoredEvents(Sequence[Event]):
         """Append some lines, which hold these events. Raise `OSError` if the disk is full."""
         if not events:
             return
-        offset, times = self._file.tell(), list(map(_time, events))
+        offset = self._file.tell()
+        times = list(map(_time, events))
         self._file.write(lines)
         self._file.flush()
         ids_sent_earlier, self._ids_sent_in_block = (
@@ -70,19 +72,16 @@ class StoredEvents(Sequence[Event]):
             {event.message for event in events if type(event) is Sent},
         )
         events_in_memory: list[Event] = []
-        ids_sent, last_receipts, subjects = self._ids_sent_in_block, {}, set[object]()
+        last_receipts = {}
+        subjects: set[object] = set()
         for event in events:
             if type(event) is Sent:
                 continue
             if type(event) is Received:
                 last_receipts[event.lane] = event
                 message_id = event.message
-                if (
-                    message_id not in ids_sent
-                    and message_id
-                    and message_id not in ids_sent_earlier
-                    and self._late_receipt_count < LATE_RECEIPTS_MAX
-                ):
+                is_late = message_id and message_id not in ids_sent and message_id not in ids_sent_earlier
+                if is_late and self._late_receipt_count < LATE_RECEIPTS_MAX:
                     self._late_receipt_count += 1
                     events_in_memory.append(event)
             elif isinstance(event, Snapshot):
@@ -116,14 +115,14 @@ class StoredEvents(Sequence[Event]):
     def __getitem__(self, index: int | slice) -> Event | Sequence[Event]:
         if isinstance(index, slice):
             positions = range(len(self))[index]
-            return [event for position, event in enumerate(self) if position in positions][
-                :: 1 if positions.step > 0 else -1
-            ]
+            events = [event for position, event in enumerate(self) if position in positions]
+            return events if positions.step > 0 else events[::-1]
         return next(islice(self, range(len(self))[index], None))
 
     def between(self, since: float, until: float) -> StoredEvents:
         view = copy(self)
-        view._since, view._until = max(since, self._since), min(until, self._until)
+        view._since = max(since, self._since)
+        view._until = min(until, self._until)
         view._blocks = [block for block in self._blocks if block.last >= since and block.first <= until]
         return view
 
@@ -133,16 +132,22 @@ class StoredEvents(Sequence[Event]):
 
     def limits(self) -> list[float]:
         """Return some times, among which are the earliest and the latest."""
-        block_limits = [time for block in self._blocks if self._covers(block) for time in (block.first, block.last)]
-        return block_limits + [
-            event.time for block in self._blocks if not self._covers(block) for event in self._read(block)
-        ]
+        times = []
+        for block in self._blocks:
+            if self._covers(block):
+                times += [block.first, block.last]
+            else:
+                times += [event.time for event in self._read(block)]
+        return times
 
     def in_time_order(self) -> Iterator[Event]:
-        # No later block has an event before its entry here.
-        earliest_later_times = list(
-            accumulate((block.first for block in reversed(self._blocks)), min, initial=math.inf)
-        )[-2::-1]
+        # For each block: the earliest time in all later blocks. Events up to that time can be yielded.
+        earliest_later_times = []
+        earliest = math.inf
+        for block in reversed(self._blocks):
+            earliest_later_times.append(earliest)
+            earliest = min(earliest, block.first)
+        earliest_later_times.reverse()
         waiting: list[Event] = []
         for block, earliest_later_time in zip(self._blocks, earliest_later_times, strict=True):
             waiting += self._read(block)
@@ -159,7 +164,8 @@ class StoredEvents(Sequence[Event]):
     def begin_of_last(self, count: int, seconds: float) -> float:
         """Return a time after which about `count` periods of this length have events; minus infinity if all events
         need fewer."""
-        periods, begin = 0.0, math.inf
+        periods = 0.0
+        begin = math.inf
         for block in reversed(self._blocks):
             periods += min(block.event_count, max(0.0, min(block.last, begin, self._until) - block.first) / seconds)
             if periods > count and begin < math.inf:
@@ -170,8 +176,10 @@ class StoredEvents(Sequence[Event]):
     def time_after(self, since: float, count: int) -> float:
         """Return a time that is about `count` events after `since`, or infinity if there are fewer."""
         for block in self._blocks:
-            if block.first >= since and (count := count - block.event_count) < 0:
-                return block.last
+            if block.first >= since:
+                count -= block.event_count
+                if count < 0:
+                    return block.last
         return math.inf
 
     def snapshots_before(self, time: float) -> list[Snapshot]:

@@ -40,7 +40,8 @@ LARGE_BYTES = 4 << 20
 """A larger journal takes so long to read that people should see its beginning meanwhile."""
 IN_MEMORY_BYTES_MAX = 512 * 1024
 """Size of the largest journal that `open_journal` reads without a temporary file."""
-IN_MEMORY_EVENTS_MAX, LINE_BYTES_TYPICAL = 32_768, 256
+LINE_BYTES_TYPICAL = 256
+IN_MEMORY_EVENTS_MAX = 32_768
 """`open_journal` keeps all events in memory if there are at most this many, in at most 8 MiB."""
 
 
@@ -100,7 +101,8 @@ class JournalFile:
 
     def close(self) -> None:
         with self._lock:
-            rest, self._has_ended = () if self._has_ended else self._packer.flush(), True
+            rest = () if self._has_ended else self._packer.flush()
+            self._has_ended = True
             try:
                 for line in rest:
                     self._write(line)
@@ -110,7 +112,8 @@ class JournalFile:
 
     def _append(self, event: Event) -> None:
         try:
-            for line in self._packer.lines(event) if self._packs else (event,):
+            lines = self._packer.lines(event) if self._packs else (event,)
+            for line in lines:
                 self._write(line)
             if self._bytes_left <= 0:
                 self._has_ended = True
@@ -136,11 +139,12 @@ def read_journal(path: Path) -> tuple[Header, list[Event]]:
     """Read a journal; return its header, and its events in the order of the file. Raise `JournalError` if the journal
     cannot be read completely."""
     events: list[Event] = []
-    return _read(path, events, lambda _lines, new_events: events.extend(new_events)), events
+    header = _read(path, events, lambda _lines, new_events: events.extend(new_events))
+    return header, events
 
 
 def open_journal(path: Path) -> tuple[Header, Sequence[Event]]:
-    """Like `read_journal`, but the messages of a large journal do not stay in memory (see `stored`)."""
+    """Like `read_journal`, but the messages of a large journal do not stay in memory (see `events_on_disk`)."""
     try:
         is_small = path.stat().st_size <= IN_MEMORY_BYTES_MAX
         events = None if is_small else StoredEvents(_decode_lines)
@@ -188,7 +192,13 @@ def _decode_lines(lines: bytes) -> list[Event]:
 def _events_of(lines: list[Event | Routine]) -> list[Event]:
     if Routine not in map(type, lines):
         return cast("list[Event]", lines)
-    return [event for line in lines for event in (unpacked(line) if isinstance(line, Routine) else (line,))]
+    events: list[Event] = []
+    for line in lines:
+        if isinstance(line, Routine):
+            events += unpacked(line)
+        else:
+            events.append(line)
+    return events
 
 
 def _read(path: Path, events: Sequence[Event], add: Callable[[bytes, list[Event]], None]) -> Header:
@@ -200,9 +210,12 @@ def _read(path: Path, events: Sequence[Event], add: Callable[[bytes, list[Event]
             header_line = file.readline(LINE_BYTES_MAX)
             if len(header_line) >= LINE_BYTES_MAX:
                 raise _line_error(path, 1, _("the line is too long"), events)
-            header, line_number, bytes_left = _read_header(header_line, path), 2, READ_BYTES_MAX - len(header_line)
+            header = _read_header(header_line, path)
+            line_number = 2
+            bytes_left = READ_BYTES_MAX - len(header_line)
             while lines := file.read(BLOCK_BYTES) + file.readline(LINE_BYTES_MAX):
-                if (bytes_left := bytes_left - len(lines)) < 0:  # a file that still grows, or a device
+                bytes_left -= len(lines)
+                if bytes_left < 0:  # a file that still grows, or a device
                     raise _too_large(path, events)
                 line_number += _read_lines(lines, path, line_number, events, add)
     except (OSError, UnicodeDecodeError) as error:

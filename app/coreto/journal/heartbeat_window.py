@@ -15,7 +15,8 @@ from collections.abc import Callable
 
 WATCH_SECONDS = 30.0
 """How long heartbeats are recorded after the latest reason to record them."""
-EARLIER_SECONDS, LONGER_SECONDS = 0.05, 3.0
+EARLIER_SECONDS = 0.05
+LONGER_SECONDS = 3.0
 """By how much the recording of received heartbeats begins earlier, and ends later."""
 
 

@@ -49,7 +49,8 @@ def _ahead_of_first(journals: Sequence[Sequence[Event]]) -> dict[int, float]:
     """Return how far each journal's clock is ahead of the first journal's clock. Omit journals that cannot be
     compared."""
     pairwise_offsets = _pairwise_offsets(journals)
-    offsets, to_visit = {0: 0.0}, [0]
+    offsets = {0: 0.0}
+    to_visit = [0]
     while to_visit:
         current = to_visit.pop()
         for (first, second), seconds in pairwise_offsets.items():
@@ -76,7 +77,8 @@ def _pairwise_offsets(journals: Sequence[Sequence[Event]]) -> _ClockOffsets:
                     *(-back for back in _fastest(sent[second], received[first])),
                 ]
             if estimates:
-                offsets[first, second], offsets[second, first] = median(estimates), -median(estimates)
+                offsets[first, second] = median(estimates)
+                offsets[second, first] = -median(estimates)
     return offsets
 
 

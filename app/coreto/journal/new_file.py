@@ -20,7 +20,8 @@ from coreto.texts import _
 
 KIND_BYTES = 16
 """Two files are of the same kind if this many of their first bytes are equal."""
-_PUBLIC, _PRIVATE = 0o666, 0o600
+_PUBLIC = 0o666
+_PRIVATE = 0o600
 """Permissions of a new file, before the user's umask is applied."""
 PICTURE = ".svg"
 PICTURE_BEGIN = b'<svg xmlns="http'
@@ -101,9 +102,8 @@ def keep_beside(path: Path) -> Path:
     for number in itertools.count(1):
         numbered_path = path.with_name(f"{path.stem}.{number}{path.suffix}")
         try:
-            os.close(
-                os.open(numbered_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, _PRIVATE)
-            )  # so that no other program takes the name
+            # Create it, so that no other program takes the name.
+            os.close(os.open(numbered_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, _PRIVATE))
         except FileExistsError:
             continue
         break

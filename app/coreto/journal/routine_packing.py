@@ -26,11 +26,13 @@ ROUTINE_KINDS = frozenset(
     {"ready", "heartbeat", "list", "answer", "append", "ack", "clock_ask", "clock_tell", "clock_adjust"}
 )
 """An append is routine only without entries, and an ack only if it confirms nothing new."""
-EVENTS_MIN, EVENTS_MAX = 3, 2_000
+EVENTS_MIN = 3
+EVENTS_MAX = 2_000
 """Events in one line."""
-BYTES_OF_EVENT_MIN, SHAPE_BYTES_MAX = 2, 1_000
+BYTES_OF_EVENT_MIN = 2
+SHAPE_BYTES_MAX = 1_000
 UNPACKED_BYTES_MAX = 1_000_000
-"""These three limit the memory that a line from a stranger can take. A real event takes five bytes or more."""
+"""These three limit the memory that a line of an untrusted file can take. A real event takes five bytes or more."""
 LINKS_MAX = 1_000
 """Maximum pairs of roles whose latest ack is remembered."""
 
@@ -81,13 +83,15 @@ class Packer:
 
     def flush(self) -> Sequence[Event | Routine]:
         """Return the lines of the events that were held back."""
-        events, self._waiting = self._waiting, []
+        events = self._waiting
+        self._waiting = []
         line = _packed(events) if len(events) >= EVENTS_MIN else None
         return events if line is None else (line,)
 
     def _is_routine(self, event: Sent | Received) -> bool:
         if event.kind == "ack":
-            link, position = (type(event), event.lane, event.peer), (event.epoch, event.last)
+            link = (type(event), event.lane, event.peer)
+            position = (event.epoch, event.last)
             if self._acknowledged.get(link) != position:
                 if len(self._acknowledged) >= LINKS_MAX:
                     self._acknowledged.clear()
@@ -99,32 +103,52 @@ class Packer:
 def _packed(events: Sequence[Sent | Received]) -> Routine | None:
     """Return None if these events do not fit the format."""
     shapes: dict[Sent | Received, int] = {}
-    shape, ahead, number = [], [], []
-    before: dict[str, tuple[int, int]] = {}
-    times, apps = _bits([event.time for event in events]), _bits([event.app or event.time for event in events])
-    for event, time, app in zip(events, times, apps, strict=True):
-        name, stamp = _NUMBERED.fullmatch(event.id), str(event.stamp)
-        has_stamp = not event.message or event.message.endswith(f".{stamp}")
-        counters = event.clock, event.stamp
-        if not name or not has_stamp or min(time, app, *counters) < 0 or max(counters) > _COUNTER_MAX or event.app == 0:
+    shape_column = []
+    ahead_column = []
+    number_column = []
+    previous_by_run: dict[str, tuple[int, int]] = {}
+    times = _bits([event.time for event in events])
+    app_times = _bits([event.app or event.time for event in events])
+    for event, time, app_time in zip(events, times, app_times, strict=True):
+        numbered_id = _NUMBERED.fullmatch(event.id)
+        if not numbered_id or min(time, app_time) < 0 or not _has_packable_counters(event):
             return None
-        rest = replace(
-            event, time=0.0, app=event.app and 0.0, clock=0, stamp=0, id=name[1],
-            message=event.message.removesuffix(stamp),
-        )  # fmt: skip
-        shape.append(shapes.setdefault(rest, len(shapes)))
-        was, now = before.get(name[1], (0, 0)), (app - time, int(name[2]))
-        before[name[1]] = now
-        ahead.append(now[0] - was[0])
-        number.append(now[1] - was[1])
-    clocks, stamps = [event.clock for event in events], [event.stamp for event in events]
+        run = numbered_id[1]
+        number = int(numbered_id[2])
+        shape = replace(
+            event,
+            time=0.0,
+            app=None if event.app is None else 0.0,
+            clock=0,
+            stamp=0,
+            id=run,
+            message=event.message.removesuffix(str(event.stamp)),
+        )
+        shape_column.append(shapes.setdefault(shape, len(shapes)))
+        ahead = app_time - time
+        previous_ahead, previous_number = previous_by_run.get(run, (0, 0))
+        previous_by_run[run] = (ahead, number)
+        ahead_column.append(ahead - previous_ahead)
+        number_column.append(number - previous_number)
     columns = _Columns(
-        list(shapes), shape, _differences(times), _differences(clocks), _differences(stamps), ahead, number
+        shapes=list(shapes),
+        shape=shape_column,
+        time=_differences(times),
+        clock=_differences([event.clock for event in events]),
+        stamp=_differences([event.stamp for event in events]),
+        ahead=ahead_column,
+        number=number_column,
     )
     raw = msgspec.msgpack.encode(columns)
     packed = zlib.compress(raw)
     fits = len(raw) < UNPACKED_BYTES_MAX // 2 and len(packed) >= BYTES_OF_EVENT_MIN * len(events)
     return Routine(len(events), packed) if fits and _are_small(columns.shapes) else None
+
+
+def _has_packable_counters(event: Sent | Received) -> bool:
+    id_ends_with_stamp = not event.message or event.message.endswith(f".{event.stamp}")
+    are_in_range = 0 <= event.clock <= _COUNTER_MAX and 0 <= event.stamp <= _COUNTER_MAX
+    return id_ends_with_stamp and are_in_range and event.app != 0
 
 
 def _are_small(shapes: list[Sent | Received]) -> bool:
@@ -149,21 +173,30 @@ def unpacked(line: Routine) -> list[Event]:
 
 def _events(columns: _Columns) -> Iterator[Event]:
     shapes = [columns.shapes[index] for index in columns.shape]
-    times, apps, numbers = list(accumulate(columns.time)), [], []
-    before: dict[str, tuple[int, int]] = {}
-    for shape, time, ahead, number in zip(shapes, times, columns.ahead, columns.number, strict=True):
-        was = before.get(shape.id, (0, 0))
-        now = before[shape.id] = was[0] + ahead, was[1] + number
-        apps.append(time + now[0])
-        numbers.append(now[1])
-    clocks, stamps = accumulate(columns.clock), accumulate(columns.stamp)
-    for shape, at, app, number, clock, stamp in zip(
-        shapes, _floats(times), _floats(apps), numbers, clocks, stamps, strict=True
-    ):
+    times = list(accumulate(columns.time))
+    app_times = []
+    numbers = []
+    previous_by_run: dict[str, tuple[int, int]] = {}
+    for shape, time, ahead_step, number_step in zip(shapes, times, columns.ahead, columns.number, strict=True):
+        previous_ahead, previous_number = previous_by_run.get(shape.id, (0, 0))
+        ahead = previous_ahead + ahead_step
+        number = previous_number + number_step
+        previous_by_run[shape.id] = (ahead, number)
+        app_times.append(time + ahead)
+        numbers.append(number)
+    clocks = accumulate(columns.clock)
+    stamps = accumulate(columns.stamp)
+    rows = zip(shapes, _floats(times), _floats(app_times), numbers, clocks, stamps, strict=True)
+    for shape, event_time, app_time, number, clock, stamp in rows:
         yield replace(
-            shape, time=at, app=None if shape.app is None else app, clock=clock, stamp=stamp,
-            id=f"{shape.id}{number}", message=shape.message and f"{shape.message}{stamp}",
-        )  # fmt: skip
+            shape,
+            time=event_time,
+            app=None if shape.app is None else app_time,
+            clock=clock,
+            stamp=stamp,
+            id=f"{shape.id}{number}",
+            message=f"{shape.message}{stamp}" if shape.message else "",
+        )
 
 
 def _differences(numbers: Sequence[int]) -> list[int]:

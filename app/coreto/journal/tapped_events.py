@@ -1,6 +1,6 @@
 """The events of a tapped system: one that Coreto knows only from its traffic (docs/en/captures.md).
 
-Its messages are ordinary `Sent` and `Received` events. The module `tapped_words` explains the codes.
+Its messages are ordinary `Sent` and `Received` events. The module `tapped_sentences` explains the codes.
 """
 
 from __future__ import annotations

@@ -49,7 +49,9 @@ class Spool:
     def lines(self) -> Iterator[bytes]:
         """Yield the events so far, as the lines of a journal. Raise `OSError` if the disk is full."""
         with self._lock:
-            offset, size, last_line = 0, self._size, self._last_line
+            size = self._size
+            last_line = self._last_line
+        offset = 0
         while offset < size:
             with self._lock:
                 self._file.seek(offset)
@@ -67,7 +69,10 @@ class Spool:
         state_events: list[Event] = []
         traffic: deque[Event] = deque(maxlen=TRAFFIC_MAX)
         for event in map(msgspec.json.Decoder(AnyEvent).decode, self.lines()):
-            (traffic if isinstance(event, Traffic) else state_events).append(event)
+            if isinstance(event, Traffic):
+                traffic.append(event)
+            else:
+                state_events.append(event)
         return sorted([*state_events, *traffic], key=attrgetter("time"))
 
     def close(self) -> None:

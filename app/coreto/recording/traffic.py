@@ -89,9 +89,13 @@ class BrokerTraffic(_Traffic):
         server = self._links.get(link)
         message_id = other_message_id(self._name, message.clock)
         self._sent(
-            server.name if server else "", _kind_of(message), message_id, stamp=message.clock, items=items_of(message),
+            server.name if server else "",
+            _kind_of(message),
+            message_id,
+            stamp=message.clock,
+            items=items_of(message),
             count=count_of(message),
-        )  # fmt: skip
+        )
 
     def report_requests(self) -> None:
         """Report the requests received in this loop iteration. Call this after all input has been read."""
@@ -130,18 +134,22 @@ class ServerTraffic(_Traffic):
             return
         epoch, first, last = entries_of(message)
         self._received(
-            self._name_of(message.sender), _kind_of(message), peer_message_id(message), message.clock,
-            epoch=epoch, first=first, last=last, ignored=not was_handled,
-        )  # fmt: skip
+            self._name_of(message.sender),
+            _kind_of(message),
+            peer_message_id(message),
+            message.clock,
+            epoch=epoch,
+            first=first,
+            last=last,
+            ignored=not was_handled,
+        )
 
     def from_broker(self, message: BackendMessage) -> None:
-        broker = (
-            message.broker
-            if isinstance(message, Work)
-            else message.nonce
-            if isinstance(message, RegisterSession)
-            else ""
-        )
+        match message:
+            case Work(broker=broker) | RegisterSession(nonce=broker):
+                pass
+            case _:
+                broker = ""
         message_id = other_message_id(broker, message.clock)
         self._received("broker", _kind_of(message), message_id, message.clock, count=count_of(message))
 
@@ -154,7 +162,8 @@ class ServerTraffic(_Traffic):
     def from_stream(self, batches: Sequence[Batch]) -> None:
         """Record the entries of a message that this server has read from the NATS stream."""
         if batches:
-            first, newest = batches[0].first, batches[-1]
+            first = batches[0].first
+            newest = batches[-1]
             self._received(
                 STREAM, "append", "", newest.last_lamport, epoch=newest.epoch.counter, first=first, last=newest.last
             )
@@ -200,13 +209,20 @@ class ServerTraffic(_Traffic):
             return
         epoch, first, last = entries_of(message)
         self._sent(
-            self._name_of(replica), _kind_of(message), peer_message_id(message), message.clock,
-            epoch=epoch, first=first, last=last, size=size,
-        )  # fmt: skip
+            self._name_of(replica),
+            _kind_of(message),
+            peer_message_id(message),
+            message.clock,
+            epoch=epoch,
+            first=first,
+            last=last,
+            size=size,
+        )
 
     def to_stream(self, effect: AppendStream) -> None:
         """Record entries that this server appends to the NATS stream."""
-        first, newest = effect.batches[0].first, effect.batches[-1]
+        first = effect.batches[0].first
+        newest = effect.batches[-1]
         self._sent(STREAM, "append", "", newest.last_lamport, epoch=newest.epoch.counter, first=first, last=newest.last)
 
     def to_broker(self, message: BackendMessage) -> None:
@@ -214,9 +230,14 @@ class ServerTraffic(_Traffic):
             return
         message_id = server_message_id(self._identity.replica, self._identity.incarnation, message.clock)
         self._sent(
-            "broker", _kind_of(message), message_id, message.clock, items=items_of(message), count=count_of(message),
+            "broker",
+            _kind_of(message),
+            message_id,
+            message.clock,
+            items=items_of(message),
+            count=count_of(message),
             last=highest_acknowledged_index(message),
-        )  # fmt: skip
+        )
 
     def to_reference(self, request: Request, stamp: int) -> None:
         """Record a request to the reference."""
@@ -252,7 +273,8 @@ class ServerTraffic(_Traffic):
         """Whether a message is an append without entries, or an ack that confirms nothing new."""
         if not isinstance(message, AppendAccepted):
             return isinstance(message, Append) and not message.batches
-        link, confirmed_position = (message.sender, receiver), (message.epoch, message.match)
+        link = (message.sender, receiver)
+        confirmed_position = (message.epoch, message.match)
         if self._latest_ack.get(link) == confirmed_position:
             return True
         if len(self._latest_ack) >= NAMES_MAX:
@@ -280,7 +302,9 @@ def entries_of(message: PeerMessage) -> EntryRange:
     """Return the epoch and the log indexes in a message between servers."""
     match message:
         case Append(epoch=epoch, batches=batches) | Entries(epoch=epoch, batches=batches):
-            return epoch.counter, *((batches[0].first, batches[-1].last) if batches else (0, 0))
+            if not batches:
+                return epoch.counter, 0, 0
+            return epoch.counter, batches[0].first, batches[-1].last
         case AppendAccepted(epoch=epoch, match=last):
             return epoch.counter, 0, last
         case Promise(epoch=epoch, last=position) | HandoverRequest(epoch=epoch, last=position):

@@ -31,7 +31,7 @@ def read_delay(text: str) -> tuple[float, float]:
     match = _DURATION.fullmatch(delay_text)
     if match and len(spread_texts) < 2:
         seconds = _seconds(delay_text)
-        spread = _seconds(spread_texts[0], match[2]) if spread_texts else 0.0
+        spread = _seconds(spread_texts[0], default_unit=match[2]) if spread_texts else 0.0
         if seconds is not None and spread is not None and 0 <= seconds <= DELAY_MAX and 0 <= spread <= DELAY_MAX:
             return seconds, spread
     raise UnreadableError(
@@ -41,7 +41,8 @@ def read_delay(text: str) -> tuple[float, float]:
 
 def read_duration(text: str) -> float:
     """Convert a duration such as `50ms` to seconds."""
-    return read_delay(text)[0]
+    seconds, _spread = read_delay(text)
+    return seconds
 
 
 def read_jump(text: str) -> float:
@@ -75,15 +76,19 @@ def write_duration(seconds: float) -> str:
 
 def write_shift(seconds: float) -> str:
     """Format a clock offset or a clock change, with its sign: `-1.5 ms`, `+3600 s`."""
-    return f"{round(seconds * 1000, 1) + 0.0:+.1f} ms" if abs(seconds) < 1 else f"{round(seconds, 3):+.15g} s"
+    if abs(seconds) >= 1:
+        return f"{round(seconds, 3):+.15g} s"
+    milliseconds = round(seconds * 1000, 1) + 0.0  # adding zero turns -0.0 into 0.0
+    return f"{milliseconds:+.1f} ms"
 
 
 def write_share(share: float) -> str:
     return f"{share * 100:g} %"
 
 
-def _seconds(text: str, unit: str | None = None) -> float | None:
+def _seconds(text: str, default_unit: str | None = None) -> float | None:
     match = _DURATION.fullmatch(text)
     if not match:
         return None
-    return float(match[1]) * _UNITS[match[2] or unit or "s"]
+    number, unit = match.groups()
+    return float(number) * _UNITS[unit or default_unit or "s"]

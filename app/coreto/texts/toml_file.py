@@ -1,8 +1,8 @@
 """Reads every TOML file that people write: settings, scenarios, dialects, `check.toml` and others.
 
     file = read_toml_file(path)                 # `TomlError` if it cannot be read, or is not TOML
-    wanted = file.convert(Scenario)             # `TomlError` with every wrong key and type
-    file.refuse(mistakes(wanted))               # `TomlError` if the caller's own checks find something
+    scenario = file.convert(Scenario)           # `TomlError` with every wrong key and type
+    file.refuse(mistakes(scenario))             # `TomlError` if the caller's own checks find something
 
 Each error has a line, a key and a suggestion, in the reader's language.
 """

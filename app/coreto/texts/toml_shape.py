@@ -7,7 +7,6 @@ It understands `msgspec.Struct`, `str`, `int`, `float`, `bool`, `Any`, `Literal`
 from __future__ import annotations
 
 import difflib
-import math
 import typing
 from collections.abc import Iterator, Sequence
 from types import NoneType, UnionType
@@ -43,7 +42,9 @@ def differences(value: object, expected_type: TypeHint, key: Key = ()) -> Iterat
     if expected_type is Any:
         return
     if origin is Annotated:
-        yield from list(differences(value, arguments[0], key)) or _bound_differences(value, arguments[1:], key)
+        base_type, *annotations = arguments
+        type_differences = list(differences(value, base_type, key))
+        yield from type_differences or _bound_differences(value, annotations, key)
     elif origin in (UnionType, typing.Union):
         yield from _union_differences(value, [choice for choice in arguments if choice is not NoneType], key)
     elif origin is Literal:
@@ -124,7 +125,7 @@ def _bound_differences(value: object, annotations: Sequence[object], key: Key) -
         elif isinstance(value, str | list | dict):
             if len(value) < (meta.min_length or 0):
                 yield key, _("this is too short: the least length is {limit}", limit=meta.min_length)
-            if len(value) > (math.inf if meta.max_length is None else meta.max_length):
+            if meta.max_length is not None and len(value) > meta.max_length:
                 yield key, _("this is too long: the greatest length is {limit}", limit=meta.max_length)
 
 

@@ -22,7 +22,7 @@ DEPTH_MAX = 16
 """Maximum nesting of lists and inline tables."""
 
 Key = tuple[str | int, ...]
-"""The way to a value: names of keys, and positions in lists from 0."""
+"""The path to a value: names of keys, and positions in lists from 0."""
 
 _END = r"(?=[ \t]*(?:[,\]}\#=]|$))"
 _TOKEN = re.compile(
@@ -117,11 +117,15 @@ def _tokens(text: str) -> Iterator[_Token]:
 
 
 def _check_limits(text: str) -> None:
-    parts, depth = 1, 0
+    parts = 1
+    depth = 0
     for kind, token, line in _tokens(text):
         if kind == "mark":
             parts = parts + 1 if token == "." else 1
-            depth = max(0, depth + (token in "[{") - (token in "]}"))
+            if token in "[{":
+                depth += 1
+            elif token in "]}" and depth > 0:
+                depth -= 1
         if parts > KEY_PARTS_MAX:
             raise TomlSyntaxError(_("a key has more than {limit} parts", limit=KEY_PARTS_MAX), line)
         if depth > DEPTH_MAX:
@@ -143,7 +147,8 @@ def _explain_syntax_error(text: str, message: str) -> TomlSyntaxError:
     line_number = int(position[1]) if position and position[1] else text.rstrip("\n").count("\n") + 1
     if text.lstrip().lower().startswith(("<!doctype", "<html")):
         return TomlSyntaxError(_("this is a web page: copy the text that it shows into a plain text file"), 1)
-    if (token := _first_unclosed(text)) and (token.line <= line_number or "Expected \"'" in message):
+    token = _first_unclosed(text)
+    if token and (token.line <= line_number or "Expected \"'" in message):
         reason = _("the quotes are not closed") if token.kind != "mark" else _("the bracket is not closed")
         return TomlSyntaxError(reason, token.line, _key_in(lines[token.line - 1]))
     line = lines[line_number - 1]

@@ -19,7 +19,8 @@ from coreto.texts.catalogue import _
 HIDDEN = "\ufeff\u200b\u200e\u200f\u2060\u00ad\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069"
 """Invisible characters."""
 WHITE_SPACE = " \t\r\n\f\v\u00a0\u202f"
-CURLY_OPENING, CURLY_CLOSING = tuple("“„”"), tuple("”“")
+CURLY_OPENING = tuple("“„”")
+CURLY_CLOSING = tuple("”“")
 """Typographic double quotes at the beginning and at the end of a quotation."""
 
 _DASHES = r"\u2010-\u2015\u2212"
@@ -171,7 +172,14 @@ def script_lines(lines: Iterable[str]) -> Iterator[str]:
 def with_hyphens(text: str) -> str:
     """Replace a long dash at the start of a word with hyphens: two before a long flag, one before a short flag or a
     number."""
-    return _FLAG.sub(lambda dash: dash[0] if dash[0].isascii() else "--" if dash[1] is None else "-", text)
+    return _FLAG.sub(_hyphens_for, text)
+
+
+def _hyphens_for(dashes: re.Match[str]) -> str:
+    if dashes[0].isascii():
+        return dashes[0]
+    precedes_long_flag = dashes[1] is None
+    return "--" if precedes_long_flag else "-"
 
 
 def without_quotes(word: str) -> str:
