@@ -23,6 +23,8 @@ from coreto.tools.check.system.record import Record
 from coreto.wire.log import Batch, Entry
 
 FOLDER = Path(__file__).parent / "files/shapes"
+RELEASED_LABELS = {BootstrapRecord: "Birth"}
+"""The files of shapes begin each line with the name that a class had when it was first released."""
 
 
 def tables(store, name):
@@ -38,7 +40,9 @@ def fields(*types):
 
 
 def _label(kind):
-    return getattr(kind, "__name__", "event") if isinstance(kind, type) else "event"
+    if not isinstance(kind, type):
+        return "event"
+    return RELEASED_LABELS.get(kind, kind.__name__)
 
 
 def _fields(kind, path, outer):

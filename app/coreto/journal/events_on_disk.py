@@ -67,10 +67,9 @@ class StoredEvents(Sequence[Event]):
         times = list(map(_time, events))
         self._file.write(lines)
         self._file.flush()
-        ids_sent_earlier, self._ids_sent_in_block = (
-            self._ids_sent_in_block,
-            {event.message for event in events if type(event) is Sent},
-        )
+        ids_sent_earlier = self._ids_sent_in_block
+        ids_sent = {event.message for event in events if type(event) is Sent}
+        self._ids_sent_in_block = ids_sent
         events_in_memory: list[Event] = []
         last_receipts = {}
         subjects: set[object] = set()

@@ -35,8 +35,9 @@ Notify = Callable[[str], None]
 def open_new(path: Path, first_bytes: bytes, notify: Notify, *, private: bool = False) -> BinaryIO:
     """Open a new file whose content will start with `first_bytes`.
 
-    If a file with this name exists, it is renamed. If its first bytes differ from `first_bytes`, raise `FileExistsError`
-    instead. Raise `OSError` if the new file cannot be opened. Only the owner can read a `private` file.
+    If a file with this name exists, it is renamed. If its first bytes differ from `first_bytes`, raise
+    `FileExistsError` instead. Raise `OSError` if the new file cannot be opened. Only the owner can read a `private`
+    file.
     """
     _refuse_another_kind(path, first_bytes)
     if path.is_file() and path.stat().st_size:

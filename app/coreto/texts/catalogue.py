@@ -63,7 +63,7 @@ def _(message: str, /, **fields: object) -> str:
 
 
 def plural(count: int, singular: str, plural_form: str, /, **fields: object) -> str:
-    """Like `_`, with the message `singular` if `count` is 1, else `plural_form`. Mark both with `N_`; both may use `{count}`."""
+    """Like `_`, with `singular` if `count` is 1, else `plural_form`. Mark both with `N_`; both may use `{count}`."""
     return _(singular if count == 1 else plural_form, count=count, **fields)
 
 

@@ -31,7 +31,7 @@ PROBLEMS_MAX = 20
 T = TypeVar("T")
 
 
-class Problem(msgspec.Struct, frozen=True):
+class Problem(msgspec.Struct, frozen=True, rename={"description": "what"}):
     """An error in a file."""
 
     line: int
@@ -74,7 +74,7 @@ class TomlFile:
             raise TomlError(name, [Problem(error.line, error.key, _with_full_stop(error.reason))]) from None
 
     def convert(self, expected_type: type[T]) -> T:
-        """Return the values as `expected_type`, or raise `TomlError`. `toml_shape` lists the types that are understood."""
+        """Return the values as `expected_type`, or raise `TomlError`. `toml_shape` lists the possible types."""
         self.refuse(differences(self.values, expected_type))
         try:
             return msgspec.convert(self.values, expected_type)

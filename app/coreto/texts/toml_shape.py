@@ -110,9 +110,10 @@ def _union_differences(value: object, choices: Sequence[TypeHint], key: Key) -> 
     differences_by_choice = [
         list(differences(value, choice, key)) for choice in choices if _is_a(value, _toml_type(choice))
     ]
-    yield from (
-        min(differences_by_choice, key=len) if differences_by_choice else [(key, _wrong_type_sentence(value, choices))]
-    )
+    if differences_by_choice:
+        yield from min(differences_by_choice, key=len)
+    else:
+        yield key, _wrong_type_sentence(value, choices)
 
 
 def _bound_differences(value: object, annotations: Sequence[object], key: Key) -> Iterator[Difference]:

@@ -69,7 +69,8 @@ def _hosts(hosts: list[HostSummary]) -> Rows:
     order = list(ROLE_NAMES)
     rows = tuple(
         (
-            host.name, host.address, _marked(sentence_for_code(ROLE_NAMES, host.role), host.corrected or host.role == "unknown"),
+            host.name, host.address,
+            _marked(sentence_for_code(ROLE_NAMES, host.role), host.corrected or host.role == "unknown"),
             ", ".join(host.sockets), host.sent, host.received,
         )
         for host in sorted(hosts, key=lambda host: (order.index(host.role), host.name))
