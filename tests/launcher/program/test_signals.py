@@ -155,7 +155,7 @@ program()
 
 @pytest.mark.parametrize(
     ("opened", "typed", "reader"),
-    [("pipe", b"", "prepare_input"), ("pipe", b"/help\n", "_read_lines"), ("terminal", b"/plain\r", "_noticed")],
+    [("pipe", b"", "prepare_input"), ("pipe", b"/help\n", "_read_lines"), ("terminal", b"/plain\r", "_read_lines")],
     ids=["first line", "next line", "after the full prompt"],
 )
 def test_signal_that_interrupts_no_read_stops_the_plain_prompt(opened, typed, reader, tmp_path):
