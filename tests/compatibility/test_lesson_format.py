@@ -11,7 +11,7 @@ from coreto.page.teaching.own_lessons import read_own
 from coreto.page.teaching.progress import Progress, ProgressFile
 from coreto.teaching.lesson_file import Card, Fact, Lesson, Term, read_plan
 from coreto.teaching.lesson_roles import USUAL_CAST
-from coreto.teaching.manual import PACKAGE, source_of
+from coreto.teaching.manual import PACKAGE, source_of, source_of_function
 from tests.support.program import run
 
 FILES = Path(__file__).with_name("files")
@@ -75,6 +75,19 @@ def test_link_of_an_older_lesson_leads_to_code_that_has_moved():
     (term,) = read_own(FILES / "lesson-format-2.md").lesson.terms
     assert not (PACKAGE / term.code).exists()
     assert source_of(term.code) == (PACKAGE / "core/consensus/replication.py").read_bytes()
+
+
+def test_link_to_any_function_of_a_released_core_shows_a_function():
+    links = []
+    for line in (FILES / "functions-658ad43d.txt").read_text("utf-8").splitlines():
+        file, *names = line.split()
+        links += [(file, name) for name in names]
+    assert len(links) > 700
+    assert [link for link in links if not source_of_function(*link).startswith("def ")] == []
+
+
+def test_link_to_a_renamed_method_shows_its_successor():
+    assert source_of_function("machines/consensus/tenure.py", "count").startswith("def advance_commit_index(")
 
 
 def test_lesson_of_format_3_keeps_its_meaning():

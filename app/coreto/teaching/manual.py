@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from coreto.moved_modules import current_path
+from coreto.teaching.former_function_names import current_function
 from coreto.teaching.former_manual_paths import MERGED_PAGES
 
 PACKAGE = Path(__file__).parents[1]
@@ -84,6 +85,13 @@ def source_of(path: str) -> bytes | None:
     if path.endswith(".py"):
         path = current_path(path.removesuffix(".py").replace("/", ".")).replace(".", "/") + ".py"
     return (PACKAGE / path).read_bytes() if _SOURCE.fullmatch(path) and (PACKAGE / path).is_file() else None
+
+
+def source_of_function(path: str, name: str) -> str:
+    """Return a function to which a lesson links, by its file and name, today's or former ones; or an empty string."""
+    path, name = current_function(path, name)
+    source = source_of(path)
+    return function_in(source.decode(), name) if source else ""
 
 
 def function_in(source: str, name: str) -> str:

@@ -343,11 +343,14 @@ async def _now(_call: Call) -> Answer:
 
 async def _code(call: Call) -> Answer:
     """Return the source file of a term, or only its `function`."""
-    from coreto.teaching.manual import function_in, source_of
+    from coreto.teaching.manual import source_of, source_of_function
 
-    source = await asyncio.to_thread(source_of, call.names.get("file", ""))
-    if source and "function" in call.names:
-        source = function_in(source.decode(), call.names["function"]).encode()
+    file = call.names.get("file", "")
+    source: bytes | None
+    if "function" in call.names:
+        source = (await asyncio.to_thread(source_of_function, file, call.names["function"])).encode()
+    else:
+        source = await asyncio.to_thread(source_of, file)
     if not source:
         raise StatusError(404)
     return Content(source)
