@@ -26,8 +26,8 @@ class Journal:
         self._world = world
         self._sink = sink
         self._incarnations: Counter[str] = Counter()
-        self._down: set[str] = set()
-        self._cluster = self.recorder(CLUSTER_LANE)
+        self._stopped_roles: set[str] = set()
+        self._cluster_recorder = self.recorder(CLUSTER_LANE)
 
     def recorder(
         self, lane: str, clock: Callable[[float], float] | None = None, lamport: Callable[[], int] = int
@@ -42,24 +42,24 @@ class Journal:
 
     def started(self, name: str) -> None:
         """Report a restart. Like a real cluster, report nothing for the first start."""
-        if name in self._down:
-            self._down.remove(name)
+        if name in self._stopped_roles:
+            self._stopped_roles.remove(name)
             self.fault("restart", name)
-            self._cluster.note(RoleStarted(role=CLUSTER_LANE, name=name))
+            self._cluster_recorder.note(RoleStarted(role=CLUSTER_LANE, name=name))
 
     def ended(self, name: str, reason: str = "killed") -> None:
         """`reason` is one of those of `RoleEnded`."""
-        self._down.add(name)
+        self._stopped_roles.add(name)
         if reason == "killed":
             self.fault("kill", name)
-        self._cluster.note(RoleEnded(role=CLUSTER_LANE, name=name, reason=reason))
+        self._cluster_recorder.note(RoleEnded(role=CLUSTER_LANE, name=name, reason=reason))
 
     def fault(self, code: str, name: str, *, on: bool = True, amount: float = 0.0) -> None:
-        self._cluster.note(FaultChanged(role=CLUSTER_LANE, fault=code, target=name, on=on, amount=amount))
+        self._cluster_recorder.note(FaultChanged(role=CLUSTER_LANE, fault=code, target=name, on=on, amount=amount))
 
     def cut(self, source: str, target: str, *, on: bool) -> None:
-        self._cluster.note(Partition(source, target).event(on=on))
+        self._cluster_recorder.note(Partition(source, target).event(on=on))
 
     def violated(self, invariant: str, detail: str) -> None:
         """Report the violation that ends the run."""
-        self._cluster.note(Violated(role="monitor", rule=SIMULATED, message=detail, names=(invariant,)))
+        self._cluster_recorder.note(Violated(role="monitor", rule=SIMULATED, message=detail, names=(invariant,)))

@@ -25,7 +25,7 @@ class World:
         self.now = 1.0
         self.events = 0
         self._queue: list[tuple[float, int, Callable[[], None]]] = []
-        self._count = 0
+        self._scheduled_count = 0
 
     def stream(self, purpose: str) -> random.Random:
         """Return a separate random generator for each `purpose`."""
@@ -33,12 +33,12 @@ class World:
 
     def at(self, moment: float, action: Callable[[], None]) -> None:
         """Run `action` at `moment`. Actions for the same moment run in the order in which they were added."""
-        self._count += 1
-        heappush(self._queue, (moment if moment > self.now else self.now, self._count, action))
+        self._scheduled_count += 1
+        heappush(self._queue, (moment if moment > self.now else self.now, self._scheduled_count, action))
 
     def after(self, delay: float, action: Callable[[], None]) -> None:
-        self._count += 1
-        heappush(self._queue, (self.now + max(delay, 0.0), self._count, action))
+        self._scheduled_count += 1
+        heappush(self._queue, (self.now + max(delay, 0.0), self._scheduled_count, action))
 
     def run_until(self, moment: float) -> None:
         queue = self._queue
@@ -57,14 +57,14 @@ class Alarm:
     def __init__(self, world: World, action: Callable[[], None]) -> None:
         self._world = world
         self._action = action
-        self._settings = 0
+        self._generation = 0
 
     def set(self, moment: float) -> None:
         """Set the alarm to `moment`. Infinity turns it off."""
-        self._settings += 1
+        self._generation += 1
         if moment < float("inf"):
-            self._world.at(moment, partial(self._ring, self._settings))
+            self._world.at(moment, partial(self._ring, self._generation))
 
-    def _ring(self, setting: int) -> None:
-        if setting == self._settings:
+    def _ring(self, generation: int) -> None:
+        if generation == self._generation:
             self._action()

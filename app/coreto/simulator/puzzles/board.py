@@ -24,7 +24,7 @@ class Tile(msgspec.Struct, frozen=True):
     """Empty for a noop."""
 
 
-class Content(msgspec.Struct, frozen=True):
+class MessageContent(msgspec.Struct, frozen=True):
     """A message, without the details in which its retransmissions differ."""
 
     source: str
@@ -37,7 +37,7 @@ class Content(msgspec.Struct, frozen=True):
     """The chat message that a request or a reply is about."""
 
 
-class Travelling(msgspec.Struct, frozen=True):
+class MessageInFlight(msgspec.Struct, frozen=True):
     """A message on its way."""
 
     number: int
@@ -45,10 +45,10 @@ class Travelling(msgspec.Struct, frozen=True):
     """The lowest number that no other waiting message had; it chooses the key."""
     selector: str
     """The words that select it in `deliver` and `drop`."""
-    content: Content
+    content: MessageContent
 
 
-class Machine(msgspec.Struct, frozen=True):
+class ServerState(msgspec.Struct, frozen=True):
     """A server. If it is down, `log` is what its disk holds."""
 
     name: str
@@ -81,8 +81,8 @@ class Harm(msgspec.Struct, frozen=True):
 class Board(msgspec.Struct, frozen=True):
     """The state of a game between two moves."""
 
-    servers: tuple[Machine, ...]
-    messages: tuple[Travelling, ...]
+    servers: tuple[ServerState, ...]
+    messages: tuple[MessageInFlight, ...]
     cuts: tuple[tuple[str, str], ...]
     written: tuple[tuple[str, str], ...]
     """The text and the state of each message of the client: `waiting`, `confirmed` or `failed`."""
@@ -94,7 +94,7 @@ class Board(msgspec.Struct, frozen=True):
 
 def tiles_in(batches: Iterable[Batch]) -> tuple[Tile, ...]:
     return _tiles(
-        (at, one.epoch.counter, entry) for one in batches for at, entry in enumerate(one.entries(), one.first)
+        (index, batch.epoch.counter, entry) for batch in batches for index, entry in enumerate(batch.entries(), batch.first)
     )
 
 
@@ -102,7 +102,7 @@ def log_of(server: Server) -> tuple[Tile, ...]:
     if server.node is None:
         return tiles_in(server.disk.batches)
     log = server.node.log
-    return _tiles((at, log.position_at(at).epoch.counter, entry) for at, entry in log.entries(1, log.last.index))
+    return _tiles((index, log.position_at(index).epoch.counter, entry) for index, entry in log.entries(1, log.last.index))
 
 
 def _tiles(entries: Iterable[tuple[int, int, Entry]]) -> tuple[Tile, ...]:
@@ -127,14 +127,14 @@ def role_of(node: Node | None) -> str:
     )
 
 
-def machine_of(server: Server) -> Machine:
+def state_of(server: Server) -> ServerState:
     node, log = server.node, log_of(server)
     if node is None:
         promised = int(server.disk.meta.get("promised", (0,))[0])
-        return Machine(server.name, "down", promised, log, log[-1].index if log else 0, 0, ())
+        return ServerState(server.name, "down", promised, log, log[-1].index if log else 0, 0, ())
     stored = {value[0] for _key, value in node.chat.tables.scan("messages", (), limit=CHAT_MAX)}
     chat = tuple(tile.text for tile in log if tile.index in stored)
     replica = node.replica
-    return Machine(
+    return ServerState(
         server.name, role_of(node), replica.promised.counter, log, node.log.durable_index, replica.commit_index, chat
     )

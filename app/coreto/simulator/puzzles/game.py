@@ -8,10 +8,10 @@ from contextlib import nullcontext
 from functools import partial
 from itertools import combinations
 
-from coreto.simulator.puzzles.board import Board, Machine, Note, Travelling, machine_of
+from coreto.simulator.puzzles.board import Board, ServerState, Note, MessageInFlight, state_of
 from coreto.simulator.puzzles.judge import harms
 from coreto.simulator.puzzles.reading import Puzzle
-from coreto.simulator.puzzles.stage import TEXTS, Letter, PuzzleStage
+from coreto.simulator.puzzles.stage import TEXTS, WaitingMessage, PuzzleStage
 from coreto.simulator.removed_rules import without
 from coreto.simulator.script_commands import COMMANDS
 from coreto.texts import _
@@ -29,39 +29,39 @@ class PuzzleGame:
     """The rule is off only during a move, so games with different rules can take turns in one thread."""
 
     def __init__(self, puzzle: Puzzle, *, lacks_rule: bool = True) -> None:
-        self._removal = puzzle.removal if lacks_rule else ""
+        self._removed_rule = puzzle.removal if lacks_rule else ""
         self._stage = stage = PuzzleStage(puzzle.servers, puzzle.flags, is_checked=not lacks_rule)
         for line in puzzle.opening:
             name, *arguments = line.split()
-            (self._possible().get(line) or partial(COMMANDS[name][0], stage, arguments))()
+            (self._possible_moves().get(line) or partial(COMMANDS[name][0], stage, arguments))()
             stage.run_routine()
         stage.notes.clear()
         self.moves: list[str] = []
-        self.boards = [self._board(())]
+        self.boards = [self._build_board(())]
         """The board at the start, and after each move."""
 
     def play(self, move: str) -> Board:
-        before = self.boards[-1]
-        if before.harm:
+        previous_board = self.boards[-1]
+        if previous_board.harm:
             raise MoveError(_("This puzzle is solved. Undo a move, or start again."))
         if len(self.moves) >= MOVES_MAX:
             raise MoveError(_("A puzzle allows {most} moves. Undo a move, or start again.", most=MOVES_MAX))
-        if move not in before.moves:
+        if move not in previous_board.moves:
             raise MoveError(_("The move `{move}` is not possible now.", move=excerpt(move)))
         self._stage.notes.clear()
-        with without(self._removal) if self._removal else nullcontext():
-            self._possible()[move]()
+        with without(self._removed_rule) if self._removed_rule else nullcontext():
+            self._possible_moves()[move]()
             self._stage.run_routine()
         self.moves.append(move)
-        self.boards.append(self._board(before.servers))
+        self.boards.append(self._build_board(previous_board.servers))
         return self.boards[-1]
 
-    def _possible(self) -> dict[str, Callable[[], None]]:
+    def _possible_moves(self) -> dict[str, Callable[[], None]]:
         stage = self._stage
         moves: dict[str, Callable[[], None]] = {}
-        for selector, letter in self._letters():
-            moves[f"deliver {selector}"] = partial(self._deliver, letter)
-            moves[f"drop {selector}"] = partial(stage.letters.remove, letter)
+        for selector, message in self._messages_with_selectors():
+            moves[f"deliver {selector}"] = partial(self._deliver, message)
+            moves[f"drop {selector}"] = partial(stage.waiting_messages.remove, message)
         for name, server in stage.servers.items():
             moves |= {f"crash {name}": partial(server.crash, 0)} if server.is_up else {f"restart {name}": server.start}
             if stage.is_writing(server):
@@ -69,20 +69,20 @@ class PuzzleGame:
             if server.node and server.node.replica.is_coordinating and len(stage.writes) < len(TEXTS):
                 moves[f"write {name}"] = partial(stage.write, name)
         for link in combinations(stage.servers, 2):
-            moves[" ".join(["heal" if stage.is_cut(*link) else "cut", *link])] = partial(self._toggle, link)
+            moves[" ".join(["heal" if stage.is_cut(*link) else "cut", *link])] = partial(self._toggle_cut, link)
         return moves | {"wait": stage.wait}
 
-    def _letters(self) -> Iterator[tuple[str, Letter]]:
-        seen: Counter[str] = Counter()
-        for letter in self._stage.letters:
-            words = f"{letter.content.source} {letter.content.target} {letter.content.kind}"
-            seen[words] += 1
-            yield words if seen[words] == 1 else f"{words} {seen[words]}", letter
+    def _messages_with_selectors(self) -> Iterator[tuple[str, WaitingMessage]]:
+        occurrences: Counter[str] = Counter()
+        for message in self._stage.waiting_messages:
+            selector = f"{message.content.source} {message.content.target} {message.content.kind}"
+            occurrences[selector] += 1
+            yield selector if occurrences[selector] == 1 else f"{selector} {occurrences[selector]}", message
 
-    def _deliver(self, letter: Letter) -> None:
-        stage, content = self._stage, letter.content
-        stage.letters.remove(letter)
-        letter.arrive()
+    def _deliver(self, message: WaitingMessage) -> None:
+        stage, content = self._stage, message.content
+        stage.waiting_messages.remove(message)
+        message.arrive()
         node = stage.servers[content.target].node if content.kind == "prepare" else None
         if (
             node
@@ -91,33 +91,33 @@ class PuzzleGame:
         ):
             stage.notes.append(Note("loyal", content.target))
 
-    def _cuts(self) -> tuple[tuple[str, str], ...]:
+    def _cut_links(self) -> tuple[tuple[str, str], ...]:
         return tuple(link for link in combinations(self._stage.servers, 2) if self._stage.is_cut(*link))
 
-    def _toggle(self, link: tuple[str, str]) -> None:
-        cuts = set(self._cuts()) ^ {link}
+    def _toggle_cut(self, link: tuple[str, str]) -> None:
+        cuts = set(self._cut_links()) ^ {link}
         self._stage.heal()
-        for one, other in cuts:
-            self._stage.cut(one, other)
-            self._stage.cut(other, one)
+        for first, second in cuts:
+            self._stage.cut(first, second)
+            self._stage.cut(second, first)
 
-    def _board(self, before: Sequence[Machine]) -> Board:
+    def _build_board(self, previous_states: Sequence[ServerState]) -> Board:
         stage = self._stage
-        machines = tuple(map(machine_of, stage.servers.values()))
-        changes = [note for old, new in zip(before, machines, strict=False) for note in _changes(old, new)]
-        harm = next(harms(stage, machines), None)
+        states = tuple(map(state_of, stage.servers.values()))
+        changes = [note for old, new in zip(previous_states, states, strict=False) for note in _notes_on_changes(old, new)]
+        harm = next(harms(stage, states), None)
         return Board(
-            servers=machines,
-            messages=tuple(Travelling(one.number, one.slot, words, one.content) for words, one in self._letters()),
-            cuts=self._cuts(),
+            servers=states,
+            messages=tuple(MessageInFlight(message.number, message.slot, selector, message.content) for selector, message in self._messages_with_selectors()),
+            cuts=self._cut_links(),
             written=tuple((text, write.state) for text, write in stage.writes.items()),
             notes=tuple(dict.fromkeys([*changes, *stage.notes])),
             harm=harm,
-            moves=() if harm else tuple(self._possible()),
+            moves=() if harm else tuple(self._possible_moves()),
         )
 
 
-def _changes(old: Machine, new: Machine) -> Iterator[Note]:
+def _notes_on_changes(old: ServerState, new: ServerState) -> Iterator[Note]:
     is_running = "down" not in (old.role, new.role)
     if is_running and new.role != old.role:
         yield Note(new.role, new.name, str(new.epoch))
@@ -135,11 +135,11 @@ def _changes(old: Machine, new: Machine) -> Iterator[Note]:
             yield Note("committed", new.name, tile.text)
 
 
-def with_rule(puzzle: Puzzle, played: PuzzleGame) -> list[Board]:
+def with_rule(puzzle: Puzzle, played_game: PuzzleGame) -> list[Board]:
     """Make the same moves with the rule on. Return the boards up to the first one that differs."""
-    ruled = PuzzleGame(puzzle, lacks_rule=False)
-    for move, theirs in zip(played.moves, played.boards[1:], strict=True):
-        ours = ruled.play(move)
-        if (ours.servers, ours.messages, ours.moves) != (theirs.servers, theirs.messages, theirs.moves):
+    game_with_rule = PuzzleGame(puzzle, lacks_rule=False)
+    for move, board_without_rule in zip(played_game.moves, played_game.boards[1:], strict=True):
+        board_with_rule = game_with_rule.play(move)
+        if (board_with_rule.servers, board_with_rule.messages, board_with_rule.moves) != (board_without_rule.servers, board_without_rule.messages, board_without_rule.moves):
             break
-    return ruled.boards
+    return game_with_rule.boards

@@ -5,33 +5,33 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import combinations
 
-from coreto.simulator.puzzles.board import Harm, Machine
+from coreto.simulator.puzzles.board import Harm, ServerState
 from coreto.simulator.puzzles.stage import PuzzleStage
 
 
-def harms(stage: PuzzleStage, machines: Sequence[Machine]) -> Iterator[Harm]:
-    for machine in machines:
-        yield from (Harm("twice", text, machine.name) for text in machine.chat if machine.chat.count(text) > 1)
-    yield from _lost_confirmations(stage, machines)
-    for one, other in combinations(machines, 2):
+def harms(stage: PuzzleStage, states: Sequence[ServerState]) -> Iterator[Harm]:
+    for state in states:
+        yield from (Harm("twice", text, state.name) for text in state.chat if state.chat.count(text) > 1)
+    yield from _lost_confirmations(stage, states)
+    for first, second in combinations(states, 2):
         # A chat that is only shorter is no harm: its server will catch up.
-        pairs = zip(one.chat, other.chat, strict=False)
-        yield from (Harm("histories", theirs, one.name, other.name) for ours, theirs in pairs if ours != theirs)
+        pairs = zip(first.chat, second.chat, strict=False)
+        yield from (Harm("histories", second_text, first.name, second.name) for first_text, second_text in pairs if first_text != second_text)
 
 
-def _lost_confirmations(stage: PuzzleStage, machines: Sequence[Machine]) -> Iterator[Harm]:
+def _lost_confirmations(stage: PuzzleStage, states: Sequence[ServerState]) -> Iterator[Harm]:
     """Find a message with a ✓ that the winner of a later epoch lacks. An earlier coordinator may lack it."""
-    halted = [note.name for note in stage.notes if note.about == "committed_truncated"]
+    halted_names = [note.name for note in stage.notes if note.about == "committed_truncated"]
     for text, write in stage.writes.items():
-        showing = [one.name for one in machines if one.role == "coordinator" and text in one.chat]
-        for machine in machines:
-            node = stage.servers[machine.name].node
+        coordinators_with_text = [server.name for server in states if server.role == "coordinator" and text in server.chat]
+        for state in states:
+            node = stage.servers[state.name].node
             coordinator_state = node.replica.coordinator_state if node else None
             if coordinator_state is None or write.confirmed_in is None or coordinator_state.epoch <= write.confirmed_in:
                 continue
-            if any(tile.text == text for tile in machine.log):
+            if any(tile.text == text for tile in state.log):
                 continue
-            if machine.role == "coordinator":
-                yield Harm("histories" if showing else "gone", text, machine.name, *showing[:1])
-            elif halted:
-                yield Harm("halted", text, machine.name, halted[0])
+            if state.role == "coordinator":
+                yield Harm("histories" if coordinators_with_text else "gone", text, state.name, *coordinators_with_text[:1])
+            elif halted_names:
+                yield Harm("halted", text, state.name, halted_names[0])

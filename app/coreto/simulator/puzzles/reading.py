@@ -66,42 +66,42 @@ def puzzles() -> dict[str, Puzzle]:
 
 def _read(file: Path) -> Puzzle:
     items = parse(file.read_text("utf-8"))
-    keys: defaultdict[str, list[Words]] = defaultdict(list)
+    headers: defaultdict[str, list[Words]] = defaultdict(list)
     for item in items:
         if item.command is None:
             key, _, text = item.lines[0].removeprefix("# ").partition(": ")
-            keys[key].append(Words(*text.split(" | ")))
-    stage, *commands = (item.command.text for item in items if item.command)
-    _, count, *flags = stage.split()
-    end = commands.index(SOLUTION)
+            headers[key].append(Words(*text.split(" | ")))
+    stage_line, *commands = (item.command.text for item in items if item.command)
+    _, count, *flags = stage_line.split()
+    solution_start = commands.index(SOLUTION)
     return Puzzle(
         name=file.stem.partition("-")[2],
-        lesson=keys["after"][0].en,
-        title=keys["puzzle"][0],
-        rule=keys["without"][0],
-        story=keys["story"][0],
-        goal=keys["goal"][0],
-        hints=tuple(keys["hint"]),
-        coaching=tuple(keys["coach"]),
-        why=keys["rule"][0],
-        difference=keys["difference"][0],
-        caption=keys["caption"][0],
-        removal=keys["mutation"][0].en,
-        code=keys["code"][0].en,
+        lesson=headers["after"][0].en,
+        title=headers["puzzle"][0],
+        rule=headers["without"][0],
+        story=headers["story"][0],
+        goal=headers["goal"][0],
+        hints=tuple(headers["hint"]),
+        coaching=tuple(headers["coach"]),
+        why=headers["rule"][0],
+        difference=headers["difference"][0],
+        caption=headers["caption"][0],
+        removal=headers["mutation"][0].en,
+        code=headers["code"][0].en,
         servers=int(count),
         flags=tuple(flags),
-        opening=tuple(commands[:end]),
-        solution=tuple(commands[end + 1 :]),
+        opening=tuple(commands[:solution_start]),
+        solution=tuple(commands[solution_start + 1 :]),
     )
 
 
 @cache
 def code_of(puzzle: Puzzle) -> Excerpt:
     """Return the lines that implement the puzzle's rule, from the source that runs."""
-    file, name, before, after, text = puzzle.code.split(maxsplit=4)
+    file, function_name, lines_before, lines_after, text = puzzle.code.split(maxsplit=4)
     source = (PACKAGE / file).read_text("utf-8")
-    function = next(one for one in ast.walk(ast.parse(source)) if isinstance(one, ast.FunctionDef) and one.name == name)
+    function = next(node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.FunctionDef) and node.name == function_name)
     lines = source.splitlines()[function.lineno - 1 : function.end_lineno]
-    at = next(place for place, line in enumerate(lines) if text in line)
-    shown = textwrap.dedent("\n".join(lines[at - int(before) : at + int(after) + 1]))
-    return Excerpt(file, tuple(shown.splitlines()), int(before))
+    marked_index = next(index for index, line in enumerate(lines) if text in line)
+    excerpt = textwrap.dedent("\n".join(lines[marked_index - int(lines_before) : marked_index + int(lines_after) + 1]))
+    return Excerpt(file, tuple(excerpt.splitlines()), int(lines_before))

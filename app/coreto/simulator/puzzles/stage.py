@@ -19,7 +19,7 @@ from coreto.core.settings import DEFAULTS
 from coreto.journal.events import Event
 from coreto.simulator.checkers import Checkers
 from coreto.simulator.cluster import CLUSTER, Asked, Server, Synced
-from coreto.simulator.puzzles.board import Content, Note, log_of, role_of, tiles_in
+from coreto.simulator.puzzles.board import MessageContent, Note, log_of, role_of, tiles_in
 from coreto.simulator.script_stage import FLOW_ROUNDS_MAX, ONE_BATCH, Stage
 from coreto.simulator.script_text import kind_of
 from coreto.wire.envelope import read_reply, write_request
@@ -50,16 +50,16 @@ CALM_SECONDS = 1.2 * DEFAULTS.quorum_timeout
 _ROUTE = b"player"
 
 
-class Letter(msgspec.Struct, eq=False):
+class WaitingMessage(msgspec.Struct, eq=False):
     """A message that waits for the player."""
 
     number: int
     slot: int
-    content: Content
+    content: MessageContent
     arrive: Callable[[], None]
 
 
-class Write(msgspec.Struct):
+class ClientWrite(msgspec.Struct):
     """A chat message of the client."""
 
     server: str
@@ -69,7 +69,7 @@ class Write(msgspec.Struct):
     """The epoch of the coordinator that gave the ✓."""
 
 
-class _Lenient(Checkers):
+class _LenientCheckers(Checkers):
     """Without a rule, an invariant breaks some moves before a user could notice, and the game must go on."""
 
     def _fail(self, invariant: str, text: str) -> None:
@@ -83,13 +83,13 @@ class PuzzleStage(Stage):
         """`flags`: see docs/design/scripts.md. `is_checked`: whether a broken invariant raises `ViolationError`."""
         batch_bytes = ONE_BATCH if "small" in flags else DEFAULTS.batch_bytes
         super().__init__(msgspec.structs.replace(DEFAULTS, preempt=False, spare_delay=0.0, batch_bytes=batch_bytes))
-        self.checkers_type = Checkers if is_checked else _Lenient
+        self.checkers_type = Checkers if is_checked else _LenientCheckers
         self._flags = flags
-        self.letters: list[Letter] = []
-        self.writes: dict[str, Write] = {}
+        self.waiting_messages: list[WaitingMessage] = []
+        self.writes: dict[str, ClientWrite] = {}
         self.notes: list[Note] = []
-        self._routine: list[Callable[[], None]] = []
-        self._posted = 0
+        self._routine_arrivals: list[Callable[[], None]] = []
+        self._held_count = 0
         names = [f"s{number}" for number in range(1, count + 1)]
         self.add_cluster(CLUSTER, names, {name: rank for rank, name in enumerate(names, 1)})
         self.start()
@@ -101,49 +101,49 @@ class PuzzleStage(Stage):
     # Messages between servers.
 
     def carry(self, source: str, target: str, message: msgspec.Struct, arrive: Callable[[], None]) -> None:
-        if not self._is_open(source, target):
+        if not self._can_reach(source, target):
             return
-        if content := self._content(source, target, message):
-            self._post(content, arrive)
+        if content := self._content_if_it_matters(source, target, message):
+            self._hold_for_player(content, arrive)
         elif isinstance(message, AppendRejected):
             self.notes.append(Note("mismatch", source, target))
-            self._routine.append(arrive)
-        elif not any((one.content.source, one.content.target) == (source, target) for one in self.letters):
-            self._routine.append(arrive)
+            self._routine_arrivals.append(arrive)
+        elif not any((waiting.content.source, waiting.content.target) == (source, target) for waiting in self.waiting_messages):
+            self._routine_arrivals.append(arrive)
 
-    def _content(self, source: str, target: str, message: msgspec.Struct) -> Content | None:
+    def _content_if_it_matters(self, source: str, target: str, message: msgspec.Struct) -> MessageContent | None:
         """Return None for a routine message."""
-        content = partial(Content, source, target, kind_of(message))
+        make_content = partial(MessageContent, source, target, kind_of(message))
         match message:
             case Append() | Entries() if message.batches:
-                return content(message.epoch.counter, tiles_in(message.batches))
-            case AppendAccepted() if self._is_news(message, self.servers[target]):
-                held = tuple(tile for tile in log_of(self.servers[target]) if tile.index <= message.match)
-                return content(message.epoch.counter, held[-1:])
+                return make_content(message.epoch.counter, tiles_in(message.batches))
+            case AppendAccepted() if self._advances_match_index(message, self.servers[target]):
+                matched_tiles = tuple(tile for tile in log_of(self.servers[target]) if tile.index <= message.match)
+                return make_content(message.epoch.counter, matched_tiles[-1:])
             case Promise():
-                return content(message.epoch.counter, log_of(self.servers[source])[-1:])
+                return make_content(message.epoch.counter, log_of(self.servers[source])[-1:])
             case Prepare() | Fetch():
-                return content(message.epoch.counter)
+                return make_content(message.epoch.counter)
             case StaleEpoch():
-                return content(message.promised.counter)
+                return make_content(message.promised.counter)
             case Forward() | ForwardReply():
-                return content()
+                return make_content()
         return None
 
-    def _is_news(self, ack: AppendAccepted, target: Server) -> bool:
+    def _advances_match_index(self, ack: AppendAccepted, target: Server) -> bool:
         coordinator_state = target.node.replica.coordinator_state if target.node else None
         if coordinator_state is None or coordinator_state.epoch != ack.epoch:
             return False
         return ack.match > max(coordinator_state.commit_index, coordinator_state.match_index(ack.sender))
 
-    def _is_open(self, source: str, target: str) -> bool:
+    def _can_reach(self, source: str, target: str) -> bool:
         return not self.is_cut(source, target) and (target == CLIENT or self.servers[target].is_up)
 
-    def _post(self, content: Content, arrive: Callable[[], None]) -> None:
-        if all(letter.content != content for letter in self.letters):
-            self._posted += 1
-            slot = min({*range(len(self.letters) + 1)} - {letter.slot for letter in self.letters})
-            self.letters.append(Letter(self._posted, slot, content, arrive))
+    def _hold_for_player(self, content: MessageContent, arrive: Callable[[], None]) -> None:
+        if all(waiting.content != content for waiting in self.waiting_messages):
+            self._held_count += 1
+            slot = min({*range(len(self.waiting_messages) + 1)} - {waiting.slot for waiting in self.waiting_messages})
+            self.waiting_messages.append(WaitingMessage(self._held_count, slot, content, arrive))
 
     def show(self, name: str, what: str | Persist | Synced | Halt | DamageError | Event) -> None:
         if isinstance(what, Halt):
@@ -153,20 +153,20 @@ class PuzzleStage(Stage):
 
     def write(self, server: str) -> None:
         text = TEXTS[len(self.writes)]
-        self.writes[text] = Write(server)
+        self.writes[text] = ClientWrite(server)
         self._send(text, "request")
 
     def _send(self, text: str, kind: str) -> None:
         write = self.writes[text]
         write.sent_at = self.world.now
         data = {"user": CLIENT, "channel": CHANNEL, "message": text, "id": text}
-        asked = Asked((_ROUTE, text.encode()), write_request("publish", data, 1, self.world.now))
-        if self._is_open(CLIENT, write.server):
-            self._post(
-                Content(CLIENT, write.server, kind, text=text), partial(self.servers[write.server].receive, asked)
+        request = Asked((_ROUTE, text.encode()), write_request("publish", data, 1, self.world.now))
+        if self._can_reach(CLIENT, write.server):
+            self._hold_for_player(
+                MessageContent(CLIENT, write.server, kind, text=text), partial(self.servers[write.server].receive, request)
             )
 
-    def _unanswered(self) -> list[str]:
+    def _texts_to_retry(self) -> list[str]:
         """Return the texts that the client will send again."""
         return [text for text, write in self.writes.items() if "retries" in self._flags and not write.confirmed_in]
 
@@ -193,7 +193,7 @@ class PuzzleStage(Stage):
                 write.state, write.confirmed_in = state, epoch
                 self.notes.append(Note(state, CLIENT, text))
 
-        self._post(Content(source, CLIENT, state, text=text), arrive)
+        self._hold_for_player(MessageContent(source, CLIENT, state, text=text), arrive)
 
     # Disks and time.
 
@@ -212,12 +212,12 @@ class PuzzleStage(Stage):
         """Deliver the routine messages, and finish the writes that do not wait for the player."""
         for _ in range(FLOW_ROUNDS_MAX):
             self.greet()
-            due = [
-                one for one in self.servers.values() if one.has_unsynced and not (one.paused or self.is_writing(one))
+            syncing_servers = [
+                server for server in self.servers.values() if server.has_unsynced and not (server.paused or self.is_writing(server))
             ]
-            arrivals, self._routine = [*(server.sync for server in due), *self._routine], []
+            arrivals, self._routine_arrivals = [*(server.sync for server in syncing_servers), *self._routine_arrivals], []
             if not arrivals:
-                self.letters = [one for one in self.letters if self._is_open(one.content.source, one.content.target)]
+                self.waiting_messages = [waiting for waiting in self.waiting_messages if self._can_reach(waiting.content.source, waiting.content.target)]
                 return
             for arrive in arrivals:
                 arrive()
@@ -225,37 +225,37 @@ class PuzzleStage(Stage):
 
     def flow(self) -> None:
         self.run_routine()
-        while self.letters:
-            self.letters.pop(0).arrive()
+        while self.waiting_messages:
+            self.waiting_messages.pop(0).arrive()
             self.run_routine()
 
     def wait(self) -> None:
         """Let time run until a disk finishes, a message that matters is sent, or a server changes its role."""
-        if writing := list(filter(self.is_writing, self.servers.values())):
-            for server in writing:
+        if writing_servers := list(filter(self.is_writing, self.servers.values())):
+            for server in writing_servers:
                 self.finish_writing(server)
             return
-        began, before = self.world.now, self._progress()
-        while self._progress() == before:
-            waited = self.world.now - began
-            if waited >= WAIT_SECONDS_MAX or (waited >= CALM_SECONDS and not self._expects_timeout()):
-                self.notes.append(Note("held" if self.letters else "calm" if self.coordinators() else "no_majority"))
+        started_at, progress_at_start = self.world.now, self._visible_progress()
+        while self._visible_progress() == progress_at_start:
+            elapsed = self.world.now - started_at
+            if elapsed >= WAIT_SECONDS_MAX or (elapsed >= CALM_SECONDS and not self._expects_timeout()):
+                self.notes.append(Note("held" if self.waiting_messages else "calm" if self.coordinators() else "no_majority"))
                 return
             self.world.run_until(self.world.now + STEP_SECONDS)
-            for text in self._unanswered():
+            for text in self._texts_to_retry():
                 if self.world.now >= self.writes[text].sent_at + DEFAULTS.client_attempt:
                     self._send(text, "retry")
             self.run_routine()
 
-    def _progress(self) -> tuple[int, list[str]]:
-        return self._posted, [role_of(server.node) for server in self.servers.values()]
+    def _visible_progress(self) -> tuple[int, list[str]]:
+        return self._held_count, [role_of(server.node) for server in self.servers.values()]
 
     def _expects_timeout(self) -> bool:
         """Whether the client will retry, a server may step down, or a majority may hold an election."""
         nodes = {name: server.node for name, server in self.servers.items() if server.node is not None}
-        deaf = [name for name, node in nodes.items() if not node.replica.has_live_coordinator(self.world.now)]
-        may_elect = any(2 * sum(not self.is_cut(one, other) for other in deaf) > len(self.servers) for one in deaf)
-        is_unheard = any(
+        without_coordinator = [name for name, node in nodes.items() if not node.replica.has_live_coordinator(self.world.now)]
+        may_elect = any(2 * sum(not self.is_cut(candidate, voter) for voter in without_coordinator) > len(self.servers) for candidate in without_coordinator)
+        may_step_down = any(
             node.replica.role.value != "follower"
             and not (
                 node.replica.coordinator_state
@@ -263,4 +263,4 @@ class PuzzleStage(Stage):
             )
             for node in nodes.values()
         )
-        return may_elect or is_unheard or bool(self._unanswered())
+        return may_elect or may_step_down or bool(self._texts_to_retry())
