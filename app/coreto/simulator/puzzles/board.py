@@ -93,19 +93,23 @@ class Board(msgspec.Struct, frozen=True):
 
 
 def tiles_in(batches: Iterable[Batch]) -> tuple[Tile, ...]:
-    return _tiles(
-        (index, batch.epoch.counter, entry) for batch in batches for index, entry in enumerate(batch.entries(), batch.first)
-    )
+    entries = []
+    for batch in batches:
+        for index, entry in enumerate(batch.entries(), batch.first):
+            entries.append((index, batch.epoch.counter, entry))
+    return _tiles(entries)
 
 
 def log_of(server: Server) -> tuple[Tile, ...]:
     if server.node is None:
         return tiles_in(server.disk.batches)
     log = server.node.log
-    return _tiles((index, log.position_at(index).epoch.counter, entry) for index, entry in log.entries(1, log.last.index))
+    entries = log.entries(1, log.last.index)
+    return _tiles((index, log.position_at(index).epoch.counter, entry) for index, entry in entries)
 
 
 def _tiles(entries: Iterable[tuple[int, int, Entry]]) -> tuple[Tile, ...]:
+    """Return a tile for each noop and chat message. `entries` holds the index, the epoch's counter and the entry."""
     tiles = []
     for index, epoch, entry in entries:
         if isinstance(entry.body, Noop):
@@ -120,21 +124,25 @@ def role_of(node: Node | None) -> str:
     if node is None:
         return "down"
     coordinator_state = node.replica.coordinator_state
-    return (
-        "establishing"
-        if coordinator_state is not None and coordinator_state.commit_index < coordinator_state.noop_index
-        else node.replica.role.value
-    )
+    if coordinator_state is not None and coordinator_state.commit_index < coordinator_state.noop_index:
+        return "establishing"
+    return node.replica.role.value
 
 
 def state_of(server: Server) -> ServerState:
-    node, log = server.node, log_of(server)
+    node = server.node
+    log = log_of(server)
     if node is None:
-        promised = int(server.disk.meta.get("promised", (0,))[0])
-        return ServerState(server.name, "down", promised, log, log[-1].index if log else 0, 0, ())
-    stored = {value[0] for _key, value in node.chat.tables.scan("messages", (), limit=CHAT_MAX)}
-    chat = tuple(tile.text for tile in log if tile.index in stored)
-    replica = node.replica
+        promised_counter = int(server.disk.meta.get("promised", (0,))[0])
+        last_index = log[-1].index if log else 0
+        return ServerState(server.name, "down", promised_counter, log, durable=last_index, commit=0, chat=())
+    indexes_in_chat = {row[0] for _key, row in node.chat.tables.scan("messages", (), limit=CHAT_MAX)}
     return ServerState(
-        server.name, role_of(node), replica.promised.counter, log, node.log.durable_index, replica.commit_index, chat
+        name=server.name,
+        role=role_of(node),
+        epoch=node.replica.promised.counter,
+        log=log,
+        durable=node.log.durable_index,
+        commit=node.replica.commit_index,
+        chat=tuple(tile.text for tile in log if tile.index in indexes_in_chat),
     )

@@ -8,10 +8,10 @@ from contextlib import nullcontext
 from functools import partial
 from itertools import combinations
 
-from coreto.simulator.puzzles.board import Board, ServerState, Note, MessageInFlight, state_of
+from coreto.simulator.puzzles.board import Board, MessageInFlight, Note, ServerState, state_of
 from coreto.simulator.puzzles.judge import harms
 from coreto.simulator.puzzles.reading import Puzzle
-from coreto.simulator.puzzles.stage import TEXTS, WaitingMessage, PuzzleStage
+from coreto.simulator.puzzles.stage import TEXTS, PuzzleStage, WaitingMessage
 from coreto.simulator.removed_rules import without
 from coreto.simulator.script_commands import COMMANDS
 from coreto.texts import _
@@ -32,13 +32,20 @@ class PuzzleGame:
         self._removed_rule = puzzle.removal if lacks_rule else ""
         self._stage = stage = PuzzleStage(puzzle.servers, puzzle.flags, is_checked=not lacks_rule)
         for line in puzzle.opening:
-            name, *arguments = line.split()
-            (self._possible_moves().get(line) or partial(COMMANDS[name][0], stage, arguments))()
-            stage.run_routine()
+            self._play_opening_line(line)
         stage.notes.clear()
         self.moves: list[str] = []
         self.boards = [self._build_board(())]
         """The board at the start, and after each move."""
+
+    def _play_opening_line(self, line: str) -> None:
+        """A line of the opening is a move, or else a command of the script language."""
+        if move := self._possible_moves().get(line):
+            move()
+        else:
+            name, *arguments = line.split()
+            COMMANDS[name][0](self._stage, arguments)
+        self._stage.run_routine()
 
     def play(self, move: str) -> Board:
         previous_board = self.boards[-1]
@@ -63,32 +70,42 @@ class PuzzleGame:
             moves[f"deliver {selector}"] = partial(self._deliver, message)
             moves[f"drop {selector}"] = partial(stage.waiting_messages.remove, message)
         for name, server in stage.servers.items():
-            moves |= {f"crash {name}": partial(server.crash, 0)} if server.is_up else {f"restart {name}": server.start}
+            if server.is_up:
+                moves[f"crash {name}"] = partial(server.crash, 0)
+            else:
+                moves[f"restart {name}"] = server.start
             if stage.is_writing(server):
                 moves[f"sync {name}"] = partial(stage.finish_writing, server)
             if server.node and server.node.replica.is_coordinating and len(stage.writes) < len(TEXTS):
                 moves[f"write {name}"] = partial(stage.write, name)
-        for link in combinations(stage.servers, 2):
-            moves[" ".join(["heal" if stage.is_cut(*link) else "cut", *link])] = partial(self._toggle_cut, link)
-        return moves | {"wait": stage.wait}
+        for first, second in combinations(stage.servers, 2):
+            verb = "heal" if stage.is_cut(first, second) else "cut"
+            moves[f"{verb} {first} {second}"] = partial(self._toggle_cut, (first, second))
+        moves["wait"] = stage.wait
+        return moves
 
     def _messages_with_selectors(self) -> Iterator[tuple[str, WaitingMessage]]:
+        """Yield each waiting message with the words that select it in a move: `s1 s2 append`, `s1 s2 append 2`."""
         occurrences: Counter[str] = Counter()
         for message in self._stage.waiting_messages:
             selector = f"{message.content.source} {message.content.target} {message.content.kind}"
             occurrences[selector] += 1
-            yield selector if occurrences[selector] == 1 else f"{selector} {occurrences[selector]}", message
+            if occurrences[selector] > 1:
+                selector += f" {occurrences[selector]}"
+            yield selector, message
 
     def _deliver(self, message: WaitingMessage) -> None:
-        stage, content = self._stage, message.content
+        stage = self._stage
+        content = message.content
         stage.waiting_messages.remove(message)
         message.arrive()
-        node = stage.servers[content.target].node if content.kind == "prepare" else None
-        if (
-            node
-            and node.replica.promised.counter < content.epoch
-            and node.replica.has_live_coordinator(stage.world.now)
-        ):
+        if content.kind != "prepare":
+            return
+        node = stage.servers[content.target].node
+        if node is None:
+            return
+        has_promised = node.replica.promised.counter >= content.epoch
+        if not has_promised and node.replica.has_live_coordinator(stage.world.now):
             stage.notes.append(Note("loyal", content.target))
 
     def _cut_links(self) -> tuple[tuple[str, str], ...]:
@@ -104,11 +121,17 @@ class PuzzleGame:
     def _build_board(self, previous_states: Sequence[ServerState]) -> Board:
         stage = self._stage
         states = tuple(map(state_of, stage.servers.values()))
-        changes = [note for old, new in zip(previous_states, states, strict=False) for note in _notes_on_changes(old, new)]
+        changes: list[Note] = []
+        for old, new in zip(previous_states, states, strict=False):
+            changes.extend(_notes_on_changes(old, new))
+        messages = tuple(
+            MessageInFlight(message.number, message.slot, selector, message.content)
+            for selector, message in self._messages_with_selectors()
+        )
         harm = next(harms(stage, states), None)
         return Board(
             servers=states,
-            messages=tuple(MessageInFlight(message.number, message.slot, selector, message.content) for selector, message in self._messages_with_selectors()),
+            messages=messages,
             cuts=self._cut_links(),
             written=tuple((text, write.state) for text, write in stage.writes.items()),
             notes=tuple(dict.fromkeys([*changes, *stage.notes])),
@@ -140,6 +163,10 @@ def with_rule(puzzle: Puzzle, played_game: PuzzleGame) -> list[Board]:
     game_with_rule = PuzzleGame(puzzle, lacks_rule=False)
     for move, board_without_rule in zip(played_game.moves, played_game.boards[1:], strict=True):
         board_with_rule = game_with_rule.play(move)
-        if (board_with_rule.servers, board_with_rule.messages, board_with_rule.moves) != (board_without_rule.servers, board_without_rule.messages, board_without_rule.moves):
+        if (
+            board_with_rule.servers != board_without_rule.servers
+            or board_with_rule.messages != board_without_rule.messages
+            or board_with_rule.moves != board_without_rule.moves
+        ):
             break
     return game_with_rule.boards

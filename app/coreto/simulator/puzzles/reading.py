@@ -100,7 +100,9 @@ def code_of(puzzle: Puzzle) -> Excerpt:
     """Return the lines that implement the puzzle's rule, from the source that runs."""
     file, function_name, lines_before, lines_after, text = puzzle.code.split(maxsplit=4)
     source = (PACKAGE / file).read_text("utf-8")
-    function = next(node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.FunctionDef) and node.name == function_name)
+    function = next(
+        node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.FunctionDef) and node.name == function_name
+    )
     lines = source.splitlines()[function.lineno - 1 : function.end_lineno]
     marked_index = next(index for index, line in enumerate(lines) if text in line)
     excerpt = textwrap.dedent("\n".join(lines[marked_index - int(lines_before) : marked_index + int(lines_after) + 1]))

@@ -15,6 +15,7 @@ import msgspec
 
 from coreto.core.effects import Halt, Persist, Publish, Route
 from coreto.core.interfaces import DamageError
+from coreto.core.server.node import Node
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import Event
 from coreto.simulator.checkers import Checkers
@@ -108,8 +109,12 @@ class PuzzleStage(Stage):
         elif isinstance(message, AppendRejected):
             self.notes.append(Note("mismatch", source, target))
             self._routine_arrivals.append(arrive)
-        elif not any((waiting.content.source, waiting.content.target) == (source, target) for waiting in self.waiting_messages):
+        elif not self._has_waiting_message(source, target):
             self._routine_arrivals.append(arrive)
+
+    def _has_waiting_message(self, source: str, target: str) -> bool:
+        contents = (waiting.content for waiting in self.waiting_messages)
+        return any(content.source == source and content.target == target for content in contents)
 
     def _content_if_it_matters(self, source: str, target: str, message: msgspec.Struct) -> MessageContent | None:
         """Return None for a routine message."""
@@ -142,8 +147,9 @@ class PuzzleStage(Stage):
     def _hold_for_player(self, content: MessageContent, arrive: Callable[[], None]) -> None:
         if all(waiting.content != content for waiting in self.waiting_messages):
             self._held_count += 1
-            slot = min({*range(len(self.waiting_messages) + 1)} - {waiting.slot for waiting in self.waiting_messages})
-            self.waiting_messages.append(WaitingMessage(self._held_count, slot, content, arrive))
+            used_slots = {waiting.slot for waiting in self.waiting_messages}
+            free_slot = min(set(range(len(self.waiting_messages) + 1)) - used_slots)
+            self.waiting_messages.append(WaitingMessage(self._held_count, free_slot, content, arrive))
 
     def show(self, name: str, what: str | Persist | Synced | Halt | DamageError | Event) -> None:
         if isinstance(what, Halt):
@@ -163,17 +169,21 @@ class PuzzleStage(Stage):
         request = Asked((_ROUTE, text.encode()), write_request("publish", data, 1, self.world.now))
         if self._can_reach(CLIENT, write.server):
             self._hold_for_player(
-                MessageContent(CLIENT, write.server, kind, text=text), partial(self.servers[write.server].receive, request)
+                MessageContent(CLIENT, write.server, kind, text=text),
+                partial(self.servers[write.server].receive, request),
             )
 
     def _texts_to_retry(self) -> list[str]:
         """Return the texts that the client will send again."""
-        return [text for text, write in self.writes.items() if "retries" in self._flags and not write.confirmed_in]
+        if "retries" not in self._flags:
+            return []
+        return [text for text, write in self.writes.items() if not write.confirmed_in]
 
     def answer(self, route: Route, body: bytes) -> None:
         if route[0] != _ROUTE:
             return
-        text, reply = route[1].decode(), read_reply(body)[1]
+        text = route[1].decode()
+        _service, reply = read_reply(body)
         epoch = None if reply.get("status") == "erro" else Epoch(reply["epoch"], reply["epoch_id"])
         self._reply(self.writes[text].server, text, epoch)
 
@@ -186,11 +196,13 @@ class PuzzleStage(Stage):
                 self._reply(source, text, node.replica.epoch)
 
     def _reply(self, source: str, text: str, epoch: Epoch | None) -> None:
-        write, state = self.writes[text], "confirmed" if epoch else "failed"
+        write = self.writes[text]
+        state = "confirmed" if epoch else "failed"
 
         def arrive() -> None:
             if not write.confirmed_in:
-                write.state, write.confirmed_in = state, epoch
+                write.state = state
+                write.confirmed_in = epoch
                 self.notes.append(Note(state, CLIENT, text))
 
         self._hold_for_player(MessageContent(source, CLIENT, state, text=text), arrive)
@@ -213,15 +225,26 @@ class PuzzleStage(Stage):
         for _ in range(FLOW_ROUNDS_MAX):
             self.greet()
             syncing_servers = [
-                server for server in self.servers.values() if server.has_unsynced and not (server.paused or self.is_writing(server))
+                server
+                for server in self.servers.values()
+                if server.has_unsynced and not (server.paused or self.is_writing(server))
             ]
-            arrivals, self._routine_arrivals = [*(server.sync for server in syncing_servers), *self._routine_arrivals], []
+            arrivals: list[Callable[[], None]] = [server.sync for server in syncing_servers]
+            arrivals += self._routine_arrivals
+            self._routine_arrivals = []
             if not arrivals:
-                self.waiting_messages = [waiting for waiting in self.waiting_messages if self._can_reach(waiting.content.source, waiting.content.target)]
+                self._drop_unreachable_messages()
                 return
             for arrive in arrivals:
                 arrive()
         raise AssertionError("the routine messages of this moment cause each other without end")
+
+    def _drop_unreachable_messages(self) -> None:
+        self.waiting_messages = [
+            waiting
+            for waiting in self.waiting_messages
+            if self._can_reach(waiting.content.source, waiting.content.target)
+        ]
 
     def flow(self) -> None:
         self.run_routine()
@@ -235,11 +258,12 @@ class PuzzleStage(Stage):
             for server in writing_servers:
                 self.finish_writing(server)
             return
-        started_at, progress_at_start = self.world.now, self._visible_progress()
+        started_at = self.world.now
+        progress_at_start = self._visible_progress()
         while self._visible_progress() == progress_at_start:
             elapsed = self.world.now - started_at
             if elapsed >= WAIT_SECONDS_MAX or (elapsed >= CALM_SECONDS and not self._expects_timeout()):
-                self.notes.append(Note("held" if self.waiting_messages else "calm" if self.coordinators() else "no_majority"))
+                self.notes.append(Note(self._why_nothing_happens()))
                 return
             self.world.run_until(self.world.now + STEP_SECONDS)
             for text in self._texts_to_retry():
@@ -247,20 +271,32 @@ class PuzzleStage(Stage):
                     self._send(text, "retry")
             self.run_routine()
 
+    def _why_nothing_happens(self) -> str:
+        if self.waiting_messages:
+            return "held"
+        return "calm" if self.coordinators() else "no_majority"
+
     def _visible_progress(self) -> tuple[int, list[str]]:
         return self._held_count, [role_of(server.node) for server in self.servers.values()]
 
     def _expects_timeout(self) -> bool:
         """Whether the client will retry, a server may step down, or a majority may hold an election."""
         nodes = {name: server.node for name, server in self.servers.items() if server.node is not None}
-        without_coordinator = [name for name, node in nodes.items() if not node.replica.has_live_coordinator(self.world.now)]
-        may_elect = any(2 * sum(not self.is_cut(candidate, voter) for voter in without_coordinator) > len(self.servers) for candidate in without_coordinator)
-        may_step_down = any(
-            node.replica.role.value != "follower"
-            and not (
-                node.replica.coordinator_state
-                and node.replica.coordinator_state.check_quorum.active_within(CALM_SECONDS / 2, self.world.now)
-            )
-            for node in nodes.values()
-        )
+        now = self.world.now
+        without_coordinator = [name for name, node in nodes.items() if not node.replica.has_live_coordinator(now)]
+        may_elect = any(self._reaches_majority(candidate, without_coordinator) for candidate in without_coordinator)
+        may_step_down = any(map(self._may_step_down, nodes.values()))
         return may_elect or may_step_down or bool(self._texts_to_retry())
+
+    def _reaches_majority(self, candidate: str, voters: list[str]) -> bool:
+        reachable_voters = [voter for voter in voters if not self.is_cut(candidate, voter)]
+        return 2 * len(reachable_voters) > len(self.servers)
+
+    def _may_step_down(self, node: Node) -> bool:
+        """Whether the server is a candidate, or a coordinator that has not heard a majority lately."""
+        if node.replica.role.value == "follower":
+            return False
+        coordinator_state = node.replica.coordinator_state
+        if coordinator_state is None:
+            return True
+        return not coordinator_state.check_quorum.active_within(CALM_SECONDS / 2, self.world.now)
