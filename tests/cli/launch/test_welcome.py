@@ -4,7 +4,7 @@ from argparse import Namespace
 
 import pytest
 
-from coreto.cli.launch.up import _welcome
+from coreto.cli.launch.up import _welcome_lines
 from coreto.texts import LANGUAGES, activate
 
 INFO = {
@@ -22,7 +22,7 @@ COLUMNS = 79
 def test_welcome_text_names_the_servers_and_the_first_commands(lang, processes):
     activate(lang)
     try:
-        lines = _welcome(INFO, Namespace(processes=processes, ephemeral=False))
+        lines = _welcome_lines(INFO, Namespace(processes=processes, ephemeral=False))
     finally:
         activate("en")
     assert len(lines) == 3
@@ -33,5 +33,5 @@ def test_welcome_text_names_the_servers_and_the_first_commands(lang, processes):
 
 def test_welcome_text_suggests_to_kill_a_server_that_exists():
     assert (
-        "/kill s1." in _welcome(INFO | {"servers": INFO["servers"][:1]}, Namespace(processes=False, ephemeral=False))[2]
+        "/kill s1." in _welcome_lines(INFO | {"servers": INFO["servers"][:1]}, Namespace(processes=False, ephemeral=False))[2]
     )

@@ -498,5 +498,5 @@ def test_long_running_command_shows_its_progress(monkeypatch, capsys):
     from coreto.cli.operate import backup_and_recovery as command
 
     monkeypatch.setattr(command, "PROGRESS_SECONDS", 0.0)
-    command.Progress()(0.5)
+    command.ProgressPrinter()(0.5)
     wait_until(lambda: "50%" in capsys.readouterr().err, "the progress")

@@ -25,7 +25,7 @@ from coreto.benchmark.runs import (
     measure,
 )
 from coreto.cli.commands import LOAD
-from coreto.cli.launch.role_options import there
+from coreto.cli.launch.role_options import role_address
 from coreto.cli.printing import say
 from coreto.cli.statuses import DONE, FAILED, USAGE, CommandError
 from coreto.cli.windows_console import obeys_escapes
@@ -133,7 +133,7 @@ def _running(options: argparse.Namespace) -> Target | None:
     if not (options.host or options.broker):
         return None
     options.host = options.host or LOOPBACK
-    broker, proxy = there(options, options.broker, ports.BROKER), there(options, options.proxy_sub, ports.XPUB)
+    broker, proxy = role_address(options, options.broker, ports.BROKER), role_address(options, options.proxy_sub, ports.XPUB)
     return Target(broker, proxy, Path(options.data or "."))
 
 

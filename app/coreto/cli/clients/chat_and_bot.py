@@ -12,7 +12,7 @@ from io import StringIO
 from pathlib import Path
 from typing import TextIO
 
-from coreto.cli.launch.role_options import default_folder, journal_there, there
+from coreto.cli.launch.role_options import default_folder, journal_address, role_address
 from coreto.cli.printing import CountingLine, say
 from coreto.cli.statuses import CommandError
 from coreto.client.bot import Bot
@@ -55,16 +55,16 @@ def run_chat(options: argparse.Namespace) -> int:
     from coreto.prompt.run import run_prompt  # other programs that use this module start faster
 
     script = read_script(options.script)
-    broker = there(options, options.broker, ports.BROKER)
+    broker = role_address(options, options.broker, ports.BROKER)
     chat = NetworkChat(
         broker=broker,
-        proxy=there(options, options.proxy_sub, ports.XPUB),
-        reference=there(options, options.reference, ports.REFERENCE),
+        proxy=role_address(options, options.proxy_sub, ports.XPUB),
+        reference=role_address(options, options.reference, ports.REFERENCE),
         timestamp=options.timestamp,
         is_reference_guessed=bool(options.broker) != bool(options.reference),
         directory=options.directory,
     )
-    folder, journal = _own_folder(), journal_there(options, options.reference)
+    folder, journal = _own_folder(), journal_address(options, options.reference)
     return run_prompt(
         chat,
         stdin=sys.stdin,
@@ -86,7 +86,7 @@ def run_chat(options: argparse.Namespace) -> int:
 
 def run_bot(options: argparse.Namespace) -> int:
     """Run bots until each has sent the requested number of messages, or until they are stopped."""
-    broker = there(options, options.broker, ports.BROKER)
+    broker = role_address(options, options.broker, ports.BROKER)
     talkers = [_Talker(broker, f"{options.prefix}{number}", options) for number in range(1, options.count + 1)]
     counting = CountingLine(sys.stderr)
     threads, has_news = ThreadGroup(), stop_request.StoppableEvent()
@@ -132,7 +132,7 @@ class _Talker:
             broker,
             timestamp=options.timestamp,
             through="server" if options.direct else "either",
-            reference="" if options.broker else there(options, None, ports.REFERENCE),
+            reference="" if options.broker else role_address(options, None, ports.REFERENCE),
             directory=options.directory,
         )
         self.bot = Bot(self._client, name, options.rate, options.messages)

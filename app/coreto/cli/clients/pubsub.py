@@ -7,7 +7,7 @@ import json
 import sys
 import time
 
-from coreto.cli.launch.role_options import there
+from coreto.cli.launch.role_options import role_address
 from coreto.cli.printing import say
 from coreto.client.direct_requests import publish_direct, subscribed_socket
 from coreto.launcher.config import addresses as ports
@@ -35,7 +35,7 @@ SLICE_MS = 1000
 
 def run_pub(options: argparse.Namespace) -> int:
     """Publish one message through the proxy."""
-    address = there(options, options.proxy, ports.XSUB)
+    address = role_address(options, options.proxy, ports.XSUB)
     item = Publication(options.topic, False, PUBLISHER, options.text, 0, 0, "", time.time(), 1)
     context = make_context()
     try:
@@ -52,7 +52,7 @@ def run_pub(options: argparse.Namespace) -> int:
 
 def run_sub(options: argparse.Namespace) -> int:
     """Print every publication on the topics, until the command is stopped."""
-    address = there(options, options.proxy_sub, ports.XPUB)
+    address = role_address(options, options.proxy_sub, ports.XPUB)
     context = make_context()
     try:
         socket = subscribed_socket(context, address, options.topics)

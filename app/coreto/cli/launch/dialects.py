@@ -32,8 +32,8 @@ def run_dialects(options: argparse.Namespace) -> int:
         )
         show(table, {"dialects": [{"name": name, "about": text} for name, text in rows]}, as_json=options.json)
     elif options.name not in names:
-        sentence = _("There is no dialect {name}. Choose from: {names}.", name=options.name, names=", ".join(names))
-        return fail(sentence, USAGE, as_json=options.json)
+        error_text = _("There is no dialect {name}. Choose from: {names}.", name=options.name, names=", ".join(names))
+        return fail(error_text, USAGE, as_json=options.json)
     elif options.json:
         show(Done(options.name), {"name": options.name, "text": dialect_text(options.name)}, as_json=True)
     else:

@@ -27,22 +27,22 @@ from coreto.output.control_characters import write_lines
 from coreto.output.tables import clock_time
 from coreto.views.event_descriptions import describe_event as sentence_for
 
-TOLD = (FaultChanged, Halted, MembersChanged, RoleEnded, RoleStarted, ServerListed, Suspected)
+PRINTED_EVENTS = (FaultChanged, Halted, MembersChanged, RoleEnded, RoleStarted, ServerListed, Suspected)
 
 
-def event_log(options: UpOptions, say: Callable[[str], None]) -> Sink:
+def event_log(options: UpOptions, print_line: Callable[[str], None]) -> Sink:
     """Return the function that prints the events of `coreto up`: as JSON with --events-json, else as sentences.
 
     If `coreto up` opens a prompt, no sentences are printed.
     """
     if options.events_json:
         return _print_as_json
-    return partial(_say, say) if options.no_repl else nowhere
+    return partial(_print_as_sentence, print_line) if options.no_repl else nowhere
 
 
-def _say(say: Callable[[str], None], event: Event) -> None:
-    if isinstance(event, TOLD) or (isinstance(event, RoleChanged) and event.state == "coordinator"):
-        say(f"{clock_time(event.time)} {sentence_for(event)}.")
+def _print_as_sentence(print_line: Callable[[str], None], event: Event) -> None:
+    if isinstance(event, PRINTED_EVENTS) or (isinstance(event, RoleChanged) and event.state == "coordinator"):
+        print_line(f"{clock_time(event.time)} {sentence_for(event)}.")
 
 
 def _print_as_json(event: Event) -> None:

@@ -21,17 +21,17 @@ from coreto.net.sockets import end_context, make_context
 from coreto.texts import _
 
 
-def with_lab(options: UpOptions) -> UpOptions:
+def with_remembered_lab(options: UpOptions) -> UpOptions:
     """Return the options, in which the folder's memory replaces the defaults."""
     folder = DataFolder(cluster_folder(options.data))
     if options.take_over and options.ephemeral:
         raise CommandError(_("A first machine needs a data folder: leave out --ephemeral."), USAGE)
-    was_open = not options.ephemeral and os.path.exists(folder.path / KEY_FILE)  # noqa: PTH110 -- never raises
-    if (options.take_over or was_open) and folder.take():
+    was_open_to_network = not options.ephemeral and os.path.exists(folder.path / KEY_FILE)  # noqa: PTH110 -- never raises
+    if (options.take_over or was_open_to_network) and folder.take():
         try:
             if options.take_over:
                 options = replace(options, seeds=_take_over(options, options.take_over, folder))
-            options = _recall(options, read_contents(folder))
+            options = _with_remembered_options(options, read_contents(folder))
         finally:
             folder.release()
     elif options.take_over:
@@ -39,21 +39,21 @@ def with_lab(options: UpOptions) -> UpOptions:
     return options
 
 
-def _recall(options: UpOptions, contents: FolderContents) -> UpOptions:
+def _with_remembered_options(options: UpOptions, contents: FolderContents) -> UpOptions:
     """Loopback stays the default, unless the cluster cannot work without other machines."""
     if not contents.usable:
         return options
-    arrangement = contents.lab
+    lab_state = contents.lab
     is_lab = contents.needs_other_machines or bool(options.take_over)
-    remembered: dict[str, object] = {"servers": len(contents.own_names)} if is_lab or arrangement else {}
+    remembered_options: dict[str, object] = {"servers": len(contents.own_names)} if is_lab or lab_state else {}
     if is_lab:
-        listened = arrangement.listen if arrangement and arrangement.listen else EVERYWHERE
-        remembered["listen"] = listened if has_address(listened) else room_host()
-    if is_lab and arrangement is not None:
-        first = arrangement.first
-        remembered |= {"preferred": first.host, "base_port": first.base_port, "client_rate": first.client_rate}
-    unchosen = {name: value for name, value in remembered.items() if name not in options.chosen}
-    return replace(options, is_lab=is_lab, **unchosen)
+        listen_host = lab_state.listen if lab_state and lab_state.listen else EVERYWHERE
+        remembered_options["listen"] = listen_host if has_address(listen_host) else room_host()
+    if is_lab and lab_state is not None:
+        first_machine = lab_state.first
+        remembered_options |= {"preferred": first_machine.host, "base_port": first_machine.base_port, "client_rate": first_machine.client_rate}
+    new_defaults = {name: value for name, value in remembered_options.items() if name not in options.chosen}
+    return replace(options, is_lab=is_lab, **new_defaults)
 
 
 def _take_over(options: UpOptions, host: str, folder: DataFolder) -> tuple[str, ...]:
@@ -72,11 +72,11 @@ def _take_over(options: UpOptions, host: str, folder: DataFolder) -> tuple[str, 
         raise CommandError(message, USAGE)
     context = make_context()
     try:
-        live, do_follow = take_over(context, folder, host, options.base_port, key, options.teacher)
+        live_servers, servers_follow = take_over(context, folder, host, options.base_port, key, options.teacher)
     finally:
         end_context(context)
-    names = ", ".join(server.name for server in live)
-    if do_follow:
+    names = ", ".join(server.name for server in live_servers)
+    if servers_follow:
         say(_("This is the first machine of the lab now. These servers are told to follow it: {names}.", names=names))
     else:
         say(
@@ -88,4 +88,4 @@ def _take_over(options: UpOptions, host: str, folder: DataFolder) -> tuple[str, 
         )
     if folder.path != cluster_folder():
         say(_('From now on, start this machine with `coreto up --data "{folder}"`.', folder=folder.path.absolute()))
-    return tuple(server.address for server in live)
+    return tuple(server.address for server in live_servers)

@@ -62,7 +62,7 @@ class UpOptions(CommonOptions, frozen=True, kw_only=True):
     chosen: Collection[str] = ()
     """The options that the user has set. What the data folder remembers does not replace them."""
 
-    # `with_lab` adds these from the data folder.
+    # `with_remembered_lab` adds these from the data folder.
 
     is_lab: bool = False
     """Whether the cluster cannot work without other machines."""
@@ -114,6 +114,6 @@ class RoleOptions(CommonOptions, frozen=True, kw_only=True):
 Options = TypeVar("Options", bound=CommonOptions)
 
 
-def typed_options(kind: type[Options], parsed: argparse.Namespace) -> Options:
-    """Return the parser's result as `kind`. The parser has checked and converted each value."""
-    return kind(**{name: value for name, value in vars(parsed).items() if name in kind.__struct_fields__})
+def typed_options(options_class: type[Options], parsed: argparse.Namespace) -> Options:
+    """Return the parser's result as `options_class`. The parser has checked and converted each value."""
+    return options_class(**{name: value for name, value in vars(parsed).items() if name in options_class.__struct_fields__})

@@ -33,11 +33,11 @@ from coreto.texts import _
 if TYPE_CHECKING:
     from coreto.cli.launch.options import CommonOptions, RoleOptions
 
-FOLDER_DIGITS = 16
+FOLDER_HASH_DIGITS = 16
 """Digits of the hash in the name of a server's folder."""
 
 
-class Where(Protocol):
+class HostOptions(Protocol):
     """The options of any command that has --host and --base-port."""
 
     @property
@@ -46,23 +46,23 @@ class Where(Protocol):
     def base_port(self) -> int: ...
 
 
-def there(options: Where, given: str | None, port: int) -> str:
+def role_address(options: HostOptions, flag_value: str | None, port_offset: int) -> str:
     """Return the address of another role: the address given with the role's flag, else the role's default port on the
     host given with --host."""
-    return given or f"tcp://{options.host}:{options.base_port + port}"
+    return flag_value or f"tcp://{options.host}:{options.base_port + port_offset}"
 
 
-def journal_there(options: Where, reference: str | None) -> str:
+def journal_address(options: HostOptions, reference: str | None) -> str:
     """Return the address of the journal that `coreto up` serves, or an empty string if the cluster does not use the
     default ports, so that the user has given the address of its `reference`."""
-    return "" if reference else there(options, None, ports.JOURNAL)
+    return "" if reference else role_address(options, None, ports.JOURNAL)
 
 
-def here(options: RoleOptions, given: Sequence[str] | None, *places: int) -> tuple[str, ...]:
+def bind_addresses(options: RoleOptions, flag_value: Sequence[str] | None, *port_offsets: int) -> tuple[str, ...]:
     """Return the addresses that a role binds to: those given with the role's flag, else the role's default ports on the
     host given with --listen, or on loopback."""
     host = options.listen or LOOPBACK
-    return tuple(given or (f"tcp://{host}:{options.base_port + port}" for port in places))
+    return tuple(flag_value or (f"tcp://{host}:{options.base_port + offset}" for offset in port_offsets))
 
 
 def server_port(options: RoleOptions, rank: int, host: str, claims: ExitStack | None = None) -> str:
@@ -72,64 +72,64 @@ def server_port(options: RoleOptions, rank: int, host: str, claims: ExitStack | 
     """
     if rank:
         return str(options.base_port + ports.FIRST_SERVER + rank)
-    usual = [] if is_loopback(host) else [options.base_port + offset for offset in ports.JOINED]
-    pairs = [(port, port + PEER_PORT_STEP) for port in usual if port + PEER_PORT_STEP <= PORT_MAX]
-    free = (port for port, inner in pairs if ports.is_free(host, port) and ports.is_free(host, inner))
-    return str(next((port for port in free if claims is None or ports.claim(port, claims)), "*"))
+    usual_ports = [] if is_loopback(host) else [options.base_port + offset for offset in ports.JOINED]
+    port_pairs = [(port, port + PEER_PORT_STEP) for port in usual_ports if port + PEER_PORT_STEP <= PORT_MAX]
+    free_ports = (port for port, peer_port in port_pairs if ports.is_free(host, port) and ports.is_free(host, peer_port))
+    return str(next((port for port in free_ports if claims is None or ports.claim(port, claims)), "*"))
 
 
-def known_host(options: RoleOptions, bound: str, towards: str) -> str:
-    """Return the host at which other programs can reach a role that binds to the address `bound`.
+def advertised_host(options: RoleOptions, bind_address: str, peer_host: str) -> str:
+    """Return the host at which other programs can reach a role that binds to the address `bind_address`.
 
-    If `bound` means all interfaces, return this computer's address on the route to `towards`.
+    If `bind_address` means all interfaces, return this computer's address on the route to `peer_host`.
     """
-    host = host_of(bound)
+    host = host_of(bind_address)
     if options.advertise:
         return str(options.advertise)
-    return own_host(towards) if host in EVERY_INTERFACE else host
+    return own_host(peer_host) if host in EVERY_INTERFACE else host
 
 
-def known_as(options: RoleOptions, bound: str, towards: str) -> str:
+def advertised_address(options: RoleOptions, bind_address: str, peer_host: str) -> str:
     """Return the address at which other programs can reach a bound socket."""
-    return f"tcp://{known_host(options, bound, towards)}:{bound.rpartition(':')[2]}"
+    return f"tcp://{advertised_host(options, bind_address, peer_host)}:{bind_address.rpartition(':')[2]}"
 
 
-def listening(options: RoleOptions, name: str, binds: Sequence[str], towards: str = INTERNET) -> str:
+def listening_notice(options: RoleOptions, name: str, binds: Sequence[str], peer_host: str = INTERNET) -> str:
     """Return a notice with the address at which a role can be reached."""
-    sentence = _("{name} is listening on {addresses}.", name=name, addresses=", ".join(binds))
-    open_ones = [bound for bound in binds if not is_loopback(host_of(bound))]
-    if not open_ones:
-        return sentence
-    host = known_host(options, open_ones[0], towards)
-    return " ".join([sentence, _("Other machines can connect to this one at {host}.", host=host), *_what_is_open(name)])
+    notice = _("{name} is listening on {addresses}.", name=name, addresses=", ".join(binds))
+    public_binds = [bind_address for bind_address in binds if not is_loopback(host_of(bind_address))]
+    if not public_binds:
+        return notice
+    host = advertised_host(options, public_binds[0], peer_host)
+    return " ".join([notice, _("Other machines can connect to this one at {host}.", host=host), *_exposure_warnings(name)])
 
 
-def _what_is_open(name: str) -> list[str]:
-    sentences = {
+def _exposure_warnings(name: str) -> list[str]:
+    warnings_by_role = {
         "broker": _("Anybody on the same network can read every channel, and use any name that is not protected."),
         "proxy": _("Anybody on the same network can read everything that is published."),
         "reference": _(
             "Anybody on the same network can see the list of servers and add a server to it; messages are not affected."
         ),
     }
-    return [sentences[name]] if name in sentences else []
+    return [warnings_by_role[name]] if name in warnings_by_role else []
 
 
-def unreachable(known: str, others: Sequence[str]) -> str:
-    """Return an error message if a server in `others` is on another computer and cannot connect to this server's
-    address `known`, else an empty string."""
-    far = [address for address in others if not is_loopback(host_of(address))]
-    if not far or not is_loopback(host_of(known)):
+def unreachable_error(advertised_address: str, role_addresses: Sequence[str]) -> str:
+    """Return an error message if a server in `role_addresses` is on another computer and cannot connect to this server's
+    address `advertised_address`, else an empty string."""
+    remote_addresses = [address for address in role_addresses if not is_loopback(host_of(address))]
+    if not remote_addresses or not is_loopback(host_of(advertised_address)):
         return ""
     return _(
         "{far} is on another machine, and cannot reach this server at {known}: choose an address with --listen "
         "(for example: --listen 0.0.0.0).",
-        far=far[0],
-        known=known,
+        far=remote_addresses[0],
+        known=advertised_address,
     )
 
 
-def unknown_host(options: RoleOptions) -> str:
+def unknown_host_error(options: RoleOptions) -> str:
     """Return an error message if this computer cannot resolve the name given with --host, else an empty string."""
     if is_known(options.host):
         return ""
@@ -155,17 +155,17 @@ def client_rate(options: CommonOptions, hosts: Sequence[str]) -> float:
     return 0.0 if all(is_loopback(host) for host in hosts) else CLIENT_RATE
 
 
-def cluster_folder(given: str | None = None) -> Path:
+def cluster_folder(data_flag: str | None = None) -> Path:
     """Return the data folder of `coreto up`: the given one, else the usual folder for program data on this system."""
     from platformdirs import user_data_dir
 
-    return Path(given or user_data_dir("coreto", appauthor=False))
+    return Path(data_flag or user_data_dir("coreto", appauthor=False))
 
 
 def server_folder(name: str) -> Path:
     """Return the default data folder of a server that was started separately."""
     # The name may contain a slash, so it cannot be used as a folder name.
-    return default_folder(f"server-{hashlib.sha256(name.encode()).hexdigest()[:FOLDER_DIGITS]}")
+    return default_folder(f"server-{hashlib.sha256(name.encode()).hexdigest()[:FOLDER_HASH_DIGITS]}")
 
 
 def secret_file() -> Path:
@@ -218,26 +218,26 @@ def role_key(options: RoleOptions, folder: Path | None = None) -> ClusterKey | N
     return read_key(folder) if folder is not None else None
 
 
-def running_key(folder: Path, broker: str) -> ClusterKey | None:
+def required_key(folder: Path, broker: str) -> ClusterKey | None:
     """Return the key that the cluster in a folder requires, or None if only this computer can reach the `broker`. Raise
     `KeyFileError` if the key cannot be read."""
     return read_key(folder) if is_open(broker) else None
 
 
-def lacks_key(key: ClusterKey | None, others: Sequence[str]) -> str:
-    """Return an error message if `others` contains an address on another computer, but there is no key; else an empty
+def missing_key_error(key: ClusterKey | None, role_addresses: Sequence[str]) -> str:
+    """Return an error message if `role_addresses` contains an address on another computer, but there is no key; else an empty
     string."""
-    far = [address for address in others if not is_loopback(host_of(address))]
-    if not far or key is not None or is_network_trusted():
+    remote_addresses = [address for address in role_addresses if not is_loopback(host_of(address))]
+    if not remote_addresses or key is not None or is_network_trusted():
         return ""
     return _(
         "{far} is on another machine and requires the cluster key. Run `coreto key` on that machine, then pass its "
         "code here with --join CODE.",
-        far=far[0],
+        far=remote_addresses[0],
     )
 
 
-def invitation(host: str, base_port: int) -> list[str]:
+def invitation_lines(host: str, base_port: int) -> list[str]:
     """Return lines that explain to other people how they can join this cluster.
 
     A whole class may see these lines, so they do not contain the join code.

@@ -13,7 +13,7 @@ from functools import partial
 from msgspec.structs import replace
 
 from coreto.cli.launch.options import RoleOptions
-from coreto.cli.launch.role_options import journal_there, secret_file
+from coreto.cli.launch.role_options import journal_address, secret_file
 from coreto.cli.printing import say
 from coreto.cli.statuses import DONE, FAILED, INTERNAL
 from coreto.cli.viewing.journal_output import journal_to
@@ -58,35 +58,35 @@ from coreto.texts import ExplainedError, _
 MONITOR_SECONDS = 1.0
 """Seconds between two checks of the role and of this computer."""
 
-Described = Callable[[Worker], str]
+StartupNotice = Callable[[Worker], str]
 
 
 def run_role(
-    config: RoleConfig, options: RoleOptions, describe: Described, follower: FirstMachineFollower | None = None
+    config: RoleConfig, options: RoleOptions, startup_notice: StartupNotice, follower: FirstMachineFollower | None = None
 ) -> int:
     """Run a role until it is stopped, and return the exit status.
 
-    `describe` returns a notice with the role's address. A server that joined a running `coreto up` reports to it, and
+    `startup_notice` returns a notice with the role's address. A server that joined a running `coreto up` reports to it, and
     `follower` knows where that machine is.
     """
     is_detailed = options.detailed or options.journal is not None
     config = replace(config, detailed=is_detailed, heartbeats=is_detailed)
     if options.steered:
-        return run_steered(config, options, ParentPipes())
+        return run_as_child(config, options, ParentPipes())
     folder = config.folder if isinstance(config, ServerConfig | ReferenceConfig) else None
     monitor = HostMonitor(options.command, folder, *_address_to_watch(config, options))
     if follower is None or folder is None:
-        return _run(_OnScreen(config, describe, monitor), options)
-    following = partial(FollowerDriver, LabFile(folder, _say_with_time), follower, options.client_rate)
-    return _run(_Joined(config, describe, monitor, journal_there(options, None), following), options)
+        return _run(_StandaloneRole(config, startup_notice, monitor), options)
+    make_follower_driver = partial(FollowerDriver, LabFile(folder, _print_with_time), follower, options.client_rate)
+    return _run(_JoinedServer(config, startup_notice, monitor, journal_address(options, None), make_follower_driver), options)
 
 
-def run_steered(config: RoleConfig, options: RoleOptions, parent: ParentPipes) -> int:
+def run_as_child(config: RoleConfig, options: RoleOptions, parent: ParentPipes) -> int:
     """Run a role for a parent process until it is stopped, and return the exit status."""
-    return _run(_Steered(config, parent), options)
+    return _run(_ChildRole(config, parent), options)
 
 
-def _run(program: _Running, options: RoleOptions) -> int:
+def _run(program: _RoleProgram, options: RoleOptions) -> int:
     if options.restarted:
         mark_restarted()
     with journal_to(options.journal, options.command, older_forms=options.older_forms) as sink:
@@ -98,7 +98,7 @@ def _address_to_watch(config: RoleConfig, options: RoleOptions) -> tuple[str, bo
 
     If there is nothing to watch, return loopback.
     """
-    host = next((host_of(bound) for bound in config.binds if not is_loopback(host_of(bound))), LOOPBACK)
+    host = next((host_of(address) for address in config.binds if not is_loopback(host_of(address))), LOOPBACK)
     if options.advertise:
         return LOOPBACK, False
     return (own_host(INTERNET), True) if host in EVERY_INTERFACE else (host, isinstance(config, ServerConfig))
@@ -108,281 +108,281 @@ def _at_current_address(config: RoleConfig) -> RoleConfig:
     """Return the configuration for a restart of a server: this machine's address may have changed since its start."""
     if not isinstance(config, ServerConfig):
         return config
-    known = config.addresses.advertise
-    if not was_bound(known) or has_address(host_of(known)):
+    advertised = config.addresses.advertise
+    if not was_bound(advertised) or has_address(host_of(advertised)):
         return config
-    address = with_host(known, own_host(host_of(known)))
+    address = with_host(advertised, own_host(host_of(advertised)))
     return replace(config, addresses=replace(config.addresses, bind=[address], advertise=address))
 
 
-class _Running:
+class _RoleProgram:
     """Runs a role until it is stopped. The subclasses decide where the role's events go."""
 
     def __init__(self, config: RoleConfig) -> None:
         self._config = config
         self._key = config.key
-        self._over = stop_request.StoppableEvent()
+        self._role_ended = stop_request.StoppableEvent()
 
     def run(self, journal: Sink) -> int:
         with ExitStack() as shutdown:
             self._context = make_context()
             shutdown.callback(end_context, self._context)
-            self._gatekeeper = ZapHandler(self._context, self._key) if self._key else None
-            if self._gatekeeper:
-                self._gatekeeper.start()
-                shutdown.callback(self._gatekeeper.stop)
-            self._everybody = fan_out(self.sink(), journal)
-            shutdown.callback(self.end)
+            self._zap_handler = ZapHandler(self._context, self._key) if self._key else None
+            if self._zap_handler:
+                self._zap_handler.start()
+                shutdown.callback(self._zap_handler.stop)
+            self._all_sinks = fan_out(self.make_sink(), journal)
+            shutdown.callback(self.clean_up)
             self._role = self._make_role()
             shutdown.callback(self._stop_role)
-            return self.live()
+            return self.run_until_stopped()
 
     def _stop_role(self) -> None:
         self._role.stop()
         self._role.join()
 
     def _make_role(self) -> Worker:
-        hooks = RoleHooks(self._everybody, self._over.set, _once(self._report_files_scarce))
+        hooks = RoleHooks(self._all_sinks, self._role_ended.set, _only_once(self._report_files_scarce))
         return build_role(_at_current_address(self._config), self._context, self.with_hooks(hooks))
 
     def _report_files_scarce(self) -> None:
         name = self._config.name
-        Recorder(name, self._everybody).note(FilesScarce(role="cluster", name=name, most=files_max()))
+        Recorder(name, self._all_sinks).note(FilesScarce(role="cluster", name=name, most=files_max()))
 
     def with_hooks(self, hooks: RoleHooks) -> RoleHooks:
         """Add what the role must call besides."""
         return hooks
 
-    def sink(self) -> Sink:
+    def make_sink(self) -> Sink:
         return nowhere
 
-    def begun(self, role: Worker) -> None:
+    def on_begin(self, role: Worker) -> None:
         """Prepare to receive commands for the role."""
 
-    def started(self, role: Worker) -> None:
+    def on_ready(self, role: Worker) -> None:
         """Report that the role is running."""
 
     def report_changes(self, role: Worker) -> None:
         """Report changes on this computer: a new address, a full disk, a wrong clock."""
 
-    def ended(self, sentence: str, error: BaseException) -> None:
+    def report_failure(self, error_text: str, error: BaseException) -> None:
         """Report why the role failed."""
 
-    def end(self) -> None:
+    def clean_up(self) -> None:
         """Clean up after the role has stopped."""
 
-    def live(self) -> int:
+    def run_until_stopped(self) -> int:
         role = self._role
         try:
             role.begin()
-            self.begun(role)
+            self.on_begin(role)
             role.wait_ready(stop_request.check)
         except Exception as error:
-            return self._failed(role, error)
-        self.started(role)
+            return self._on_failure(role, error)
+        self.on_ready(role)
         tune_garbage_collector()
-        while not self._over.wait(MONITOR_SECONDS):
+        while not self._role_ended.wait(MONITOR_SECONDS):
             self.report_changes(role)
-        return DONE if role.failure is None else self._failed(role, role.failure)
+        return DONE if role.failure is None else self._on_failure(role, role.failure)
 
-    def _failed(self, role: Worker, error: BaseException) -> int:
-        explained = isinstance(error, ExplainedError)
+    def _on_failure(self, role: Worker, error: BaseException) -> int:
+        is_explained = isinstance(error, ExplainedError)
         if isinstance(error, HaltError):
-            sentence = _(
+            error_text = _(
                 "{name} stopped for good: {reason}. None of its data was deleted.", name=role.name, reason=error
             )
-        elif explained:
-            sentence = str(error)
+        elif is_explained:
+            error_text = str(error)
         else:
-            sentence = _(
+            error_text = _(
                 "{name} stopped because of a bug in Coreto ({reason}): start it again, and report this.",
                 name=role.name,
                 reason=repr(error),
             )
-            sentence = f"{sentence} {role.crash_details or log_crash(error)}".rstrip()
-        self.ended(sentence, error)
-        return FAILED if explained else INTERNAL
+            error_text = f"{error_text} {role.crash_details or log_crash(error)}".rstrip()
+        self.report_failure(error_text, error)
+        return FAILED if is_explained else INTERNAL
 
 
-class _OnScreen(_Running):
+class _StandaloneRole(_RoleProgram):
     """A role that the user started directly; it prints its events."""
 
-    def __init__(self, config: RoleConfig, describe: Described, monitor: HostMonitor) -> None:
+    def __init__(self, config: RoleConfig, startup_notice: StartupNotice, monitor: HostMonitor) -> None:
         super().__init__(config)
-        self._describe = describe
+        self._startup_notice = startup_notice
         self._monitor = monitor
         self._server_messages: ServerMessages | None = None
 
-    def sink(self) -> Sink:
-        return _say_notice
+    def make_sink(self) -> Sink:
+        return _print_notice
 
-    def started(self, role: Worker) -> None:
-        say(self._describe(role))
-        self._recorder = Recorder(role.name, self._everybody)
+    def on_ready(self, role: Worker) -> None:
+        say(self._startup_notice(role))
+        self._recorder = Recorder(role.name, self._all_sinks)
         self._server_messages = (
-            ServerMessages(role.name, self._ports(role.address)) if isinstance(role, ServerRole) else None
+            ServerMessages(role.name, self._listening_ports(role.address)) if isinstance(role, ServerRole) else None
         )
 
-    def _ports(self, address: str) -> list[int]:
+    def _listening_ports(self, address: str) -> list[int]:
         port = int(address.rpartition(":")[2])
         return [port, port + PEER_PORT_STEP] if self._key else [port]
 
     def report_changes(self, role: Worker) -> None:
         if self._server_messages is not None and isinstance(role, ServerRole):
-            for sentence in self._server_messages.on_status(
+            for message in self._server_messages.on_status(
                 role.status, time.monotonic(), has_faults=not role.faults.is_empty
             ):
-                _say_with_time(sentence)
+                _print_with_time(message)
         for event in self._monitor.poll(time.monotonic()):
             self._recorder.note(event)
             if isinstance(event, AddressChanged) and event.followed and event.host:
                 role.send_command(encode_command(HostChanged(event.former, event.host)))
 
-    def ended(self, sentence: str, error: BaseException) -> None:
-        say(sentence)
+    def report_failure(self, error_text: str, error: BaseException) -> None:
+        say(error_text)
 
 
-class _Joined(_OnScreen):
+class _JoinedServer(_StandaloneRole):
     """A server that joined a running `coreto up`. It sends its events to that process, which can inject faults into the
     server."""
 
     def __init__(
         self,
         config: RoleConfig,
-        describe: Described,
+        startup_notice: StartupNotice,
         monitor: HostMonitor,
-        journal: str,
-        following: Callable[[Callable[[], None]], FollowerDriver],
+        launcher_address: str,
+        make_follower_driver: Callable[[Callable[[], None]], FollowerDriver],
     ) -> None:
-        """`following` makes the server's `FollowerDriver` from its `on_change`."""
-        super().__init__(config, describe, monitor)
+        """`make_follower_driver` makes the server's `FollowerDriver` from its `on_change`."""
+        super().__init__(config, startup_notice, monitor)
         self._name = config.name
-        self._journal = journal
-        self._following = following(self._follow)
-        self._host = self._following.host
+        self._launcher_address = launcher_address
+        self._follower_driver = make_follower_driver(self._follow_first_machine)
+        self._first_machine_host = self._follower_driver.host
         """The first machine that this server reports to."""
-        self._was_ended = False
+        self._was_stopped_by_command = False
         """Whether a command has stopped the server since its latest start."""
-        self._start_again = stop_request.StoppableEvent()
+        self._restart_requested = stop_request.StoppableEvent()
 
-    def sink(self) -> Sink:
+    def make_sink(self) -> Sink:
         owner = own_secret(secret_file())
-        self._reporting = Reporting(self._context, self._name, self._journal, self._key, owner, self._on_command)
-        self._reporting.on_contact = self._say_contact
-        self._reporting.on_alone = self._go_on_alone
-        return fan_out(self._say_notice, self._reporting.record)
+        self._reporting = Reporting(self._context, self._name, self._launcher_address, self._key, owner, self._on_command)
+        self._reporting.on_contact = self._print_contact_notice
+        self._reporting.on_alone = self._on_launcher_lost
+        return fan_out(self._print_notice, self._reporting.record)
 
-    def _say_notice(self, event: Event) -> None:
+    def _print_notice(self, event: Event) -> None:
         is_useless = isinstance(event, VoterMissing) and self._has_lost_first_machine  # nobody can type its advice
         if not is_useless:
-            _say_notice(event)
+            _print_notice(event)
 
     @property
     def _has_lost_first_machine(self) -> bool:
-        return self._reporting.is_alone and bool(self._following.teacher)
+        return self._reporting.is_alone and bool(self._follower_driver.teacher)
 
-    def _go_on_alone(self) -> None:
-        if self._was_ended or isinstance(self._role.failure, KilledError):  # nobody is left to type /restart
-            self._start_again.set()
+    def _on_launcher_lost(self) -> None:
+        if self._was_stopped_by_command or isinstance(self._role.failure, KilledError):  # nobody is left to type /restart
+            self._restart_requested.set()
         if self._has_lost_first_machine:
-            _say_with_time(
+            _print_with_time(
                 _(
                     "The first machine ({first}) does not answer. While a majority of the voters runs, people can "
                     "chat with `coreto chat --host {host}`. If that machine is lost, the teacher replaces it with "
                     "`coreto up --take-over {host}`.",
-                    first=self._host,
-                    host=own_host(self._host),
+                    first=self._first_machine_host,
+                    host=own_host(self._first_machine_host),
                 )
             )
 
-    def _follow(self) -> None:
-        following = self._following
-        if self._gatekeeper:
-            self._gatekeeper.teacher = following.teacher
-        if order := following.follow_command():
-            self._role.send_command(encode_command(order))
-        if following.host != self._host:
-            self._host = following.host
-            self._reporting.send_command(self._host.encode())
-            _say_with_time(
-                _("The first machine is at {host} now, and {name} follows it.", host=self._host, name=self._name)
+    def _follow_first_machine(self) -> None:
+        driver = self._follower_driver
+        if self._zap_handler:
+            self._zap_handler.teacher = driver.teacher
+        if command := driver.follow_command():
+            self._role.send_command(encode_command(command))
+        if driver.host != self._first_machine_host:
+            self._first_machine_host = driver.host
+            self._reporting.send_command(self._first_machine_host.encode())
+            _print_with_time(
+                _("The first machine is at {host} now, and {name} follows it.", host=self._first_machine_host, name=self._name)
             )
 
-    def live(self) -> int:
+    def run_until_stopped(self) -> int:
         self._reporting.start()
         while True:
-            status = super().live()
+            status = super().run_until_stopped()
             self._reporting.is_running = False
-            if not self._was_ended and not isinstance(self._role.failure, KilledError):
+            if not self._was_stopped_by_command and not isinstance(self._role.failure, KilledError):
                 return status
             self._role.join()
-            _say_with_time(
+            _print_with_time(
                 _(
                     "{name} was stopped from the terminal where `coreto up` is running: type /restart {name} there to "
                     "start it again.",
                     name=self._name,
                 )
             )
-            self._start_again.wait()
-            self._start_again.clear()
-            self._over.clear()
-            self._was_ended = False
+            self._restart_requested.wait()
+            self._restart_requested.clear()
+            self._role_ended.clear()
+            self._was_stopped_by_command = False
             self._role = self._make_role()
 
-    def started(self, role: Worker) -> None:
-        super().started(role)
-        self._follow()
+    def on_ready(self, role: Worker) -> None:
+        super().on_ready(role)
+        self._follow_first_machine()
         self._reporting.is_running = True
 
-    def end(self) -> None:
+    def clean_up(self) -> None:
         """Send the events that have not been sent yet."""
         self._reporting.stop()
         self._reporting.join()
 
-    def _failed(self, role: Worker, error: BaseException) -> int:
-        return DONE if isinstance(error, KilledError) else super()._failed(role, error)
+    def _on_failure(self, role: Worker, error: BaseException) -> int:
+        return DONE if isinstance(error, KilledError) else super()._on_failure(role, error)
 
     def with_hooks(self, hooks: RoleHooks) -> RoleHooks:
-        return hooks._replace(on_mark=self._reporting.on_mark, on_teacher=self._following.on_call)
+        return hooks._replace(on_mark=self._reporting.on_mark, on_teacher=self._follower_driver.on_call)
 
-    def _on_command(self, order: bytes) -> None:
+    def _on_command(self, command: bytes) -> None:
         """Carry out a command. Called in the thread that sends the events."""
-        if order == START:
-            self._start_again.set()
-        elif order in (KILL, STOP):
-            self._was_ended = True
-            self._role.kill() if order == KILL else self._role.stop()
-        elif isinstance(first := decode_command(order), FirstMachine):
-            self._following.on_greeting(first)
+        if command == START:
+            self._restart_requested.set()
+        elif command in (KILL, STOP):
+            self._was_stopped_by_command = True
+            self._role.kill() if command == KILL else self._role.stop()
+        elif isinstance(first_machine := decode_command(command), FirstMachine):
+            self._follower_driver.on_greeting(first_machine)
         else:
-            self._role.send_command(order)
+            self._role.send_command(command)
 
-    def _say_contact(self) -> None:
+    def _print_contact_notice(self) -> None:
         say(
             _(
                 "From the prompt of `coreto up` at {host}, people can see what happens to {name}, and can kill, "
                 "pause or disconnect it. They can do nothing else on this machine.",
-                host=self._host,
+                host=self._first_machine_host,
                 name=self._name,
             )
         )
 
 
-def _once(act: Callable[[], None]) -> Callable[[], None]:
-    left = [act]
-    return lambda: left.pop()() if left else None
+def _only_once(action: Callable[[], None]) -> Callable[[], None]:
+    pending_actions = [action]
+    return lambda: pending_actions.pop()() if pending_actions else None
 
 
-def _say_notice(event: Event) -> None:
-    if sentence := notice(event):
-        _say_with_time(sentence)
+def _print_notice(event: Event) -> None:
+    if text := notice(event):
+        _print_with_time(text)
 
 
-def _say_with_time(sentence: str) -> None:
-    say(f"{datetime.now():%H:%M:%S} {sentence}")
+def _print_with_time(text: str) -> None:
+    say(f"{datetime.now():%H:%M:%S} {text}")
 
 
-class _Steered(_Running):
+class _ChildRole(_RoleProgram):
     """A role that runs as a child process of `coreto up --processes`."""
 
     def __init__(self, config: RoleConfig, parent: ParentPipes) -> None:
@@ -390,32 +390,32 @@ class _Steered(_Running):
         self._parent = parent
 
     def with_hooks(self, hooks: RoleHooks) -> RoleHooks:
-        return hooks._replace(on_abort=_die, on_mark=lambda number: self._parent.report(ChildMarked(number)))
+        return hooks._replace(on_abort=_kill_this_process, on_mark=lambda number: self._parent.report(ChildMarked(number)))
 
-    def begun(self, role: Worker) -> None:
+    def on_begin(self, role: Worker) -> None:
         """Carry out commands from the parent, and stop when the parent closes the pipe."""
-        self._parent.watch(role.send_command, self._over.set)
+        self._parent.watch(role.send_command, self._role_ended.set)
 
-    def sink(self) -> Sink:
+    def make_sink(self) -> Sink:
         return self._parent.report
 
-    def started(self, role: Worker) -> None:
+    def on_ready(self, role: Worker) -> None:
         self._parent.report(ChildReady())
 
-    def ended(self, sentence: str, error: BaseException) -> None:
+    def report_failure(self, error_text: str, error: BaseException) -> None:
         """Report to the parent why the role stopped; the parent prints the reason. After a crash, print the details
         here, because the parent does not get them."""
         if isinstance(error, ExplainedError):
-            self._parent.report(ChildEnded(sentence, isinstance(error, HaltError)))
+            self._parent.report(ChildEnded(error_text, isinstance(error, HaltError)))
         else:
-            say(sentence)
+            say(error_text)
 
-    def _failed(self, role: Worker, error: BaseException) -> int:
+    def _on_failure(self, role: Worker, error: BaseException) -> int:
         if isinstance(error, AddressError):
             error.flag = "--base-port"
-        return super()._failed(role, error)
+        return super()._on_failure(role, error)
 
 
-def _die() -> None:
+def _kill_this_process() -> None:
     """End this process immediately, as if the power had failed."""
     os.kill(os.getpid(), getattr(signal, "SIGKILL", signal.SIGTERM))

@@ -18,21 +18,21 @@ from coreto.cli.launch.options import RoleOptions, typed_options
 from coreto.cli.launch.role_options import (
     client_rate,
     default_folder,
-    here,
-    journal_there,
-    known_as,
-    lacks_key,
-    listening,
+    bind_addresses,
+    journal_address,
+    advertised_address,
+    missing_key_error,
+    listening_notice,
     reply_language,
     role_key,
     secret_file,
     server_folder,
     server_port,
-    there,
-    unknown_host,
-    unreachable,
+    role_address,
+    unknown_host_error,
+    unreachable_error,
 )
-from coreto.cli.launch.role_program import run_role, run_steered
+from coreto.cli.launch.role_program import run_role, run_as_child
 from coreto.cli.operate.find_cluster import first_machine_host, runs_broker
 from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
@@ -78,24 +78,24 @@ def run_role_command(parsed: argparse.Namespace) -> int:
     options = typed_options(RoleOptions, parsed)
     if options.from_parent:
         return _run_for_parent(options)
-    commands = {"reference": _reference, "broker": _broker, "proxy": _proxy, "view": _view, "server": _server}
+    commands = {"reference": _run_reference, "broker": _run_broker, "proxy": _run_proxy, "view": _run_view, "server": _run_server}
     return commands[options.command](options)
 
 
 def _run_for_parent(options: RoleOptions) -> int:
-    steering = ParentPipes()
+    parent = ParentPipes()
     try:
-        config = read_config(steering.read_first_line())
+        config = read_config(parent.read_first_line())
     except msgspec.DecodeError:
         return USAGE  # the parent has ended
-    run = partial(run_steered, config, options, steering)
+    run = partial(run_as_child, config, options, parent)
     if isinstance(config, ServerConfig | ReferenceConfig):
-        return _locked(config.folder, SERVER_LOCK if isinstance(config, ServerConfig) else REFERENCE_LOCK, run)
+        return _run_with_lock(config.folder, SERVER_LOCK if isinstance(config, ServerConfig) else REFERENCE_LOCK, run)
     return run()
 
 
-def _reference(options: RoleOptions) -> int:
-    binds = here(options, options.bind, ports.REFERENCE, ports.REFERENCE_OTHER)
+def _run_reference(options: RoleOptions) -> int:
+    binds = bind_addresses(options, options.bind, ports.REFERENCE, ports.REFERENCE_OTHER)
     config = ReferenceConfig(
         language=reply_language(options),
         settings=_settings(options, binds),
@@ -104,62 +104,62 @@ def _reference(options: RoleOptions) -> int:
         key=role_key(options),
         cluster=options.cluster,
     )
-    run = partial(run_role, config, options, lambda role: _reference_bound(options, config))
-    return _locked(config.folder, REFERENCE_LOCK, run)
+    run = partial(run_role, config, options, lambda role: _reference_notice(options, config))
+    return _run_with_lock(config.folder, REFERENCE_LOCK, run)
 
 
-def _broker(options: RoleOptions) -> int:
+def _run_broker(options: RoleOptions) -> int:
     if options.foreign_backend and not options.foreign_servers:
         raise CommandError(
             _("--foreign-backend works only with --foreign-servers: add --foreign-servers, or leave out both."), USAGE
         )
-    fronts = here(options, options.frontend, ports.BROKER)
-    foreign = here(options, options.foreign_backend, ports.FOREIGN_BACKEND) if options.foreign_servers else ()
+    frontends = bind_addresses(options, options.frontend, ports.BROKER)
+    external_backends = bind_addresses(options, options.foreign_backend, ports.FOREIGN_BACKEND) if options.foreign_servers else ()
     config = BrokerConfig(
         language=reply_language(options),
-        settings=_settings(options, fronts),
-        frontends=fronts,
-        backends=() if foreign and not options.backend else here(options, options.backend, ports.BACKEND),
-        foreign_backends=foreign,
+        settings=_settings(options, frontends),
+        frontends=frontends,
+        backends=() if external_backends and not options.backend else bind_addresses(options, options.backend, ports.BACKEND),
+        foreign_backends=external_backends,
         key=role_key(options),
         owner=own_secret(secret_file()),
         cluster=options.cluster,
     )
-    return run_role(config, options, lambda role: listening(options, role.name, config.binds))
+    return run_role(config, options, lambda role: listening_notice(options, role.name, config.binds))
 
 
-def _proxy(options: RoleOptions) -> int:
+def _run_proxy(options: RoleOptions) -> int:
     config = ProxyConfig(
-        xsub=here(options, options.xsub, ports.XSUB),
-        xpub=here(options, options.xpub, ports.XPUB),
+        xsub=bind_addresses(options, options.xsub, ports.XSUB),
+        xpub=bind_addresses(options, options.xpub, ports.XPUB),
         key=role_key(options),
         dialect=chosen_dialect(options),
     )
-    return run_role(config, options, lambda role: listening(options, role.name, config.binds))
+    return run_role(config, options, lambda role: listening_notice(options, role.name, config.binds))
 
 
-def _view(options: RoleOptions) -> int:
+def _run_view(options: RoleOptions) -> int:
     dialect = chosen_dialect(options) or PLAIN
-    form = dialect.publications.format
+    view_format = dialect.publications.format
     config = ViewConfig(
-        name=f"view-{form}",
-        binds=here(options, options.bind, ports.VIEWS[form]),
-        proxy_sub=there(options, options.proxy_sub, ports.XPUB),
+        name=f"view-{view_format}",
+        binds=bind_addresses(options, options.bind, ports.VIEWS[view_format]),
+        proxy_sub=role_address(options, options.proxy_sub, ports.XPUB),
         dialect=dialect,
     )
-    towards = host_of(config.proxy_sub)
-    return run_role(config, options, lambda role: listening(options, role.name, config.binds, towards))
+    proxy_host = host_of(config.proxy_sub)
+    return run_role(config, options, lambda role: listening_notice(options, role.name, config.binds, proxy_host))
 
 
-def _server(options: RoleOptions) -> int:
-    name = options.name or _own_name()
+def _run_server(options: RoleOptions) -> int:
+    name = options.name or _name_of_this_machine()
     folder = Path(options.data) if options.data else server_folder(name)
     key = role_key(options, folder)
-    problem = unknown_host(options) or _misplaced(_server_addresses(options, 0, key))
+    problem = unknown_host_error(options) or _address_error(_server_addresses(options, 0, key))
     if problem:
         raise CommandError(problem, USAGE)
     with ExitStack() as claims:
-        return _locked(folder, SERVER_LOCK, lambda: _run_server(options, name, folder, key, claims))
+        return _run_with_lock(folder, SERVER_LOCK, lambda: _start_server(options, name, folder, key, claims))
 
 
 def _settings(options: RoleOptions, binds: Sequence[str]) -> Settings:
@@ -168,7 +168,7 @@ def _settings(options: RoleOptions, binds: Sequence[str]) -> Settings:
     return Settings(dialect=chosen_dialect(options), client_rate=rate, older_forms=options.older_forms)
 
 
-def _own_name() -> str:
+def _name_of_this_machine() -> str:
     host = socket.gethostname()
     try:
         return clean_name(host)
@@ -181,13 +181,13 @@ def _own_name() -> str:
         raise CommandError(message, USAGE) from None
 
 
-def _misplaced(places: ServerAddresses) -> str:
-    others = [places.reference, places.broker, places.broker_rep, places.proxy]
-    inner = [] if places.broker_rep else [places.broker, places.proxy]
-    return lacks_key(places.key, inner) or unreachable(places.advertise, [address for address in others if address])
+def _address_error(addresses: ServerAddresses) -> str:
+    role_addresses = [addresses.reference, addresses.broker, addresses.broker_rep, addresses.proxy]
+    addresses_needing_key = [] if addresses.broker_rep else [addresses.broker, addresses.proxy]
+    return missing_key_error(addresses.key, addresses_needing_key) or unreachable_error(addresses.advertise, [address for address in role_addresses if address])
 
 
-def _run_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey | None, claims: ExitStack) -> int:
+def _start_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey | None, claims: ExitStack) -> int:
     if options.log:
         check_client(options.log)
     contents = read_single(folder)
@@ -200,25 +200,25 @@ def _run_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey |
     bootstrap_record = contents.single.bootstrap_record if isinstance(contents.single, UsableServer) else None
     if bootstrap_record is not None:
         upgrade(folder, say)
-    directory, named = Directory(), options.host
+    directory, requested_host = Directory(), options.host
     options, follower = stop_request.unless_stopped(
         "find-cluster", partial(_find_first_machine, options, folder, bootstrap_record if key else None, directory)
     )
     if isinstance(contents.single, UsableServer):
-        _store_voter_addresses(folder, contents.single, directory, named)
-    places = _server_addresses(options, bootstrap_record.rank if bootstrap_record else 0, key, claims)
-    reports = not options.genesis and bool(journal_there(options, options.reference))
+        _store_voter_addresses(folder, contents.single, directory, requested_host)
+    addresses = _server_addresses(options, bootstrap_record.rank if bootstrap_record else 0, key, claims)
+    reports_to_launcher = not options.genesis and bool(journal_address(options, options.reference))
     config = ServerConfig(
         name=name,
         language=reply_language(options),
-        settings=_settings(options, places.bind),
-        addresses=places,
+        settings=_settings(options, addresses.bind),
+        addresses=addresses,
         folder=folder,
         genesis=options.genesis,
-        has_launcher=options.steered or reports,
+        has_launcher=options.steered or reports_to_launcher,
     )
-    describe = partial(_server_bound, config, is_new=bootstrap_record is None)
-    return run_role(config, options, describe, follower if reports else None)
+    startup_notice = partial(_server_notice, config, is_new=bootstrap_record is None)
+    return run_role(config, options, startup_notice, follower if reports_to_launcher else None)
 
 
 def _find_first_machine(
@@ -226,41 +226,41 @@ def _find_first_machine(
 ) -> tuple[RoleOptions, FirstMachineFollower]:
     """Return the options with the lab's first machine as `host`, if that names a replaced one or any other with a
     server."""
-    lab = read_lab_state(folder, bootstrap_record.cluster) if bootstrap_record else None
-    first = lab.first if lab else None
+    lab_state = read_lab_state(folder, bootstrap_record.cluster) if bootstrap_record else None
+    first_machine = lab_state.first if lab_state else None
     has_addresses = options.genesis or options.broker or options.reference or options.proxy or options.proxy_sub
-    if not has_addresses and not (first and options.host in first.replaced):
+    if not has_addresses and not (first_machine and options.host in first_machine.replaced):
         options = replace(options, host=first_machine_host(options, directory))
-    is_unusual = first is not None and options.host != first.host  # only then does the answer matter
-    has_broker = is_unusual and runs_broker(options)
-    follower = FirstMachineFollower(options.host, first, time.monotonic(), has_broker=has_broker)
+    names_another_machine = first_machine is not None and options.host != first_machine.host  # only then does the answer matter
+    has_broker = names_another_machine and runs_broker(options)
+    follower = FirstMachineFollower(options.host, first_machine, time.monotonic(), has_broker=has_broker)
     return replace(options, host=follower.host), follower
 
 
 def _store_voter_addresses(folder: Path, server: UsableServer, directory: Directory, host: str) -> None:
     """Keep the addresses of the voters on `host`. When the first machine is lost and every address has changed, the
     voters have no other way to find each other."""
-    listed = directory.latest
-    if listed is not None and listed.cluster == server.bootstrap_record.cluster:
-        there = {name: address for name, address in listed.servers.items() if host_of(address) == host}
+    listing = directory.latest
+    if listing is not None and listing.cluster == server.bootstrap_record.cluster:
+        addresses_on_host = {name: address for name, address in listing.servers.items() if host_of(address) == host}
         with opened(folder) as store:
-            store.store_addresses({one.replica: there[one.name] for one in server.config.voters if one.name in there})
+            store.store_addresses({voter.replica: addresses_on_host[voter.name] for voter in server.config.voters if voter.name in addresses_on_host})
 
 
 def _server_addresses(
     options: RoleOptions, rank: int, key: ClusterKey | None, claims: ExitStack | None = None
 ) -> ServerAddresses:
-    reference = there(options, options.reference, ports.REFERENCE)
-    host = _listens_at(options, reference, key)
+    reference = role_address(options, options.reference, ports.REFERENCE)
+    host = _listen_host(options, reference, key)
     binds = options.bind or [f"tcp://{host}:{server_port(options, rank, host, claims)}"]
-    proxy_sub = there(options, options.proxy_sub, ports.XPUB)
+    proxy_sub = role_address(options, options.proxy_sub, ports.XPUB)
     is_in_lab = not (options.broker or is_loopback(options.host))
     return ServerAddresses(
         bind=binds,
-        advertise=known_as(options, binds[0], host_of(reference)),
+        advertise=advertised_address(options, binds[0], host_of(reference)),
         reference=reference,
-        broker=options.broker or ("" if options.broker_rep else there(options, None, ports.BACKEND)),
-        proxy=there(options, options.proxy, ports.XSUB),
+        broker=options.broker or ("" if options.broker_rep else role_address(options, None, ports.BACKEND)),
+        proxy=role_address(options, options.proxy, ports.XSUB),
         proxy_sub=proxy_sub,
         peers=dict(options.peer),
         broker_rep=options.broker_rep or "",
@@ -272,22 +272,22 @@ def _server_addresses(
     )
 
 
-def _listens_at(options: RoleOptions, reference: str, key: ClusterKey | None) -> str:
+def _listen_host(options: RoleOptions, reference: str, key: ClusterKey | None) -> str:
     """Return the host on which a server listens: the one given by --listen, else loopback.
 
     If the cluster runs on another computer and has a key, the default is an address that the other computer can reach.
     """
     if options.listen:
         return str(options.listen)
-    elsewhere = not is_loopback(host_of(reference))
-    return own_host(host_of(reference)) if elsewhere and key is not None else LOOPBACK
+    is_cluster_remote = not is_loopback(host_of(reference))
+    return own_host(host_of(reference)) if is_cluster_remote and key is not None else LOOPBACK
 
 
-def _locked(folder: Path, lock: str, run: Callable[[], int]) -> int:
-    held = FolderLock(folder / lock)
+def _run_with_lock(folder: Path, lock_name: str, run: Callable[[], int]) -> int:
+    folder_lock = FolderLock(folder / lock_name)
     try:
         make_folder(folder)
-        taken = held.take()
+        is_taken = folder_lock.take()
     except OSError as error:
         raise CommandError(
             _(
@@ -296,8 +296,8 @@ def _locked(folder: Path, lock: str, run: Callable[[], int]) -> int:
                 error=error.strerror,
             )
         ) from None
-    if not taken:
-        if machine := held.held_elsewhere():
+    if not is_taken:
+        if machine := folder_lock.held_elsewhere():
             raise CommandError(in_use_elsewhere_message(machine, folder))
         raise CommandError(
             _(
@@ -306,14 +306,14 @@ def _locked(folder: Path, lock: str, run: Callable[[], int]) -> int:
             )
         )
     try:
-        held.sign()
+        folder_lock.sign()
         return run()
     finally:
-        held.release()
+        folder_lock.release()
 
 
-def _reference_bound(options: RoleOptions, config: ReferenceConfig) -> str:
-    sentences = [listening(options, "reference", config.binds), _("Data folder: {folder}.", folder=config.folder)]
+def _reference_notice(options: RoleOptions, config: ReferenceConfig) -> str:
+    sentences = [listening_notice(options, "reference", config.binds), _("Data folder: {folder}.", folder=config.folder)]
     if config.key is None and has_open_address(config.binds):
         sentences.append(
             _(
@@ -324,7 +324,7 @@ def _reference_bound(options: RoleOptions, config: ReferenceConfig) -> str:
     return " ".join(sentences)
 
 
-def _server_bound(config: ServerConfig, role: Worker, *, is_new: bool) -> str:
+def _server_notice(config: ServerConfig, role: Worker, *, is_new: bool) -> str:
     assert isinstance(role, ServerRole)
     port = role.address.rpartition(":")[2]
     addresses = [bind.replace("*", port) for bind in config.binds]
@@ -332,11 +332,11 @@ def _server_bound(config: ServerConfig, role: Worker, *, is_new: bool) -> str:
     if role.address not in addresses:
         sentences.append(_("Address for other programs: {known}.", known=role.address))
     sentences.append(_("Data folder: {folder}.", folder=config.folder))
-    others = config.genesis - 1
-    if is_new and others > 0:
+    missing_servers = config.genesis - 1
+    if is_new and missing_servers > 0:
         sentences.append(
             plural(
-                others,
+                missing_servers,
                 N_("The new cluster forms when one other server has started the same way."),
                 N_("The new cluster forms when {count} other servers have started the same way."),
             )

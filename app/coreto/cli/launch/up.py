@@ -16,10 +16,10 @@ from msgspec.structs import replace
 
 from coreto.cli.clients.chat_and_bot import read_script
 from coreto.cli.launch.event_log import event_log
-from coreto.cli.launch.lab_options import with_lab
+from coreto.cli.launch.lab_options import with_remembered_lab
 from coreto.cli.launch.options import UpOptions, typed_options
-from coreto.cli.launch.role_options import invitation
-from coreto.cli.launch.up_description import describe, refuse_contradictions, with_free_ports
+from coreto.cli.launch.role_options import invitation_lines
+from coreto.cli.launch.up_description import cluster_description, refuse_contradictions, with_free_ports
 from coreto.cli.operate.find_cluster import teacher_chat
 from coreto.cli.printing import CountingLine, alarm, say
 from coreto.cli.statuses import CommandError
@@ -67,7 +67,7 @@ def run_up(parsed: argparse.Namespace) -> int:
     limit_arenas()
     with journal_to(options.journal, "up", older_forms=options.older_forms) as sink:
         while True:
-            status, options = _run(options, script, sink)
+            status, options = _run_cluster(options, script, sink)
             if status != RESTART_CLUSTER:
                 return status
             # The cluster that this prompt had joined has stopped, and the user restarts it here.
@@ -79,21 +79,21 @@ def _new_page(options: UpOptions) -> LivePage:
     return LivePage(options.page_host or ())
 
 
-def _run(given: UpOptions, script: TextIO | None, sink: Sink) -> tuple[int, UpOptions]:
+def _run_cluster(command_line_options: UpOptions, script: TextIO | None, sink: Sink) -> tuple[int, UpOptions]:
     """Return the exit status, and the options for the next run if that status is `RESTART_CLUSTER`."""
-    remembered = with_lab(given)
-    options = with_free_ports(remembered)
-    starting = CountingLine(sys.stderr)
+    lab_options = with_remembered_lab(command_line_options)
+    options = with_free_ports(lab_options)
+    progress_line = CountingLine(sys.stderr)
 
-    def notify(sentence: str) -> None:
-        starting.clear()
-        say(sentence)
+    def notify(text: str) -> None:
+        progress_line.clear()
+        say(text)
 
     # With inproc, no other process can reach the roles.
     has_page = options.transport != "inproc" and not options.no_page and not (options.older_forms and options.no_repl)
     page = _new_page(options) if has_page else None
     sinks = [sink, event_log(options, notify), *([page.record] if page else [])]
-    cluster = Cluster(describe(options), _outputs(fan_out(*sinks), page, notify))
+    cluster = Cluster(cluster_description(options), _outputs(fan_out(*sinks), page, notify))
     shutdown = ExitStack()  # in the opposite order: bots, page, cluster
     shutdown.callback(cluster.stop)
     if page:
@@ -101,18 +101,18 @@ def _run(given: UpOptions, script: TextIO | None, sink: Sink) -> tuple[int, UpOp
     bots = shutdown.enter_context(ThreadGroup())
     try:
         if not cluster.take_folder():
-            return _join(cluster.folder, given, script)
+            return _join_running_cluster(cluster.folder, command_line_options, script)
         try:
-            starting.show(_("Starting …"))
+            progress_line.show(_("Starting …"))
             is_scripted = script is not None or not (options.no_repl or sys.stdin.isatty())
             cluster.start(waits_for_lab=options.ready_json or is_scripted, check=stop_request.check)
         finally:
-            starting.clear()
+            progress_line.clear()
         tune_garbage_collector()
         if not is_loopback(options.listen) and not cluster.description.successor:
-            _invite(cluster, options)
-        news = _neighbour(cluster) if options.base_port != remembered.base_port else []
-        return _serve(cluster, options, script, page, news, bots), given
+            _print_invitation(cluster, options)
+        notices = _neighbour_notices(cluster) if options.base_port != lab_options.base_port else []
+        return _serve(cluster, options, script, page, notices, bots), command_line_options
     except AddressError as error:
         error.flag = "--base-port"
         raise
@@ -120,16 +120,16 @@ def _run(given: UpOptions, script: TextIO | None, sink: Sink) -> tuple[int, UpOp
         shutdown.close()
 
 
-def _invite(cluster: Cluster, options: UpOptions) -> None:
+def _print_invitation(cluster: Cluster, options: UpOptions) -> None:
     broker = cluster.info()["broker"]
     say(_("Other machines can connect to this cluster at {broker}.", broker=broker))
-    for line in invitation(host_of(broker), options.base_port):
+    for line in invitation_lines(host_of(broker), options.base_port):
         say(line)
 
 
 def _outputs(sink: Sink, page: LivePage | None, notify: Callable[[str], None]) -> ClusterOutputs:
     return ClusterOutputs(
-        notify, sink, page, lambda inner, ring, folder: Watch(inner, header("up"), alarm, ring, folder).record
+        notify, sink, page, lambda next_sink, ring, folder: Watch(next_sink, header("up"), alarm, ring, folder).record
     )
 
 
@@ -138,27 +138,27 @@ def _serve(
     options: UpOptions,
     script: TextIO | None,
     page: LivePage | None,
-    news: list[str],
+    notices: list[str],
     bots: ThreadGroup,
 ) -> int:
-    address = _open_page(page, cluster, options) if page else ""
+    page_address = _open_page(page, cluster, options) if page else ""
     if options.ready_json:
         write_lines(sys.stdout, [json.dumps(cluster.info())])
-    elif address and options.no_repl and script is None:
-        say(_page_line(address, options))
+    elif page_address and options.no_repl and script is None:
+        say(_page_line(page_address, options))
     for number in range(1, options.bots + 1):
         _start_bot(cluster, f"bot{number}", bots)
     if options.no_repl and script is None:
         stop_request.wait()
     chat = teacher_chat(cluster.folder, cluster.info(), cluster.context)
     chat.directory.successor = lambda: cluster.description.successor_roles
-    welcome = [] if options.ready_json or cluster.description.successor else [*news, *_welcome(cluster.info(), options)]
-    if address:
-        welcome.insert(-1, _page_line(address, options))
-    if_empty = _(
+    welcome = [] if options.ready_json or cluster.description.successor else [*notices, *_welcome_lines(cluster.info(), options)]
+    if page_address:
+        welcome.insert(-1, _page_line(page_address, options))
+    no_input_notice = _(
         "There is no input, so the cluster is shutting down. Start it in a terminal, or keep it running with --no-repl."
     )
-    status = _prompt(chat, options, script, welcome, cluster.folder, if_empty, is_host=not options.no_repl)
+    status = _run_prompt(chat, options, script, welcome, cluster.folder, no_input_notice, is_host=not options.no_repl)
     if options.no_repl:
         stop_request.wait()
     return status
@@ -184,10 +184,10 @@ def _open_page(page: LivePage, cluster: Cluster, options: UpOptions) -> str:
     return address
 
 
-def _join(folder: DataFolder, options: UpOptions, script: TextIO | None) -> tuple[int, UpOptions]:
+def _join_running_cluster(folder: DataFolder, options: UpOptions, script: TextIO | None) -> tuple[int, UpOptions]:
     try:
-        ask = partial(ControlClient(folder.control).wait_info, JOIN_SECONDS, is_ready=options.ready_json)
-        found = stop_request.unless_stopped("find-cluster", ask)
+        wait_for_info = partial(ControlClient(folder.control).wait_info, JOIN_SECONDS, is_ready=options.ready_json)
+        info = stop_request.unless_stopped("find-cluster", wait_for_info)
     except UnreachableError:
         if machine := folder.in_use_elsewhere():
             raise CommandError(in_use_elsewhere_message(machine, folder.path)) from None
@@ -199,30 +199,30 @@ def _join(folder: DataFolder, options: UpOptions, script: TextIO | None) -> tupl
             )
         ) from None
     if options.ready_json:
-        print(json.dumps(found), flush=True)
+        print(json.dumps(info), flush=True)
     if options.no_repl:
-        raise CommandError(_("The cluster at {broker} is already using this folder.", broker=found["broker"]))
-    chat = teacher_chat(folder, found)
-    guest = _(
+        raise CommandError(_("The cluster at {broker} is already using this folder.", broker=info["broker"]))
+    chat = teacher_chat(folder, info)
+    guest_notice = _(
         "A running cluster is already using this folder: this prompt joins it, and the cluster keeps running when "
         "you leave."
     )
-    page = [_("See it in your browser: {address}", address=found["page"])] if found.get("page") else []
-    welcome = [guest, *page, _begin(found)]
-    if options.base_port == ports.BASE_PORT and found["broker"].startswith("tcp://"):
+    page_lines = [_("See it in your browser: {address}", address=info["page"])] if info.get("page") else []
+    welcome = [guest_notice, *page_lines, _first_steps_hint(info)]
+    if options.base_port == ports.BASE_PORT and info["broker"].startswith("tcp://"):
         # After /up, the clients find the cluster again.
-        options = replace(options, base_port=int(found["broker"].rpartition(":")[2]))
-    if_empty = _("There is no input, so this prompt is closing. The cluster keeps running.")
-    return _prompt(chat, options, script, welcome, folder, if_empty), options
+        options = replace(options, base_port=int(info["broker"].rpartition(":")[2]))
+    no_input_notice = _("There is no input, so this prompt is closing. The cluster keeps running.")
+    return _run_prompt(chat, options, script, welcome, folder, no_input_notice), options
 
 
-def _prompt(
+def _run_prompt(
     chat: NetworkChat,
     options: UpOptions,
     script: TextIO | None,
     welcome: list[str],
     folder: DataFolder,
-    if_empty: str,
+    no_input_notice: str,
     *,
     is_host: bool = False,
 ) -> int:
@@ -244,28 +244,28 @@ def _prompt(
         as_data=options.json,
         control=ControlClient(folder.control),
         is_host=is_host,
-        if_empty=if_empty,
+        if_empty=no_input_notice,
     )
 
 
-def _welcome(info: dict[str, Any], options: UpOptions) -> list[str]:
+def _welcome_lines(info: dict[str, Any], options: UpOptions) -> list[str]:
     names = ", ".join(server["name"] for server in info["servers"])
-    here = _("Running in this terminal: reference, broker, proxy, servers {names}.", names=names)
-    apart = _("Running as separate processes: reference, broker, proxy, servers {names}.", names=names)
-    kept = _("Clients connect to {broker}; data is kept in {data}.", **info)
-    deleted = _("Clients connect to {broker}; data is deleted at the end, from {data}.", **info)
-    return [apart if options.processes else here, deleted if options.ephemeral else kept, _begin(info)]
+    as_threads = _("Running in this terminal: reference, broker, proxy, servers {names}.", names=names)
+    as_processes = _("Running as separate processes: reference, broker, proxy, servers {names}.", names=names)
+    data_is_kept = _("Clients connect to {broker}; data is kept in {data}.", **info)
+    data_is_deleted = _("Clients connect to {broker}; data is deleted at the end, from {data}.", **info)
+    return [as_processes if options.processes else as_threads, data_is_deleted if options.ephemeral else data_is_kept, _first_steps_hint(info)]
 
 
-def _begin(info: dict[str, Any]) -> str:
+def _first_steps_hint(info: dict[str, Any]) -> str:
     server = info["servers"][-1]["name"]
     return _("Break something: /kill {server}. More to try: /learn. Commands: /help. Leave: /quit.", server=server)
 
 
-def _neighbour(cluster: Cluster) -> list[str]:
-    usual = f"tcp://{LOOPBACK}:{ports.BASE_PORT + ports.REFERENCE}"
+def _neighbour_notices(cluster: Cluster) -> list[str]:
+    default_reference = f"tcp://{LOOPBACK}:{ports.BASE_PORT + ports.REFERENCE}"
     try:
-        ask_reference(cluster.context, usual, "list", timeout_ms=NEIGHBOUR_MS)
+        ask_reference(cluster.context, default_reference, "list", timeout_ms=NEIGHBOUR_MS)
     except ClientError:
         return []
     return [

@@ -48,7 +48,7 @@ def with_free_ports(options: UpOptions) -> UpOptions:
     return replace(options, base_port=next_base_port(options.listen, ports.BASE_PORT))
 
 
-def describe(options: UpOptions) -> ClusterDescription:
+def cluster_description(options: UpOptions) -> ClusterDescription:
     return ClusterDescription(
         addresses=_addresses(options),
         servers=options.servers,
@@ -73,10 +73,10 @@ def describe(options: UpOptions) -> ClusterDescription:
 
 
 def _addresses(options: UpOptions) -> Addresses:
-    host, base = options.listen, options.base_port
+    host, base_port = options.listen, options.base_port
     transport = "tcp" if options.processes else options.transport
     has_one_network = (
         is_address(host) and not is_loopback(host) and host not in EVERY_INTERFACE and transport != "inproc"
     )
-    with_loopback = has_one_network and all(ports.is_free(LOOPBACK, base + offset) for offset in ports.OFFSETS)
-    return Addresses(transport, host, base, options.advertise or "", options.preferred, with_loopback)
+    with_loopback = has_one_network and all(ports.is_free(LOOPBACK, base_port + offset) for offset in ports.OFFSETS)
+    return Addresses(transport, host, base_port, options.advertise or "", options.preferred, with_loopback)

@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from coreto.cli.launch.role_options import there
+from coreto.cli.launch.role_options import role_address
 from coreto.cli.operate.find_cluster import live_servers
 from coreto.cli.printing import show
 from coreto.cli.statuses import FAILED
@@ -29,9 +29,9 @@ from coreto.wire.timestamps import TimestampKind
 
 
 def run_admin(options: argparse.Namespace) -> int:
-    doing: dict[str, Callable[[Admin], int]] = {
+    actions: dict[str, Callable[[Admin], int]] = {
         "list": list_servers,
-        "show": show_one,
+        "show": show_status,
         "poll-clock": poll_clock,
         "election": hold_election,
         "set-clock": set_clock,
@@ -39,7 +39,7 @@ def run_admin(options: argparse.Namespace) -> int:
     }
     context = make_context()
     try:
-        return doing[options.action](Admin(context, options))
+        return actions[options.action](Admin(context, options))
     finally:
         end_context(context)
 
@@ -54,23 +54,23 @@ class Admin:
     def __init__(self, context: Context, options: argparse.Namespace) -> None:
         self.context = context
         self.options = options
-        self.reference = there(options, options.reference, ports.REFERENCE)
-        self.proxy = there(options, options.proxy, ports.XSUB)
+        self.reference = role_address(options, options.reference, ports.REFERENCE)
+        self.proxy = role_address(options, options.proxy, ports.XSUB)
         self.key: ClusterKey | None = options.join
         self.as_json = bool(options.json)
         self._timestamp: TimestampKind = options.timestamp
 
-    def listed(self) -> list[ListedServer]:
+    def live_servers(self) -> list[ListedServer]:
         """Return the live servers in order of rank; raise a `ClientError` if none can be found."""
         return live_servers(self.context, self.options, self._timestamp)
 
-    def find(self, wanted: str) -> ListedServer:
+    def find(self, name_or_rank: str) -> ListedServer:
         """Look up a server by name or rank; raise `RefusedError` if the reference does not list it."""
-        return find(self.listed(), wanted)
+        return find(self.live_servers(), name_or_rank)
 
-    def chosen(self) -> list[ListedServer]:
+    def selected_servers(self) -> list[ListedServer]:
         """Return the server given by --server, else all servers that the reference lists."""
-        return [self.find(self.options.server)] if self.options.server else self.listed()
+        return [self.find(self.options.server)] if self.options.server else self.live_servers()
 
     def ask_reference(self, service: str) -> Answer:
         return ask_direct(self.context, self.reference, service, timestamp=self._timestamp)
@@ -84,14 +84,14 @@ class Admin:
         return ask_each(self.context, servers, service, self._timestamp)
 
 
-def status_of(told: Sequence[ServerAnswer]) -> int:
+def exit_status(answers: Sequence[ServerAnswer]) -> int:
     """Return the exit status of the command: 0 if every server answered, else the status for the first failure."""
-    return next((item.error.status for item in told if item.error is not None), 0)
+    return next((answer.error.status for answer in answers if answer.error is not None), 0)
 
 
 AGREE_SECONDS = 8.0
 """Maximum wait for the servers to agree on a coordinator."""
-LOOK_AGAIN_SECONDS = 0.2
+POLL_SECONDS = 0.2
 
 HEADINGS = {
     "name": N_("name"),
@@ -109,107 +109,107 @@ Established = tuple[str, int]
 
 def list_servers(admin: Admin) -> int:
     keys = ("name", "rank", "address", "coordinator")
-    rows = [{key: getattr(target, key) for key in keys} for target in admin.listed()]
-    _table(admin, _("Live servers: {count}", count=len(rows)), "servers", rows)
+    rows = [{key: getattr(server, key) for key in keys} for server in admin.live_servers()]
+    _show_table(admin, _("Live servers: {count}", count=len(rows)), "servers", rows)
     return 0
 
 
-def show_one(admin: Admin) -> int:
-    wanted = admin.options.server
-    if wanted == REFERENCE:
+def show_status(admin: Admin) -> int:
+    name_or_rank = admin.options.server
+    if name_or_rank == REFERENCE:
         data = admin.ask_reference("status").data
-        extra: dict[str, Any] = {"name": REFERENCE, "address": admin.reference}
+        identity: dict[str, Any] = {"name": REFERENCE, "address": admin.reference}
     else:
-        target = admin.find(wanted)
-        data = admin.ask(target, "status").data
-        extra = {"name": target.name, "rank": target.rank, "address": target.address}
-    shown = {**extra, **{key: value for key, value in data.items() if key not in ("timestamp", "clock")}}
-    show(Facts(_("Status of {name}", name=extra["name"]), status_facts(shown)), shown, as_json=admin.as_json)
+        server = admin.find(name_or_rank)
+        data = admin.ask(server, "status").data
+        identity = {"name": server.name, "rank": server.rank, "address": server.address}
+    status = {**identity, **{key: value for key, value in data.items() if key not in ("timestamp", "clock")}}
+    show(Facts(_("Status of {name}", name=identity["name"]), status_facts(status)), status, as_json=admin.as_json)
     return 0
 
 
 def poll_clock(admin: Admin) -> int:
     """Print the offset of each server's clock, and what the server reports about the latest clock synchronization."""
-    told = admin.ask_each(admin.chosen(), "clock")
-    rows = [clock_row(item) for item in told]
+    answers = admin.ask_each(admin.selected_servers(), "clock")
+    rows = [clock_row(answer) for answer in answers]
     show(clock_table(rows), {"clocks": rows}, as_json=admin.as_json)
-    return status_of(told)
+    return exit_status(answers)
 
 
 def hold_election(admin: Admin) -> int:
     """Request an election; print each server's reply, and whether the coordinator or its epoch has changed."""
-    targets = admin.chosen()
-    before = _agreed(admin.ask_each(targets, "status"))
-    told = admin.ask_each(targets, "election")
-    after = _wait_agreed(admin, targets)
+    servers = admin.selected_servers()
+    before = _agreed_coordinator(admin.ask_each(servers, "status"))
+    answers = admin.ask_each(servers, "election")
+    after = _wait_for_agreement(admin, servers)
     rows = [
         {
-            "name": item.server.name,
-            "rank": item.server.rank,
-            "answer": item.get("election"),
-            "coordinator": item.get("coordinator"),
-            "epoch": item.get("epoch"),
-            "error": str(item.error) if item.error else None,
+            "name": answer.server.name,
+            "rank": answer.server.rank,
+            "answer": answer.get("election"),
+            "coordinator": answer.get("coordinator"),
+            "epoch": answer.get("epoch"),
+            "error": str(answer.error) if answer.error else None,
         }
-        for item in told
+        for answer in answers
     ]
     verdict = _verdict(before, after)
-    more = {"changed": before != after, "coordinator": after[0] if after else None, "verdict": verdict}
-    _table(admin, _("Replies to the election request"), "answers", rows, more=more)
+    summary = {"changed": before != after, "coordinator": after[0] if after else None, "verdict": verdict}
+    _show_table(admin, _("Replies to the election request"), "answers", rows, extra_json=summary)
     if not admin.as_json:
         show(Done(verdict), {}, as_json=False)
-    return status_of(told) or (0 if after else FAILED)
+    return exit_status(answers) or (0 if after else FAILED)
 
 
 def set_clock(admin: Admin) -> int:
     """Set the application clock of one server."""
     options = admin.options
-    target, reads = set_clock_of(
-        admin.context, admin.listed(), options.server, options.time, admin.key, options.timestamp
+    server, new_time = set_clock_of(
+        admin.context, admin.live_servers(), options.server, options.time, admin.key, options.timestamp
     )
-    done = clock_was_set(target.name, reads)
-    show(done, {"name": target.name, "rank": target.rank, "time": reads}, as_json=admin.as_json)
+    result = clock_was_set(server.name, new_time)
+    show(result, {"name": server.name, "rank": server.rank, "time": new_time}, as_json=admin.as_json)
     return 0
 
 
 def announce(admin: Admin) -> int:
     """Publish a coordinator's name on the topic `servers`."""
-    target = admin.find(admin.options.coordinator)
-    frames = write_announcement(target.name, target.rank, 0, 1, time.time())
-    heard = publish_direct(admin.context, admin.proxy, frames, key=admin.key)
+    server = admin.find(admin.options.coordinator)
+    frames = write_announcement(server.name, server.rank, 0, 1, time.time())
+    has_subscribers = publish_direct(admin.context, admin.proxy, frames, key=admin.key)
     note = _(
         "This is not an election: Coreto's servers keep the coordinator that a majority elected, and show {name} "
         "only as the announced coordinator. Servers and clients from other groups that believe announcements will "
         "follow {name}.",
-        name=target.name,
+        name=server.name,
     )
-    done = _("Announced {name} as coordinator to all subscribers.", name=target.name)
-    if not heard:
-        done = _(
-            "Announced {name} as coordinator, but no program receives announcements at the moment.", name=target.name
+    confirmation = _("Announced {name} as coordinator to all subscribers.", name=server.name)
+    if not has_subscribers:
+        confirmation = _(
+            "Announced {name} as coordinator, but no program receives announcements at the moment.", name=server.name
         )
-    data = {"announced": target.name, "rank": target.rank, "heard": heard, "note": note}
-    show(Done(f"{done}\n{note}"), data, as_json=admin.as_json)
+    data = {"announced": server.name, "rank": server.rank, "heard": has_subscribers, "note": note}
+    show(Done(f"{confirmation}\n{note}"), data, as_json=admin.as_json)
     return 0
 
 
 # Elections.
 
 
-def _agreed(told: Sequence[ServerAnswer]) -> Established | None:
-    answers = [item for item in told if item.answer is not None and item.get("epoch") is not None]
-    views = {(str(item.get("coordinator") or ""), int(item.get("epoch"))) for item in answers}
+def _agreed_coordinator(statuses: Sequence[ServerAnswer]) -> Established | None:
+    usable_statuses = [status for status in statuses if status.answer is not None and status.get("epoch") is not None]
+    views = {(str(status.get("coordinator") or ""), int(status.get("epoch"))) for status in usable_statuses}
     view = views.pop() if len(views) == 1 else None
     return view if view is not None and view[0] else None
 
 
-def _wait_agreed(admin: Admin, targets: Sequence[ListedServer]) -> Established | None:
+def _wait_for_agreement(admin: Admin, servers: Sequence[ListedServer]) -> Established | None:
     deadline = time.monotonic() + AGREE_SECONDS
     while True:
-        view = _agreed(admin.ask_each(targets, "status"))
+        view = _agreed_coordinator(admin.ask_each(servers, "status"))
         if view is not None or time.monotonic() > deadline:
             return view
-        threading.Event().wait(LOOK_AGAIN_SECONDS)
+        threading.Event().wait(POLL_SECONDS)
 
 
 def _verdict(before: Established | None, after: Established | None) -> str:
@@ -232,15 +232,15 @@ def _verdict(before: Established | None, after: Established | None) -> str:
 # Tables.
 
 
-def _table(
+def _show_table(
     admin: Admin,
     title: str,
     json_key: str,
     rows: Sequence[Mapping[str, Any]],
     *,
-    more: Mapping[str, Any] | None = None,
+    extra_json: Mapping[str, Any] | None = None,
 ) -> None:
     keys = [key for key in HEADINGS if any(row.get(key) is not None for row in rows)]
     columns = tuple(Column(key, _(HEADINGS[key])) for key in keys)
     cells = tuple(tuple(row.get(key) for key in keys) for row in rows)
-    show(Rows(title, columns, cells), {json_key: list(rows), **(more or {})}, as_json=admin.as_json)
+    show(Rows(title, columns, cells), {json_key: list(rows), **(extra_json or {})}, as_json=admin.as_json)

@@ -28,53 +28,53 @@ PROGRESS_SECONDS = 1.0
 
 
 def run_data(options: argparse.Namespace) -> int:
-    doing = {"backup": _back_up, "restore": _restore, "reset": _reset, "recover": _recover, "move-log": _move_log}
+    commands = {"backup": _back_up, "restore": _restore, "reset": _reset, "recover": _recover, "move-log": _move_log}
     data = cluster_folder(options.data)
     names = getattr(options, "names", [])
     if options.data is None and len(names) == 1 and not DataFolder(data).server(names[0]).exists():
-        alone = server_folder(names[0])  # a server that joined with `coreto server`
-        data = alone if alone.exists() else data
-    if found := cluster_around(data):  # `--data D/servers/s1` means the server s1 of the cluster in D
-        data, name = found
+        joined_server_folder = server_folder(names[0])  # a server that joined with `coreto server`
+        data = joined_server_folder if joined_server_folder.exists() else data
+    if cluster_and_role := cluster_around(data):  # `--data D/servers/s1` means the server s1 of the cluster in D
+        data, name = cluster_and_role
         options.names = names or [name]
         options.survivor = getattr(options, "survivor", None) or name
-    return doing[options.command](options, data)
+    return commands[options.command](options, data)
 
 
 def _back_up(options: argparse.Namespace, data: Path) -> int:
     target = Path(options.target)
-    manifest, problems = back_up(data, target, Progress())
+    manifest, problems = back_up(data, target, ProgressPrinter())
     for problem in problems:
         say(problem)
-    found: dict[str, object] = {
+    report: dict[str, object] = {
         "backup": str(target.absolute()),
         "cluster": manifest.cluster,
         "servers": [server.name for server in manifest.servers],
         "last": manifest.best.last,
     }
     names = ", ".join(server.name for server in manifest.servers)
-    sentence = _(
+    summary = _(
         "{target} holds {names} of cluster {cluster}, up to entry {last}.",
         target=target,
         names=names,
         cluster=manifest.cluster,
         last=manifest.best.last,
     )
-    alone = _("This is a copy of one server: messages that only the other servers had stored are missing.")
-    if absent := absent_voters(manifest, data, is_restored=False):
-        return done(options, found | {"absent": absent}, [sentence, _may_lack(absent)])
-    return done(options, found, [sentence, *([alone] if manifest.single else [])])
+    single_server_warning = _("This is a copy of one server: messages that only the other servers had stored are missing.")
+    if absent_names := absent_voters(manifest, data, is_restored=False):
+        return print_report(options, report | {"absent": absent_names}, [summary, _incomplete_copy_warning(absent_names)])
+    return print_report(options, report, [summary, *([single_server_warning] if manifest.single else [])])
 
 
-def _may_lack(absent: Sequence[str]) -> str:
+def _incomplete_copy_warning(absent_names: Sequence[str]) -> str:
     return _(
         "This copy may lack acknowledged messages: those that {names} stored while the copied machine was off or cut "
         "off. It lacks none if /status showed no missing entries there, and nobody wrote afterwards.",
-        names=", ".join(absent),
+        names=", ".join(absent_names),
     )
 
 
-def _stop_the_old_cluster() -> str:
+def _old_cluster_warning() -> str:
     return _(
         "Before you start the new cluster, stop every server of the old one, on every machine. While both run, each "
         "stores messages that the other never gets."
@@ -82,21 +82,21 @@ def _stop_the_old_cluster() -> str:
 
 
 def _restore(options: argparse.Namespace, data: Path) -> int:
-    _insist_on_new_cluster(options)
-    identities, last = restore(Path(options.source), data, Progress())
-    if absent := absent_voters(read_manifest(Path(options.source)), data, is_restored=True):
-        say(_may_lack(absent))
-    say(_stop_the_old_cluster())
-    return _founded(options, data, identities, last)
+    _require_new_cluster_flag(options)
+    bootstrap_records, last_index = restore(Path(options.source), data, ProgressPrinter())
+    if absent_names := absent_voters(read_manifest(Path(options.source)), data, is_restored=True):
+        say(_incomplete_copy_warning(absent_names))
+    say(_old_cluster_warning())
+    return _report_new_cluster(options, data, bootstrap_records, last_index)
 
 
 def _recover(options: argparse.Namespace, data: Path) -> int:
-    _insist_on_new_cluster(options)
+    _require_new_cluster_flag(options)
     with OfflineFolder(data) as offline:
-        found = survivor(offline, options.survivor)
-        for problem in found.problems:
+        survey = survivor(offline, options.survivor)
+        for problem in survey.problems:
             say(problem)
-        if found.needless:
+        if survey.needless:
             say(
                 _(
                     "A majority of the servers in {folder} are intact: just start the cluster with `coreto up --data "
@@ -112,20 +112,20 @@ def _recover(options: argparse.Namespace, data: Path) -> int:
                     folder=data,
                 )
             )
-        chosen = found.chosen
+        source_server = survey.chosen
         warning = _(
             "This makes a NEW cluster from the data of {name}, up to entry {last}. Messages that only other servers "
             "of the old cluster {cluster} had stored are LOST, even acknowledged ones, and those servers can never "
             "join the new cluster. The old files are kept in {folder}.",
-            name=chosen.bootstrap_record.name,
-            last=chosen.last.index,
-            cluster=chosen.bootstrap_record.cluster,
+            name=source_server.bootstrap_record.name,
+            last=source_server.last.index,
+            cluster=source_server.bootstrap_record.cluster,
             folder=data,
         )
         confirm(options, warning, "recover")
-        identities, last = recover(offline, chosen, Progress())
-    say(_stop_the_old_cluster())
-    return _founded(options, data, identities, last)
+        bootstrap_records, last_index = recover(offline, source_server, ProgressPrinter())
+    say(_old_cluster_warning())
+    return _report_new_cluster(options, data, bootstrap_records, last_index)
 
 
 def _reset(options: argparse.Namespace, data: Path) -> int:
@@ -148,19 +148,19 @@ def _reset(options: argparse.Namespace, data: Path) -> int:
         else:
             warning = _("This wipes all data in {folder}: it will be LOST.", folder=data)
             if offline.is_single and not _is_only_voter(data):
-                copied = _(
+                copy_notice = _(
                     "The server will copy everything again from the others, if most of them are intact: wipe only "
                     "one server at a time."
                 )
-                warning = f"{warning} {copied}"
+                warning = f"{warning} {copy_notice}"
         confirm(options, warning, "reset")
-        wiped = reset(offline, options.names)
-        left = None if offline.is_single or not options.names else read_contents(offline.cluster)
-    if left is not None and left.has_lab_files and not left.usable:
+        wiped_names = reset(offline, options.names)
+        remaining_contents = None if offline.is_single or not options.names else read_contents(offline.cluster)
+    if remaining_contents is not None and remaining_contents.has_lab_files and not remaining_contents.usable:
         say(lab_without_servers(data))
-    shown = ", ".join(options.names or wiped) or data.name
-    sentence = _("{folder}: the data of {names} was wiped.", folder=data, names=shown)
-    return done(options, {"data": str(data.absolute()), "wiped": wiped}, [sentence])
+    wiped_text = ", ".join(options.names or wiped_names) or data.name
+    summary = _("{folder}: the data of {names} was wiped.", folder=data, names=wiped_text)
+    return print_report(options, {"data": str(data.absolute()), "wiped": wiped_names}, [summary])
 
 
 def _is_only_voter(data: Path) -> bool:
@@ -174,7 +174,7 @@ def _move_log(options: argparse.Namespace, data: Path) -> int:
             raise CommandError(_("Only the log of `coreto up` can be moved: this folder belongs to a single server."))
         to_disk = options.to == ("disk",)
         if to_disk != offline.cluster.stream.exists():
-            sentence = (
+            summary = (
                 _(
                     "The servers in {folder} already keep the log on their own disks: there is nothing to move.",
                     folder=data,
@@ -182,14 +182,14 @@ def _move_log(options: argparse.Namespace, data: Path) -> int:
                 if to_disk
                 else _("The log of {folder} is already in a NATS stream: there is nothing to move.", folder=data)
             )
-            return done(options, {"data": str(data.absolute())}, [sentence])
-        identities, last = (
-            move_to_disk(offline, Progress(), say) if to_disk else move_to_stream(offline, options.to, Progress())
+            return print_report(options, {"data": str(data.absolute())}, [summary])
+        bootstrap_records, last_index = (
+            move_to_disk(offline, ProgressPrinter(), say) if to_disk else move_to_stream(offline, options.to, ProgressPrinter())
         )
-    return _founded(options, data, identities, last)
+    return _report_new_cluster(options, data, bootstrap_records, last_index)
 
 
-def _insist_on_new_cluster(options: argparse.Namespace) -> None:
+def _require_new_cluster_flag(options: argparse.Namespace) -> None:
     if not options.new_cluster:
         raise CommandError(
             _(
@@ -199,49 +199,49 @@ def _insist_on_new_cluster(options: argparse.Namespace) -> None:
         )
 
 
-def confirm(options: argparse.Namespace, warning: str, word: str) -> None:
+def confirm(options: argparse.Namespace, warning: str, confirmation_word: str) -> None:
     if options.yes:
         return
     say(warning)
-    say(_("Type {word} to go on:", word=word))
-    if sys.stdin.readline().strip() != word:
-        raise CommandError(_("Nothing was changed: type {word} when asked, or use --yes.", word=word))
+    say(_("Type {word} to go on:", word=confirmation_word))
+    if sys.stdin.readline().strip() != confirmation_word:
+        raise CommandError(_("Nothing was changed: type {word} when asked, or use --yes.", word=confirmation_word))
 
 
-def _founded(options: argparse.Namespace, data: Path, identities: Sequence[BootstrapRecord], last: int) -> int:
-    names = [bootstrap_record.name for bootstrap_record in identities]
-    found: dict[str, object] = {
+def _report_new_cluster(options: argparse.Namespace, data: Path, bootstrap_records: Sequence[BootstrapRecord], last_index: int) -> int:
+    names = [bootstrap_record.name for bootstrap_record in bootstrap_records]
+    report: dict[str, object] = {
         "data": str(data.absolute()),
-        "cluster": identities[0].cluster,
+        "cluster": bootstrap_records[0].cluster,
         "servers": names,
-        "last": last,
+        "last": last_index,
     }
-    sentence = _(
+    summary = _(
         "{folder} now holds the new cluster {cluster} with {names}; its log continues after entry {last}.",
         folder=data,
-        cluster=identities[0].cluster,
+        cluster=bootstrap_records[0].cluster,
         names=", ".join(names),
-        last=last,
+        last=last_index,
     )
-    return done(options, found, [sentence, _('Start it with `coreto up --data "{folder}"`.', folder=data)])
+    return print_report(options, report, [summary, _('Start it with `coreto up --data "{folder}"`.', folder=data)])
 
 
-def done(options: argparse.Namespace, found: dict[str, object], sentences: Sequence[str]) -> int:
+def print_report(options: argparse.Namespace, report: dict[str, object], lines: Sequence[str]) -> int:
     if options.json:
-        show_data(found)
+        show_data(report)
     else:
-        write_lines(sys.stdout, list(sentences))
+        write_lines(sys.stdout, list(lines))
     return DONE
 
 
-class Progress:
+class ProgressPrinter:
     """Prints how far a long piece of work is, once in a while."""
 
     def __init__(self) -> None:
-        self._said = time.monotonic()
+        self._printed_at = time.monotonic()
 
-    def __call__(self, share: float) -> None:
+    def __call__(self, fraction_done: float) -> None:
         now = time.monotonic()
-        if now - self._said >= PROGRESS_SECONDS:
-            self._said = now
-            say(_("Done so far: {percent}%.", percent=int(share * 100)))
+        if now - self._printed_at >= PROGRESS_SECONDS:
+            self._printed_at = now
+            say(_("Done so far: {percent}%.", percent=int(fraction_done * 100)))

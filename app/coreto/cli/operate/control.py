@@ -13,7 +13,7 @@ from typing import Any
 
 import msgspec
 
-from coreto.cli.launch.role_options import cluster_folder, there
+from coreto.cli.launch.role_options import cluster_folder, role_address
 from coreto.cli.operate.find_cluster import follow_host, teacher_chat
 from coreto.cli.printing import CountingLine, show, show_failure
 from coreto.cli.statuses import DONE, FAILED
@@ -35,29 +35,29 @@ from coreto.prompt.session import ChatSession
 from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import bare
 
-CLEAR = "\x1b[H\x1b[2J"
+CLEAR_SCREEN = "\x1b[H\x1b[2J"
 """The escape sequences that clear a terminal."""
 
 
-def run_exec(options: argparse.Namespace, begin: Callable[[], None] = lambda: None) -> int:
+def run_exec(options: argparse.Namespace, before_output: Callable[[], None] = lambda: None) -> int:
     """Execute one prompt command in the running cluster; return its exit status.
 
-    `begin` is called just before the result or an error is printed.
+    `before_output` is called just before the result or an error is printed.
     """
     try:
-        with _session(options) as session:
+        with _local_session(options) as session:
             result = _execute(session, options)
     except ExplainedError as error:
-        begin()
+        before_output()
         return show_failure(error, options)
-    begin()
+    before_output()
     show(result, data_of(result), as_json=options.json)
     return DONE
 
 
 def run_status(options: argparse.Namespace) -> int:
     """Print whether a cluster works; return 0 if it does, 1 if it has problems, 4 if no server answers."""
-    with _far_session(options) if options.host else _session(options) as session:
+    with _remote_session(options) if options.host else _local_session(options) as session:
         health = check_health(session)
     show(health_table(health), msgspec.to_builtins(health), as_json=options.json)
     return FAILED if health.problems else DONE
@@ -66,11 +66,11 @@ def run_status(options: argparse.Namespace) -> int:
 def run_watch(options: argparse.Namespace) -> int:
     """Execute a prompt command repeatedly; return the exit status of its last execution."""
     pause = threading.Event()
-    status, looks = DONE, 0
-    while options.count is None or looks < options.count:
-        if looks:
+    status, executions = DONE, 0
+    while options.count is None or executions < options.count:
+        if executions:
             pause.wait(options.interval)
-        looks += 1
+        executions += 1
         status = run_exec(options, lambda: None if options.json else _print_heading(options.line))
     return status
 
@@ -79,15 +79,15 @@ def run_wait(options: argparse.Namespace) -> int:
     """Wait until the cluster is running. With `--coordinator`, also wait until it has a coordinator. Return the exit
     status."""
     deadline = time.monotonic() + options.timeout
-    counting = CountingLine(sys.stderr)
-    counting.show(_("Waiting for up to {seconds} s …", seconds=f"{options.timeout:g}"))
+    progress_line = CountingLine(sys.stderr)
+    progress_line.show(_("Waiting for up to {seconds} s …", seconds=f"{options.timeout:g}"))
     try:
-        info = _control(options).wait_info(options.timeout)
-        name = _wait_coordinator(info, max(0.0, deadline - time.monotonic())) if options.coordinator else ""
+        info = _control_client(options).wait_info(options.timeout)
+        coordinator = _wait_coordinator(info, max(0.0, deadline - time.monotonic())) if options.coordinator else ""
     finally:
-        counting.clear()
+        progress_line.clear()
     if options.coordinator:
-        show(Done(name), {"coordinator": name}, as_json=options.json)
+        show(Done(coordinator), {"coordinator": coordinator}, as_json=options.json)
     else:
         show(Done(_("The cluster is running.")), info, as_json=options.json)
     return DONE
@@ -96,7 +96,7 @@ def run_wait(options: argparse.Namespace) -> int:
 def _execute(session: ChatSession, options: argparse.Namespace) -> Result:
     if options.user:
         execute(session, f'/login "{options.user}"')
-    line = bare(_join(options.line))
+    line = bare(_join_arguments(options.line))
     try:
         return execute(session, line if line.startswith("/") else f"/{line}")
     except NotLoggedInError:
@@ -105,49 +105,49 @@ def _execute(session: ChatSession, options: argparse.Namespace) -> Result:
         session.progress = ""
 
 
-def _join(words: list[str]) -> str:
+def _join_arguments(arguments: list[str]) -> str:
     """Join the arguments into one line, and put quotes around names with spaces. The last argument needs no quotes."""
-    first, *between = words[:-1] or words
-    quoted = [f'"{word}"' if " " in word and '"' not in word else word for word in between]
-    return " ".join([first, *quoted, *words[len(quoted) + 1 :]])
+    command, *inner_arguments = arguments[:-1] or arguments
+    quoted = [f'"{argument}"' if " " in argument and '"' not in argument else argument for argument in inner_arguments]
+    return " ".join([command, *quoted, *arguments[len(quoted) + 1 :]])
 
 
 @contextmanager
-def _session(options: argparse.Namespace) -> Iterator[ChatSession]:
-    control = _control(options)
+def _local_session(options: argparse.Namespace) -> Iterator[ChatSession]:
+    control = _control_client(options)
     info = control.info()
     _require_ports([info["broker"]])
     chat = teacher_chat(DataFolder(cluster_folder(options.data)), info)
-    counting = CountingLine(sys.stderr)
+    progress_line = CountingLine(sys.stderr)
     with closing(chat):
         session = ChatSession(chat)
-        session.on_progress = lambda doing: counting.show(doing) if doing else counting.clear()
+        session.on_progress = lambda activity: progress_line.show(activity) if activity else progress_line.clear()
         session.attach(control)
         yield session
 
 
 @contextmanager
-def _far_session(options: argparse.Namespace) -> Iterator[ChatSession]:
+def _remote_session(options: argparse.Namespace) -> Iterator[ChatSession]:
     """Yield a session in a cluster whose roles were started separately, or on another computer."""
     follow_host(options)
-    broker, proxy, reference = (there(options, None, port) for port in (ports.BROKER, ports.XPUB, ports.REFERENCE))
+    broker, proxy, reference = (role_address(options, None, port) for port in (ports.BROKER, ports.XPUB, ports.REFERENCE))
     with closing(NetworkChat(broker=broker, proxy=proxy, reference=reference, directory=options.directory)) as chat:
         yield ChatSession(chat)
 
 
-def _control(options: argparse.Namespace) -> ControlClient:
+def _control_client(options: argparse.Namespace) -> ControlClient:
     return ControlClient(DataFolder(cluster_folder(options.data)).control)
 
 
 def _wait_coordinator(info: dict[str, Any], seconds: float) -> str:
     context = make_context()
     try:
-        return wait_established(context, _addresses(info), seconds)
+        return wait_established(context, _server_addresses(info), seconds)
     finally:
         end_context(context)
 
 
-def _addresses(info: dict[str, Any]) -> dict[str, str]:
+def _server_addresses(info: dict[str, Any]) -> dict[str, str]:
     addresses = {str(server["name"]): str(server["address"]) for server in info["servers"]}
     _require_ports(addresses.values())
     return addresses
@@ -164,6 +164,6 @@ def _require_ports(addresses: Iterable[str]) -> None:
 
 
 def _print_heading(line: list[str]) -> None:
-    moment = datetime.now().strftime("%H:%M:%S")
-    clear = CLEAR if obeys_escapes(sys.stdout) else ""
-    write_lines(sys.stdout, [f"{moment}  {visible(' '.join(line))}"], before=clear)
+    time_of_day = datetime.now().strftime("%H:%M:%S")
+    clear = CLEAR_SCREEN if obeys_escapes(sys.stdout) else ""
+    write_lines(sys.stdout, [f"{time_of_day}  {visible(' '.join(line))}"], before=clear)

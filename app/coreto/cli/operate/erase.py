@@ -6,7 +6,7 @@ import argparse
 from pathlib import Path
 
 from coreto.cli.launch.role_options import cluster_folder, default_folder
-from coreto.cli.operate.backup_and_recovery import Progress, confirm, done
+from coreto.cli.operate.backup_and_recovery import ProgressPrinter, confirm, print_report
 from coreto.cli.printing import say
 from coreto.cli.statuses import CommandError
 from coreto.launcher.data.folder import cluster_around
@@ -17,9 +17,9 @@ from coreto.store.erasure import Selects, containing, copies_of, selected, writt
 from coreto.texts import _
 from coreto.wire.names import printable
 
-SHOWN_MAX = 10
+PREVIEW_TEXTS_MAX = 10
 """Maximum texts that are shown before the confirmation."""
-SHOWN_CHARACTERS = 60
+PREVIEW_CHARACTERS = 60
 """Maximum characters of each."""
 
 
@@ -31,71 +31,71 @@ def run_erase(options: argparse.Namespace) -> int:
     data = cluster_folder(options.data)
     data = (cluster_around(data) or (data,))[0]
     with OfflineFolder(data) as offline:
-        best, problems = best_log(offline)
+        best_server, problems = best_log(offline)
         for problem in problems:
             say(problem)
-        selects = _selection(options, best)
-        count, lines = _preview(best, selects)
+        selects = _selection(options, best_server)
+        count, preview_lines = _preview(best_server, selects)
         if offline.cluster.has_finished_erasing:
             say(_("An interrupted `coreto erase` was finished: the old files in {folder} are deleted.", folder=data))
             if not count:
-                names = [voter.name for voter in best.config.voters]
-                return done(options, _data(data, 0, best.bootstrap_record.cluster, names, best.last.index, []), [])
+                names = [voter.name for voter in best_server.config.voters]
+                return print_report(options, _json_report(data, 0, best_server.bootstrap_record.cluster, names, best_server.last.index, []), [])
         if not count:
-            raise CommandError(_nothing_found(offline))
+            raise CommandError(_no_match_error(offline))
         histories = [
             path for path in (offline.cluster.prompt_history, default_folder("chat") / "history") if path.is_file()
         ]
-        deleted = [*offline.cluster.earlier_copies(), *histories]
-        for line in [] if options.yes else lines:
+        deleted_paths = [*offline.cluster.earlier_copies(), *histories]
+        for line in [] if options.yes else preview_lines:
             say(line)
-        confirm(options, _warning(offline, best, count, deleted), "erase")
+        confirm(options, _warning(offline, best_server, count, deleted_paths), "erase")
         _delete_histories(histories)
-        identities, last = erase(offline, best, selects, Progress())
-    found = _data(
-        data, count, identities[0].cluster, [bootstrap_record.name for bootstrap_record in identities], last, deleted
+        bootstrap_records, last_index = erase(offline, best_server, selects, ProgressPrinter())
+    report = _json_report(
+        data, count, bootstrap_records[0].cluster, [bootstrap_record.name for bootstrap_record in bootstrap_records], last_index, deleted_paths
     )
-    sentences = [
+    summary_lines = [
         _("Texts erased in {folder}: {count}.", folder=data, count=count),
         _(
             "They are still in earlier backups, in exported files, and on other machines. Wipe each server on another "
             "machine with `coreto reset --data FOLDER`; then it can join again."
         ),
     ]
-    return done(options, found, sentences)
+    return print_report(options, report, summary_lines)
 
 
-def _data(
-    folder: Path, count: int, cluster: str, names: list[str], last: int, deleted: list[Path]
+def _json_report(
+    folder: Path, count: int, cluster: str, names: list[str], last_index: int, deleted_paths: list[Path]
 ) -> dict[str, object]:
-    found: dict[str, object] = {"data": str(folder.absolute()), "erased": count, "cluster": cluster}
-    return found | {"servers": names, "last": last, "deleted": [str(path) for path in deleted]}
+    report: dict[str, object] = {"data": str(folder.absolute()), "erased": count, "cluster": cluster}
+    return report | {"servers": names, "last": last_index, "deleted": [str(path) for path in deleted_paths]}
 
 
-def _selection(options: argparse.Namespace, best: FileSummary) -> Selects:
+def _selection(options: argparse.Namespace, best_server: FileSummary) -> Selects:
     if options.erased_user is not None:
         return written_by(options.erased_user)
-    return containing(options.words) if options.erased_entry is None else copies_of(best.folder, options.erased_entry)
+    return containing(options.words) if options.erased_entry is None else copies_of(best_server.folder, options.erased_entry)
 
 
-def _preview(best: FileSummary, selects: Selects) -> tuple[int, list[str]]:
+def _preview(best_server: FileSummary, selects: Selects) -> tuple[int, list[str]]:
     """Return the number of selected texts, and a line for each of the first ones."""
     count, lines = 0, []
-    for count, (index, command) in enumerate(selected(best.folder, selects), 1):
-        if count <= SHOWN_MAX:
-            lines.append(f"{index:>7}  {command.user} → {command.target}: {printable(command.text, SHOWN_CHARACTERS)}")
+    for count, (index, command) in enumerate(selected(best_server.folder, selects), 1):
+        if count <= PREVIEW_TEXTS_MAX:
+            lines.append(f"{index:>7}  {command.user} → {command.target}: {printable(command.text, PREVIEW_CHARACTERS)}")
     return count, lines
 
 
-def _nothing_found(offline: OfflineFolder) -> str:
-    sentence = _("Nothing was erased: no message or topic in {folder} matches.", folder=offline.path)
-    if kept := offline.cluster.earlier_copies():
-        older = _("These older copies were not searched: {paths}.", paths=", ".join(map(str, kept)))
-        return f"{sentence} {older}"
-    return sentence
+def _no_match_error(offline: OfflineFolder) -> str:
+    error_text = _("Nothing was erased: no message or topic in {folder} matches.", folder=offline.path)
+    if earlier_copies := offline.cluster.earlier_copies():
+        copies_notice = _("These older copies were not searched: {paths}.", paths=", ".join(map(str, earlier_copies)))
+        return f"{error_text} {copies_notice}"
+    return error_text
 
 
-def _warning(offline: OfflineFolder, best: FileSummary, count: int, deleted: list[Path]) -> str:
+def _warning(offline: OfflineFolder, best_server: FileSummary, count: int, deleted_paths: list[Path]) -> str:
     sentences = [
         _(
             "Texts that will be erased for good: {count}. All other messages stay, in a NEW cluster that servers on "
@@ -103,17 +103,17 @@ def _warning(offline: OfflineFolder, best: FileSummary, count: int, deleted: lis
             count=count,
         )
     ]
-    if offline.is_single and len(best.config.voters) > 1:
+    if offline.is_single and len(best_server.config.voters) > 1:
         sentences.append(
             _(
                 "The log of {name} ends at entry {last}: messages that only the other servers have stored are LOST. "
                 "Erase on the server that was the coordinator last.",
-                name=best.bootstrap_record.name,
-                last=best.last.index,
+                name=best_server.bootstrap_record.name,
+                last=best_server.last.index,
             )
         )
-    if deleted:
-        paths = ", ".join(map(str, deleted))
+    if deleted_paths:
+        paths = ", ".join(map(str, deleted_paths))
         sentences.append(_("These may contain the texts too, and will be deleted: {paths}.", paths=paths))
     return " ".join(sentences)
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 
-from coreto.cli.launch.role_options import cluster_folder, own_routing_id, there
+from coreto.cli.launch.role_options import cluster_folder, own_routing_id, role_address
 from coreto.cli.operate.find_cluster import live_servers
 from coreto.cli.printing import show
 from coreto.cli.statuses import DONE
@@ -31,34 +31,34 @@ def run_members(options: argparse.Namespace) -> int:
         context, partial(live_servers, context, options), ask_broker=partial(_ask_broker, context, options)
     )
     try:
-        result, data = _do(membership, options)
+        result, data = _run_command(membership, options)
     finally:
         end_context(context)
     show(result, data, as_json=options.json)
     return DONE
 
 
-def _do(membership: Membership, options: argparse.Namespace) -> tuple[Result, dict[str, Any]]:
+def _run_command(membership: Membership, options: argparse.Namespace) -> tuple[Result, dict[str, Any]]:
     if options.command == "members":
-        told = membership.members()
-        return members_table(told), {**_as_data(told), "members": member_rows(told)}
+        members = membership.members()
+        return members_table(members), {**_as_data(members), "members": member_rows(members)}
     if options.command == "promote":
         if has_address(options.host):
             with suppress(UnreachableError):  # the servers may run without `coreto up`
                 ControlClient(DataFolder(cluster_folder(options.data)).control).wake(options.server)
-        name, told = membership.promote(options.server)
-        return promotion_result(name, told), {"promoted": name, **_as_data(told)}
-    name, told = membership.remove(options.server)
-    return removal_result(name, told), {"removed": name, **_as_data(told)}
+        name, members = membership.promote(options.server)
+        return promotion_result(name, members), {"promoted": name, **_as_data(members)}
+    name, members = membership.remove(options.server)
+    return removal_result(name, members), {"removed": name, **_as_data(members)}
 
 
 def _ask_broker(context: Context, options: argparse.Namespace, service: str, **data: str) -> dict[str, Any]:
-    broker, reference = there(options, None, ports.BROKER), there(options, options.reference, ports.REFERENCE)
+    broker, reference = role_address(options, None, ports.BROKER), role_address(options, options.reference, ports.REFERENCE)
     with Client(
         broker, context=context, name=own_routing_id, reference=reference, directory=options.directory
     ) as client:
         return client.ask(service, **data)
 
 
-def _as_data(told: Members) -> dict[str, Any]:
-    return {key: value for key, value in msgspec.structs.asdict(told).items() if key != "listed"}
+def _as_data(members: Members) -> dict[str, Any]:
+    return {key: value for key, value in msgspec.structs.asdict(members).items() if key != "listed"}

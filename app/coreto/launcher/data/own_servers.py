@@ -47,7 +47,7 @@ def prepare_servers(folder: DataFolder, description: ClusterDescription, notify:
         case RefuseStart(reason=reason):
             raise StartError(reason)
         case TakeOver():
-            raise AssertionError("`with_lab` has taken over already")
+            raise AssertionError("`with_remembered_lab` has taken over already")
     if len(identities) > description.servers:
         notify(
             _(
