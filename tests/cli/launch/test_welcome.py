@@ -33,5 +33,6 @@ def test_welcome_text_names_the_servers_and_the_first_commands(lang, processes):
 
 def test_welcome_text_suggests_to_kill_a_server_that_exists():
     assert (
-        "/kill s1." in _welcome_lines(INFO | {"servers": INFO["servers"][:1]}, Namespace(processes=False, ephemeral=False))[2]
+        "/kill s1."
+        in _welcome_lines(INFO | {"servers": INFO["servers"][:1]}, Namespace(processes=False, ephemeral=False))[2]
     )

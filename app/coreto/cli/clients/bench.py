@@ -133,7 +133,10 @@ def _running(options: argparse.Namespace) -> Target | None:
     if not (options.host or options.broker):
         return None
     options.host = options.host or LOOPBACK
-    broker, proxy = role_address(options, options.broker, ports.BROKER), role_address(options, options.proxy_sub, ports.XPUB)
+    broker, proxy = (
+        role_address(options, options.broker, ports.BROKER),
+        role_address(options, options.proxy_sub, ports.XPUB),
+    )
     return Target(broker, proxy, Path(options.data or "."))
 
 

@@ -16,7 +16,10 @@ from coreto.wire.dialect import Dialect, read_dialect
 
 def chosen_dialect(options: CommonOptions) -> Dialect | None:
     """Return the dialect that the flags select, or None if they select the unchanged protocol."""
-    return join_dialects([*(options.dialect or ()), *(["wide"] if options.wide else [])], options.publications)
+    names = list(options.dialect or ())
+    if options.wide:
+        names.append("wide")
+    return join_dialects(names, options.publications)
 
 
 def run_dialects(options: argparse.Namespace) -> int:

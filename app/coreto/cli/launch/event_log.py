@@ -25,7 +25,7 @@ from coreto.journal.traffic_events import Traffic
 from coreto.launcher.program.standard_streams import without_waiting
 from coreto.output.control_characters import write_lines
 from coreto.output.tables import clock_time
-from coreto.views.event_descriptions import describe_event as sentence_for
+from coreto.views.event_descriptions import describe_event
 
 PRINTED_EVENTS = (FaultChanged, Halted, MembersChanged, RoleEnded, RoleStarted, ServerListed, Suspected)
 
@@ -41,8 +41,9 @@ def event_log(options: UpOptions, print_line: Callable[[str], None]) -> Sink:
 
 
 def _print_as_sentence(print_line: Callable[[str], None], event: Event) -> None:
-    if isinstance(event, PRINTED_EVENTS) or (isinstance(event, RoleChanged) and event.state == "coordinator"):
-        print_line(f"{clock_time(event.time)} {sentence_for(event)}.")
+    is_new_coordinator = isinstance(event, RoleChanged) and event.state == "coordinator"
+    if isinstance(event, PRINTED_EVENTS) or is_new_coordinator:
+        print_line(f"{clock_time(event.time)} {describe_event(event)}.")
 
 
 def _print_as_json(event: Event) -> None:

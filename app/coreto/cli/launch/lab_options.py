@@ -1,4 +1,8 @@
-"""Completes the flags of `coreto up` with what its data folder remembers of a lab."""
+"""Completes the flags of `coreto up` with what its data folder remembers of a lab.
+
+A lab is a cluster with servers on several machines. Its first machine runs `coreto up`. After a restart, that machine
+must listen where the other servers expect it, although the user has not repeated the flags.
+"""
 
 from __future__ import annotations
 
@@ -22,11 +26,12 @@ from coreto.texts import _
 
 
 def with_remembered_lab(options: UpOptions) -> UpOptions:
-    """Return the options, in which the folder's memory replaces the defaults."""
+    """Return the options, with the values stored in the data folder in place of the defaults."""
     folder = DataFolder(cluster_folder(options.data))
     if options.take_over and options.ephemeral:
         raise CommandError(_("A first machine needs a data folder: leave out --ephemeral."), USAGE)
-    was_open_to_network = not options.ephemeral and os.path.exists(folder.path / KEY_FILE)  # noqa: PTH110 -- never raises
+    # Only a cluster that has listened on the network has a key. Unlike Path.exists, os.path.exists never raises.
+    was_open_to_network = not options.ephemeral and os.path.exists(folder.path / KEY_FILE)  # noqa: PTH110
     if (options.take_over or was_open_to_network) and folder.take():
         try:
             if options.take_over:
@@ -45,19 +50,25 @@ def _with_remembered_options(options: UpOptions, contents: FolderContents) -> Up
         return options
     lab_state = contents.lab
     is_lab = contents.needs_other_machines or bool(options.take_over)
-    remembered_options: dict[str, object] = {"servers": len(contents.own_names)} if is_lab or lab_state else {}
+    remembered_options: dict[str, object] = {}
+    if is_lab or lab_state:
+        remembered_options["servers"] = len(contents.own_names)
     if is_lab:
         listen_host = lab_state.listen if lab_state and lab_state.listen else EVERYWHERE
         remembered_options["listen"] = listen_host if has_address(listen_host) else room_host()
     if is_lab and lab_state is not None:
         first_machine = lab_state.first
-        remembered_options |= {"preferred": first_machine.host, "base_port": first_machine.base_port, "client_rate": first_machine.client_rate}
+        remembered_options |= {
+            "preferred": first_machine.host,
+            "base_port": first_machine.base_port,
+            "client_rate": first_machine.client_rate,
+        }
     new_defaults = {name: value for name, value in remembered_options.items() if name not in options.chosen}
     return replace(options, is_lab=is_lab, **new_defaults)
 
 
 def _take_over(options: UpOptions, host: str, folder: DataFolder) -> tuple[str, ...]:
-    """Prepare the folder, and return the addresses of the lab's live servers."""
+    """Prepare the folder to replace the lab's first machine, and return the addresses of the lab's live servers."""
     from coreto.launcher.lab.taking_over import take_over  # every other start is faster without it
 
     decision = decide_up(read_contents(folder), UpFlags(options.servers, takes_over=True))

@@ -116,4 +116,6 @@ Options = TypeVar("Options", bound=CommonOptions)
 
 def typed_options(options_class: type[Options], parsed: argparse.Namespace) -> Options:
     """Return the parser's result as `options_class`. The parser has checked and converted each value."""
-    return options_class(**{name: value for name, value in vars(parsed).items() if name in options_class.__struct_fields__})
+    return options_class(
+        **{name: value for name, value in vars(parsed).items() if name in options_class.__struct_fields__}
+    )

@@ -72,16 +72,21 @@ def server_port(options: RoleOptions, rank: int, host: str, claims: ExitStack | 
     """
     if rank:
         return str(options.base_port + ports.FIRST_SERVER + rank)
-    usual_ports = [] if is_loopback(host) else [options.base_port + offset for offset in ports.JOINED]
-    port_pairs = [(port, port + PEER_PORT_STEP) for port in usual_ports if port + PEER_PORT_STEP <= PORT_MAX]
-    free_ports = (port for port, peer_port in port_pairs if ports.is_free(host, port) and ports.is_free(host, peer_port))
-    return str(next((port for port in free_ports if claims is None or ports.claim(port, claims)), "*"))
+    if is_loopback(host):
+        return "*"
+    for offset in ports.JOINED:
+        port = options.base_port + offset
+        peer_port = port + PEER_PORT_STEP
+        are_both_free = peer_port <= PORT_MAX and ports.is_free(host, port) and ports.is_free(host, peer_port)
+        if are_both_free and (claims is None or ports.claim(port, claims)):
+            return str(port)
+    return "*"
 
 
 def advertised_host(options: RoleOptions, bind_address: str, peer_host: str) -> str:
-    """Return the host at which other programs can reach a role that binds to the address `bind_address`.
+    """Return the host at which other programs can reach a role that binds to `bind_address`.
 
-    If `bind_address` means all interfaces, return this computer's address on the route to `peer_host`.
+    If that address means all interfaces, return this computer's address on the route to `peer_host`.
     """
     host = host_of(bind_address)
     if options.advertise:
@@ -91,7 +96,8 @@ def advertised_host(options: RoleOptions, bind_address: str, peer_host: str) -> 
 
 def advertised_address(options: RoleOptions, bind_address: str, peer_host: str) -> str:
     """Return the address at which other programs can reach a bound socket."""
-    return f"tcp://{advertised_host(options, bind_address, peer_host)}:{bind_address.rpartition(':')[2]}"
+    port = bind_address.rpartition(":")[2]
+    return f"tcp://{advertised_host(options, bind_address, peer_host)}:{port}"
 
 
 def listening_notice(options: RoleOptions, name: str, binds: Sequence[str], peer_host: str = INTERNET) -> str:
@@ -101,7 +107,8 @@ def listening_notice(options: RoleOptions, name: str, binds: Sequence[str], peer
     if not public_binds:
         return notice
     host = advertised_host(options, public_binds[0], peer_host)
-    return " ".join([notice, _("Other machines can connect to this one at {host}.", host=host), *_exposure_warnings(name)])
+    reachable_at = _("Other machines can connect to this one at {host}.", host=host)
+    return " ".join([notice, reachable_at, *_exposure_warnings(name)])
 
 
 def _exposure_warnings(name: str) -> list[str]:
@@ -116,8 +123,8 @@ def _exposure_warnings(name: str) -> list[str]:
 
 
 def unreachable_error(advertised_address: str, role_addresses: Sequence[str]) -> str:
-    """Return an error message if a server in `role_addresses` is on another computer and cannot connect to this server's
-    address `advertised_address`, else an empty string."""
+    """Return an error message if one of `role_addresses` is on another computer, which cannot connect to this server's
+    `advertised_address`; else an empty string."""
     remote_addresses = [address for address in role_addresses if not is_loopback(host_of(address))]
     if not remote_addresses or not is_loopback(host_of(advertised_address)):
         return ""
@@ -192,11 +199,16 @@ def run_key(options: argparse.Namespace) -> int:
         make_folder(folder)
         code = own_key(folder).code
     except OSError as error:
-        message = _("The folder {folder} cannot be created ({error}): choose another with --data.", folder=folder,
-                    error=error.strerror)  # fmt: skip
+        message = _(
+            "The folder {folder} cannot be created ({error}): choose another with --data.",
+            folder=folder,
+            error=error.strerror,
+        )
         raise CommandError(message) from None
-    print(json.dumps({"join": code, "data": str(folder)}) if options.json else code)
-    if not options.json:
+    if options.json:
+        print(json.dumps({"join": code, "data": str(folder)}))
+    else:
+        print(code)
         flags = ("--host", room_host(), "--join", code, "--name", "NAME")
         say(_("On the other machine: {command}", command=" ".join(["coreto", "server", *flags])))
         say(_("Anybody with this code can also disrupt the cluster: share it only with people you trust."))
@@ -225,7 +237,7 @@ def required_key(folder: Path, broker: str) -> ClusterKey | None:
 
 
 def missing_key_error(key: ClusterKey | None, role_addresses: Sequence[str]) -> str:
-    """Return an error message if `role_addresses` contains an address on another computer, but there is no key; else an empty
+    """Return an error message if one of `role_addresses` is on another computer, but there is no key; else an empty
     string."""
     remote_addresses = [address for address in role_addresses if not is_loopback(host_of(address))]
     if not remote_addresses or key is not None or is_network_trusted():

@@ -1,4 +1,8 @@
-"""Runs one role as a program until it is stopped."""
+"""Runs one role as a program until it is stopped.
+
+A role runs in one of three ways, each a subclass of `_RoleProgram`: started by the user (`_StandaloneRole`), as a
+server that has joined a `coreto up` (`_JoinedServer`), or as a child process of `coreto up --processes` (`_ChildRole`).
+"""
 
 from __future__ import annotations
 
@@ -59,15 +63,18 @@ MONITOR_SECONDS = 1.0
 """Seconds between two checks of the role and of this computer."""
 
 StartupNotice = Callable[[Worker], str]
+"""Returns the text that is printed when a role is ready."""
 
 
 def run_role(
-    config: RoleConfig, options: RoleOptions, startup_notice: StartupNotice, follower: FirstMachineFollower | None = None
+    config: RoleConfig,
+    options: RoleOptions,
+    startup_notice: StartupNotice,
+    follower: FirstMachineFollower | None = None,
 ) -> int:
     """Run a role until it is stopped, and return the exit status.
 
-    `startup_notice` returns a notice with the role's address. A server that joined a running `coreto up` reports to it, and
-    `follower` knows where that machine is.
+    A server that joined a running `coreto up` reports to it, and `follower` knows where that machine is.
     """
     is_detailed = options.detailed or options.journal is not None
     config = replace(config, detailed=is_detailed, heartbeats=is_detailed)
@@ -78,7 +85,9 @@ def run_role(
     if follower is None or folder is None:
         return _run(_StandaloneRole(config, startup_notice, monitor), options)
     make_follower_driver = partial(FollowerDriver, LabFile(folder, _print_with_time), follower, options.client_rate)
-    return _run(_JoinedServer(config, startup_notice, monitor, journal_address(options, None), make_follower_driver), options)
+    return _run(
+        _JoinedServer(config, startup_notice, monitor, journal_address(options, None), make_follower_driver), options
+    )
 
 
 def run_as_child(config: RoleConfig, options: RoleOptions, parent: ParentPipes) -> int:
@@ -101,7 +110,9 @@ def _address_to_watch(config: RoleConfig, options: RoleOptions) -> tuple[str, bo
     host = next((host_of(address) for address in config.binds if not is_loopback(host_of(address))), LOOPBACK)
     if options.advertise:
         return LOOPBACK, False
-    return (own_host(INTERNET), True) if host in EVERY_INTERFACE else (host, isinstance(config, ServerConfig))
+    if host in EVERY_INTERFACE:
+        return own_host(INTERNET), True
+    return host, isinstance(config, ServerConfig)
 
 
 def _at_current_address(config: RoleConfig) -> RoleConfig:
@@ -150,10 +161,11 @@ class _RoleProgram:
         Recorder(name, self._all_sinks).note(FilesScarce(role="cluster", name=name, most=files_max()))
 
     def with_hooks(self, hooks: RoleHooks) -> RoleHooks:
-        """Add what the role must call besides."""
+        """Add the callbacks that this way of running needs."""
         return hooks
 
     def make_sink(self) -> Sink:
+        """Return the function that receives the role's events, besides the journal."""
         return nowhere
 
     def on_begin(self, role: Worker) -> None:
@@ -219,9 +231,8 @@ class _StandaloneRole(_RoleProgram):
     def on_ready(self, role: Worker) -> None:
         say(self._startup_notice(role))
         self._recorder = Recorder(role.name, self._all_sinks)
-        self._server_messages = (
-            ServerMessages(role.name, self._listening_ports(role.address)) if isinstance(role, ServerRole) else None
-        )
+        if isinstance(role, ServerRole):
+            self._server_messages = ServerMessages(role.name, self._listening_ports(role.address))
 
     def _listening_ports(self, address: str) -> list[int]:
         port = int(address.rpartition(":")[2])
@@ -229,9 +240,8 @@ class _StandaloneRole(_RoleProgram):
 
     def report_changes(self, role: Worker) -> None:
         if self._server_messages is not None and isinstance(role, ServerRole):
-            for message in self._server_messages.on_status(
-                role.status, time.monotonic(), has_faults=not role.faults.is_empty
-            ):
+            has_faults = not role.faults.is_empty
+            for message in self._server_messages.on_status(role.status, time.monotonic(), has_faults=has_faults):
                 _print_with_time(message)
         for event in self._monitor.poll(time.monotonic()):
             self._recorder.note(event)
@@ -254,20 +264,21 @@ class _JoinedServer(_StandaloneRole):
         launcher_address: str,
         make_follower_driver: Callable[[Callable[[], None]], FollowerDriver],
     ) -> None:
-        """`make_follower_driver` makes the server's `FollowerDriver` from its `on_change`."""
+        """`make_follower_driver` takes the function to call when the lab's first machine changes."""
         super().__init__(config, startup_notice, monitor)
         self._name = config.name
         self._launcher_address = launcher_address
         self._follower_driver = make_follower_driver(self._follow_first_machine)
         self._first_machine_host = self._follower_driver.host
-        """The first machine that this server reports to."""
         self._was_stopped_by_command = False
         """Whether a command has stopped the server since its latest start."""
         self._restart_requested = stop_request.StoppableEvent()
 
     def make_sink(self) -> Sink:
         owner = own_secret(secret_file())
-        self._reporting = Reporting(self._context, self._name, self._launcher_address, self._key, owner, self._on_command)
+        self._reporting = Reporting(
+            self._context, self._name, self._launcher_address, self._key, owner, self._on_command
+        )
         self._reporting.on_contact = self._print_contact_notice
         self._reporting.on_alone = self._on_launcher_lost
         return fan_out(self._print_notice, self._reporting.record)
@@ -282,7 +293,9 @@ class _JoinedServer(_StandaloneRole):
         return self._reporting.is_alone and bool(self._follower_driver.teacher)
 
     def _on_launcher_lost(self) -> None:
-        if self._was_stopped_by_command or isinstance(self._role.failure, KilledError):  # nobody is left to type /restart
+        if self._was_stopped_by_command or isinstance(
+            self._role.failure, KilledError
+        ):  # nobody is left to type /restart
             self._restart_requested.set()
         if self._has_lost_first_machine:
             _print_with_time(
@@ -305,7 +318,11 @@ class _JoinedServer(_StandaloneRole):
             self._first_machine_host = driver.host
             self._reporting.send_command(self._first_machine_host.encode())
             _print_with_time(
-                _("The first machine is at {host} now, and {name} follows it.", host=self._first_machine_host, name=self._name)
+                _(
+                    "The first machine is at {host} now, and {name} follows it.",
+                    host=self._first_machine_host,
+                    name=self._name,
+                )
             )
 
     def run_until_stopped(self) -> int:
@@ -351,7 +368,10 @@ class _JoinedServer(_StandaloneRole):
             self._restart_requested.set()
         elif command in (KILL, STOP):
             self._was_stopped_by_command = True
-            self._role.kill() if command == KILL else self._role.stop()
+            if command == KILL:
+                self._role.kill()
+            else:
+                self._role.stop()
         elif isinstance(first_machine := decode_command(command), FirstMachine):
             self._follower_driver.on_greeting(first_machine)
         else:
@@ -369,8 +389,14 @@ class _JoinedServer(_StandaloneRole):
 
 
 def _only_once(action: Callable[[], None]) -> Callable[[], None]:
+    """Return a function that calls `action` the first time, and does nothing afterwards."""
     pending_actions = [action]
-    return lambda: pending_actions.pop()() if pending_actions else None
+
+    def call_if_pending() -> None:
+        if pending_actions:
+            pending_actions.pop()()
+
+    return call_if_pending
 
 
 def _print_notice(event: Event) -> None:
@@ -390,7 +416,9 @@ class _ChildRole(_RoleProgram):
         self._parent = parent
 
     def with_hooks(self, hooks: RoleHooks) -> RoleHooks:
-        return hooks._replace(on_abort=_kill_this_process, on_mark=lambda number: self._parent.report(ChildMarked(number)))
+        return hooks._replace(
+            on_abort=_kill_this_process, on_mark=lambda number: self._parent.report(ChildMarked(number))
+        )
 
     def on_begin(self, role: Worker) -> None:
         """Carry out commands from the parent, and stop when the parent closes the pipe."""

@@ -16,23 +16,23 @@ from msgspec.structs import replace
 from coreto.cli.launch.dialects import chosen_dialect
 from coreto.cli.launch.options import RoleOptions, typed_options
 from coreto.cli.launch.role_options import (
+    advertised_address,
+    bind_addresses,
     client_rate,
     default_folder,
-    bind_addresses,
     journal_address,
-    advertised_address,
-    missing_key_error,
     listening_notice,
+    missing_key_error,
     reply_language,
+    role_address,
     role_key,
     secret_file,
     server_folder,
     server_port,
-    role_address,
     unknown_host_error,
     unreachable_error,
 )
-from coreto.cli.launch.role_program import run_role, run_as_child
+from coreto.cli.launch.role_program import run_as_child, run_role
 from coreto.cli.operate.find_cluster import first_machine_host, runs_broker
 from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
@@ -78,7 +78,13 @@ def run_role_command(parsed: argparse.Namespace) -> int:
     options = typed_options(RoleOptions, parsed)
     if options.from_parent:
         return _run_for_parent(options)
-    commands = {"reference": _run_reference, "broker": _run_broker, "proxy": _run_proxy, "view": _run_view, "server": _run_server}
+    commands = {
+        "reference": _run_reference,
+        "broker": _run_broker,
+        "proxy": _run_proxy,
+        "view": _run_view,
+        "server": _run_server,
+    }
     return commands[options.command](options)
 
 
@@ -90,7 +96,8 @@ def _run_for_parent(options: RoleOptions) -> int:
         return USAGE  # the parent has ended
     run = partial(run_as_child, config, options, parent)
     if isinstance(config, ServerConfig | ReferenceConfig):
-        return _run_with_lock(config.folder, SERVER_LOCK if isinstance(config, ServerConfig) else REFERENCE_LOCK, run)
+        lock_name = SERVER_LOCK if isinstance(config, ServerConfig) else REFERENCE_LOCK
+        return _run_with_lock(config.folder, lock_name, run)
     return run()
 
 
@@ -114,12 +121,15 @@ def _run_broker(options: RoleOptions) -> int:
             _("--foreign-backend works only with --foreign-servers: add --foreign-servers, or leave out both."), USAGE
         )
     frontends = bind_addresses(options, options.frontend, ports.BROKER)
-    external_backends = bind_addresses(options, options.foreign_backend, ports.FOREIGN_BACKEND) if options.foreign_servers else ()
+    external_backends: tuple[str, ...] = ()
+    if options.foreign_servers:
+        external_backends = bind_addresses(options, options.foreign_backend, ports.FOREIGN_BACKEND)
+    has_only_external_servers = bool(external_backends) and not options.backend
     config = BrokerConfig(
         language=reply_language(options),
         settings=_settings(options, frontends),
         frontends=frontends,
-        backends=() if external_backends and not options.backend else bind_addresses(options, options.backend, ports.BACKEND),
+        backends=() if has_only_external_servers else bind_addresses(options, options.backend, ports.BACKEND),
         foreign_backends=external_backends,
         key=role_key(options),
         owner=own_secret(secret_file()),
@@ -182,9 +192,13 @@ def _name_of_this_machine() -> str:
 
 
 def _address_error(addresses: ServerAddresses) -> str:
+    """Return an error message if a server with these addresses cannot work with the other roles; else an empty
+    string."""
     role_addresses = [addresses.reference, addresses.broker, addresses.broker_rep, addresses.proxy]
+    role_addresses = [address for address in role_addresses if address]
     addresses_needing_key = [] if addresses.broker_rep else [addresses.broker, addresses.proxy]
-    return missing_key_error(addresses.key, addresses_needing_key) or unreachable_error(addresses.advertise, [address for address in role_addresses if address])
+    key_error = missing_key_error(addresses.key, addresses_needing_key)
+    return key_error or unreachable_error(addresses.advertise, role_addresses)
 
 
 def _start_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey | None, claims: ExitStack) -> int:
@@ -200,10 +214,10 @@ def _start_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey
     bootstrap_record = contents.single.bootstrap_record if isinstance(contents.single, UsableServer) else None
     if bootstrap_record is not None:
         upgrade(folder, say)
-    directory, requested_host = Directory(), options.host
-    options, follower = stop_request.unless_stopped(
-        "find-cluster", partial(_find_first_machine, options, folder, bootstrap_record if key else None, directory)
-    )
+    directory = Directory()
+    requested_host = options.host
+    search = partial(_find_first_machine, options, folder, bootstrap_record if key else None, directory)
+    options, follower = stop_request.unless_stopped("find-cluster", search)
     if isinstance(contents.single, UsableServer):
         _store_voter_addresses(folder, contents.single, directory, requested_host)
     addresses = _server_addresses(options, bootstrap_record.rank if bootstrap_record else 0, key, claims)
@@ -224,14 +238,18 @@ def _start_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey
 def _find_first_machine(
     options: RoleOptions, folder: Path, bootstrap_record: BootstrapRecord | None, directory: Directory
 ) -> tuple[RoleOptions, FirstMachineFollower]:
-    """Return the options with the lab's first machine as `host`, if that names a replaced one or any other with a
-    server."""
+    """Return the options with the lab's first machine as `host`, and the follower that keeps track of that machine.
+
+    The user's --host may name a first machine that has been replaced, or any other machine that runs a server.
+    """
     lab_state = read_lab_state(folder, bootstrap_record.cluster) if bootstrap_record else None
     first_machine = lab_state.first if lab_state else None
     has_addresses = options.genesis or options.broker or options.reference or options.proxy or options.proxy_sub
     if not has_addresses and not (first_machine and options.host in first_machine.replaced):
         options = replace(options, host=first_machine_host(options, directory))
-    names_another_machine = first_machine is not None and options.host != first_machine.host  # only then does the answer matter
+    names_another_machine = (
+        first_machine is not None and options.host != first_machine.host
+    )  # only then does the answer matter
     has_broker = names_another_machine and runs_broker(options)
     follower = FirstMachineFollower(options.host, first_machine, time.monotonic(), has_broker=has_broker)
     return replace(options, host=follower.host), follower
@@ -243,8 +261,9 @@ def _store_voter_addresses(folder: Path, server: UsableServer, directory: Direct
     listing = directory.latest
     if listing is not None and listing.cluster == server.bootstrap_record.cluster:
         addresses_on_host = {name: address for name, address in listing.servers.items() if host_of(address) == host}
+        voters_on_host = [voter for voter in server.config.voters if voter.name in addresses_on_host]
         with opened(folder) as store:
-            store.store_addresses({voter.replica: addresses_on_host[voter.name] for voter in server.config.voters if voter.name in addresses_on_host})
+            store.store_addresses({voter.replica: addresses_on_host[voter.name] for voter in voters_on_host})
 
 
 def _server_addresses(
@@ -255,18 +274,20 @@ def _server_addresses(
     binds = options.bind or [f"tcp://{host}:{server_port(options, rank, host, claims)}"]
     proxy_sub = role_address(options, options.proxy_sub, ports.XPUB)
     is_in_lab = not (options.broker or is_loopback(options.host))
+    default_broker = "" if options.broker_rep else role_address(options, None, ports.BACKEND)
+    # With a key, anybody may run a server. Only one that `coreto up` has started belongs to the teacher.
+    belongs_to_teacher = key is None or (options.steered and not options.no_teacher)
     return ServerAddresses(
         bind=binds,
         advertise=advertised_address(options, binds[0], host_of(reference)),
         reference=reference,
-        broker=options.broker or ("" if options.broker_rep else role_address(options, None, ports.BACKEND)),
+        broker=options.broker or default_broker,
         proxy=role_address(options, options.proxy, ports.XSUB),
         proxy_sub=proxy_sub,
         peers=dict(options.peer),
         broker_rep=options.broker_rep or "",
         key=key,
-        # With a key, anybody may run a server. Only one that `coreto up` has started belongs to the teacher.
-        owner=own_secret(secret_file()) if key is None or (options.steered and not options.no_teacher) else None,
+        owner=own_secret(secret_file()) if belongs_to_teacher else None,
         stream=options.log,
         roles=roles_at(options.host, options.base_port) if is_in_lab else {"proxy": proxy_sub},
     )
@@ -313,7 +334,10 @@ def _run_with_lock(folder: Path, lock_name: str, run: Callable[[], int]) -> int:
 
 
 def _reference_notice(options: RoleOptions, config: ReferenceConfig) -> str:
-    sentences = [listening_notice(options, "reference", config.binds), _("Data folder: {folder}.", folder=config.folder)]
+    sentences = [
+        listening_notice(options, "reference", config.binds),
+        _("Data folder: {folder}.", folder=config.folder),
+    ]
     if config.key is None and has_open_address(config.binds):
         sentences.append(
             _(

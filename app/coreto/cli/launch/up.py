@@ -92,7 +92,9 @@ def _run_cluster(command_line_options: UpOptions, script: TextIO | None, sink: S
     # With inproc, no other process can reach the roles.
     has_page = options.transport != "inproc" and not options.no_page and not (options.older_forms and options.no_repl)
     page = _new_page(options) if has_page else None
-    sinks = [sink, event_log(options, notify), *([page.record] if page else [])]
+    sinks = [sink, event_log(options, notify)]
+    if page:
+        sinks.append(page.record)
     cluster = Cluster(cluster_description(options), _outputs(fan_out(*sinks), page, notify))
     shutdown = ExitStack()  # in the opposite order: bots, page, cluster
     shutdown.callback(cluster.stop)
@@ -152,7 +154,9 @@ def _serve(
         stop_request.wait()
     chat = teacher_chat(cluster.folder, cluster.info(), cluster.context)
     chat.directory.successor = lambda: cluster.description.successor_roles
-    welcome = [] if options.ready_json or cluster.description.successor else [*notices, *_welcome_lines(cluster.info(), options)]
+    welcome = []
+    if not options.ready_json and not cluster.description.successor:
+        welcome = [*notices, *_welcome_lines(cluster.info(), options)]
     if page_address:
         welcome.insert(-1, _page_line(page_address, options))
     no_input_notice = _(
@@ -167,8 +171,10 @@ def _serve(
 def _page_line(address: str, options: UpOptions) -> str:
     """The address ends with the teacher's key. Many people may read the log of a service, so it stays out of that."""
     if options.no_repl and not (sys.stdout.isatty() and sys.stderr.isatty()):
-        return _("The page is at {address}. To get the address with its key: coreto exec page",
-                 address=address.partition("#")[0])  # fmt: skip
+        address_without_key = address.partition("#")[0]
+        return _(
+            "The page is at {address}. To get the address with its key: coreto exec page", address=address_without_key
+        )
     return _("See it in your browser: {address}", address=address)
 
 
@@ -254,7 +260,9 @@ def _welcome_lines(info: dict[str, Any], options: UpOptions) -> list[str]:
     as_processes = _("Running as separate processes: reference, broker, proxy, servers {names}.", names=names)
     data_is_kept = _("Clients connect to {broker}; data is kept in {data}.", **info)
     data_is_deleted = _("Clients connect to {broker}; data is deleted at the end, from {data}.", **info)
-    return [as_processes if options.processes else as_threads, data_is_deleted if options.ephemeral else data_is_kept, _first_steps_hint(info)]
+    roles_line = as_processes if options.processes else as_threads
+    data_line = data_is_deleted if options.ephemeral else data_is_kept
+    return [roles_line, data_line, _first_steps_hint(info)]
 
 
 def _first_steps_hint(info: dict[str, Any]) -> str:
@@ -263,6 +271,7 @@ def _first_steps_hint(info: dict[str, Any]) -> str:
 
 
 def _neighbour_notices(cluster: Cluster) -> list[str]:
+    """Return a warning if another cluster uses the default ports of this machine."""
     default_reference = f"tcp://{LOOPBACK}:{ports.BASE_PORT + ports.REFERENCE}"
     try:
         ask_reference(cluster.context, default_reference, "list", timeout_ms=NEIGHBOUR_MS)

@@ -73,7 +73,8 @@ def cluster_description(options: UpOptions) -> ClusterDescription:
 
 
 def _addresses(options: UpOptions) -> Addresses:
-    host, base_port = options.listen, options.base_port
+    host = options.listen
+    base_port = options.base_port
     transport = "tcp" if options.processes else options.transport
     has_one_network = (
         is_address(host) and not is_loopback(host) and host not in EVERY_INTERFACE and transport != "inproc"

@@ -33,7 +33,8 @@ def run_data(options: argparse.Namespace) -> int:
     names = getattr(options, "names", [])
     if options.data is None and len(names) == 1 and not DataFolder(data).server(names[0]).exists():
         joined_server_folder = server_folder(names[0])  # a server that joined with `coreto server`
-        data = joined_server_folder if joined_server_folder.exists() else data
+        if joined_server_folder.exists():
+            data = joined_server_folder
     if cluster_and_role := cluster_around(data):  # `--data D/servers/s1` means the server s1 of the cluster in D
         data, name = cluster_and_role
         options.names = names or [name]
@@ -60,10 +61,16 @@ def _back_up(options: argparse.Namespace, data: Path) -> int:
         cluster=manifest.cluster,
         last=manifest.best.last,
     )
-    single_server_warning = _("This is a copy of one server: messages that only the other servers had stored are missing.")
+    single_server_warning = _(
+        "This is a copy of one server: messages that only the other servers had stored are missing."
+    )
     if absent_names := absent_voters(manifest, data, is_restored=False):
-        return print_report(options, report | {"absent": absent_names}, [summary, _incomplete_copy_warning(absent_names)])
-    return print_report(options, report, [summary, *([single_server_warning] if manifest.single else [])])
+        return print_report(
+            options, report | {"absent": absent_names}, [summary, _incomplete_copy_warning(absent_names)]
+        )
+    if manifest.single:
+        return print_report(options, report, [summary, single_server_warning])
+    return print_report(options, report, [summary])
 
 
 def _incomplete_copy_warning(absent_names: Sequence[str]) -> str:
@@ -173,19 +180,20 @@ def _move_log(options: argparse.Namespace, data: Path) -> int:
         if offline.is_single:
             raise CommandError(_("Only the log of `coreto up` can be moved: this folder belongs to a single server."))
         to_disk = options.to == ("disk",)
-        if to_disk != offline.cluster.stream.exists():
-            summary = (
-                _(
+        is_on_disk = not offline.cluster.stream.exists()
+        if to_disk == is_on_disk:
+            if to_disk:
+                summary = _(
                     "The servers in {folder} already keep the log on their own disks: there is nothing to move.",
                     folder=data,
                 )
-                if to_disk
-                else _("The log of {folder} is already in a NATS stream: there is nothing to move.", folder=data)
-            )
+            else:
+                summary = _("The log of {folder} is already in a NATS stream: there is nothing to move.", folder=data)
             return print_report(options, {"data": str(data.absolute())}, [summary])
-        bootstrap_records, last_index = (
-            move_to_disk(offline, ProgressPrinter(), say) if to_disk else move_to_stream(offline, options.to, ProgressPrinter())
-        )
+        if to_disk:
+            bootstrap_records, last_index = move_to_disk(offline, ProgressPrinter(), say)
+        else:
+            bootstrap_records, last_index = move_to_stream(offline, options.to, ProgressPrinter())
     return _report_new_cluster(options, data, bootstrap_records, last_index)
 
 
@@ -200,6 +208,7 @@ def _require_new_cluster_flag(options: argparse.Namespace) -> None:
 
 
 def confirm(options: argparse.Namespace, warning: str, confirmation_word: str) -> None:
+    """Print the warning, and raise `CommandError` unless the user types the word or has given --yes."""
     if options.yes:
         return
     say(warning)
@@ -208,7 +217,9 @@ def confirm(options: argparse.Namespace, warning: str, confirmation_word: str) -
         raise CommandError(_("Nothing was changed: type {word} when asked, or use --yes.", word=confirmation_word))
 
 
-def _report_new_cluster(options: argparse.Namespace, data: Path, bootstrap_records: Sequence[BootstrapRecord], last_index: int) -> int:
+def _report_new_cluster(
+    options: argparse.Namespace, data: Path, bootstrap_records: Sequence[BootstrapRecord], last_index: int
+) -> int:
     names = [bootstrap_record.name for bootstrap_record in bootstrap_records]
     report: dict[str, object] = {
         "data": str(data.absolute()),
@@ -227,6 +238,7 @@ def _report_new_cluster(options: argparse.Namespace, data: Path, bootstrap_recor
 
 
 def print_report(options: argparse.Namespace, report: dict[str, object], lines: Sequence[str]) -> int:
+    """Print `report` with --json, else `lines`. Return the exit status."""
     if options.json:
         show_data(report)
     else:

@@ -57,7 +57,8 @@ def run_exec(options: argparse.Namespace, before_output: Callable[[], None] = la
 
 def run_status(options: argparse.Namespace) -> int:
     """Print whether a cluster works; return 0 if it does, 1 if it has problems, 4 if no server answers."""
-    with _remote_session(options) if options.host else _local_session(options) as session:
+    open_session = _remote_session if options.host else _local_session
+    with open_session(options) as session:
         health = check_health(session)
     show(health_table(health), msgspec.to_builtins(health), as_json=options.json)
     return FAILED if health.problems else DONE
@@ -65,13 +66,19 @@ def run_status(options: argparse.Namespace) -> int:
 
 def run_watch(options: argparse.Namespace) -> int:
     """Execute a prompt command repeatedly; return the exit status of its last execution."""
+
+    def print_heading() -> None:
+        if not options.json:
+            _print_heading(options.line)
+
     pause = threading.Event()
-    status, executions = DONE, 0
+    status = DONE
+    executions = 0
     while options.count is None or executions < options.count:
         if executions:
             pause.wait(options.interval)
         executions += 1
-        status = run_exec(options, lambda: None if options.json else _print_heading(options.line))
+        status = run_exec(options, print_heading)
     return status
 
 
@@ -83,7 +90,9 @@ def run_wait(options: argparse.Namespace) -> int:
     progress_line.show(_("Waiting for up to {seconds} s …", seconds=f"{options.timeout:g}"))
     try:
         info = _control_client(options).wait_info(options.timeout)
-        coordinator = _wait_coordinator(info, max(0.0, deadline - time.monotonic())) if options.coordinator else ""
+        coordinator = ""
+        if options.coordinator:
+            coordinator = _wait_coordinator(info, max(0.0, deadline - time.monotonic()))
     finally:
         progress_line.clear()
     if options.coordinator:
@@ -107,9 +116,11 @@ def _execute(session: ChatSession, options: argparse.Namespace) -> Result:
 
 def _join_arguments(arguments: list[str]) -> str:
     """Join the arguments into one line, and put quotes around names with spaces. The last argument needs no quotes."""
-    command, *inner_arguments = arguments[:-1] or arguments
+    if len(arguments) == 1:
+        return arguments[0]
+    command, *inner_arguments, last_argument = arguments
     quoted = [f'"{argument}"' if " " in argument and '"' not in argument else argument for argument in inner_arguments]
-    return " ".join([command, *quoted, *arguments[len(quoted) + 1 :]])
+    return " ".join([command, *quoted, last_argument])
 
 
 @contextmanager
@@ -130,7 +141,9 @@ def _local_session(options: argparse.Namespace) -> Iterator[ChatSession]:
 def _remote_session(options: argparse.Namespace) -> Iterator[ChatSession]:
     """Yield a session in a cluster whose roles were started separately, or on another computer."""
     follow_host(options)
-    broker, proxy, reference = (role_address(options, None, port) for port in (ports.BROKER, ports.XPUB, ports.REFERENCE))
+    broker = role_address(options, None, ports.BROKER)
+    proxy = role_address(options, None, ports.XPUB)
+    reference = role_address(options, None, ports.REFERENCE)
     with closing(NetworkChat(broker=broker, proxy=proxy, reference=reference, directory=options.directory)) as chat:
         yield ChatSession(chat)
 

@@ -24,12 +24,14 @@ PREVIEW_CHARACTERS = 60
 
 
 def run_erase(options: argparse.Namespace) -> int:
-    if [options.words, options.erased_entry, options.erased_user].count(None) != 2:
+    selectors = [options.words, options.erased_entry, options.erased_user]
+    if sum(selector is not None for selector in selectors) != 1:
         raise CommandError(
             _("Say what to erase, in one way: some words of the text in quotes, --entry NUMBER, or --user NAME.")
         )
     data = cluster_folder(options.data)
-    data = (cluster_around(data) or (data,))[0]
+    if cluster_and_role := cluster_around(data):
+        data, _role_name = cluster_and_role
     with OfflineFolder(data) as offline:
         best_server, problems = best_log(offline)
         for problem in problems:
@@ -40,21 +42,22 @@ def run_erase(options: argparse.Namespace) -> int:
             say(_("An interrupted `coreto erase` was finished: the old files in {folder} are deleted.", folder=data))
             if not count:
                 names = [voter.name for voter in best_server.config.voters]
-                return print_report(options, _json_report(data, 0, best_server.bootstrap_record.cluster, names, best_server.last.index, []), [])
+                report = _json_report(data, 0, best_server.bootstrap_record.cluster, names, best_server.last.index, [])
+                return print_report(options, report, [])
         if not count:
             raise CommandError(_no_match_error(offline))
         histories = [
             path for path in (offline.cluster.prompt_history, default_folder("chat") / "history") if path.is_file()
         ]
         deleted_paths = [*offline.cluster.earlier_copies(), *histories]
-        for line in [] if options.yes else preview_lines:
-            say(line)
+        if not options.yes:
+            for line in preview_lines:
+                say(line)
         confirm(options, _warning(offline, best_server, count, deleted_paths), "erase")
         _delete_histories(histories)
         bootstrap_records, last_index = erase(offline, best_server, selects, ProgressPrinter())
-    report = _json_report(
-        data, count, bootstrap_records[0].cluster, [bootstrap_record.name for bootstrap_record in bootstrap_records], last_index, deleted_paths
-    )
+    names = [bootstrap_record.name for bootstrap_record in bootstrap_records]
+    report = _json_report(data, count, bootstrap_records[0].cluster, names, last_index, deleted_paths)
     summary_lines = [
         _("Texts erased in {folder}: {count}.", folder=data, count=count),
         _(
@@ -68,22 +71,33 @@ def run_erase(options: argparse.Namespace) -> int:
 def _json_report(
     folder: Path, count: int, cluster: str, names: list[str], last_index: int, deleted_paths: list[Path]
 ) -> dict[str, object]:
-    report: dict[str, object] = {"data": str(folder.absolute()), "erased": count, "cluster": cluster}
-    return report | {"servers": names, "last": last_index, "deleted": [str(path) for path in deleted_paths]}
+    return {
+        "data": str(folder.absolute()),
+        "erased": count,
+        "cluster": cluster,
+        "servers": names,
+        "last": last_index,
+        "deleted": [str(path) for path in deleted_paths],
+    }
 
 
 def _selection(options: argparse.Namespace, best_server: FileSummary) -> Selects:
     if options.erased_user is not None:
         return written_by(options.erased_user)
-    return containing(options.words) if options.erased_entry is None else copies_of(best_server.folder, options.erased_entry)
+    if options.erased_entry is not None:
+        return copies_of(best_server.folder, options.erased_entry)
+    return containing(options.words)
 
 
 def _preview(best_server: FileSummary, selects: Selects) -> tuple[int, list[str]]:
     """Return the number of selected texts, and a line for each of the first ones."""
-    count, lines = 0, []
+    count = 0
+    lines = []
     for count, (index, command) in enumerate(selected(best_server.folder, selects), 1):
         if count <= PREVIEW_TEXTS_MAX:
-            lines.append(f"{index:>7}  {command.user} → {command.target}: {printable(command.text, PREVIEW_CHARACTERS)}")
+            lines.append(
+                f"{index:>7}  {command.user} → {command.target}: {printable(command.text, PREVIEW_CHARACTERS)}"
+            )
     return count, lines
 
 

@@ -55,7 +55,8 @@ def find_cluster(options: argparse.Namespace, arguments: Sequence[str]) -> None:
             )
         return
     broker = info.get("successor", info)["broker"]
-    options.host, options.base_port = host_of(broker), int(broker.rpartition(":")[2])
+    options.host = host_of(broker)
+    options.base_port = int(broker.rpartition(":")[2])
     if hasattr(options, "join") and options.join is None:
         options.join = required_key(folder.path, info["broker"])
 
@@ -76,10 +77,12 @@ def runs_broker(options: HostOptions) -> bool:
 
 def first_machine_host(options: HostOptions, directory: Directory) -> str:
     """Return the host in `options`, or the lab's first machine if that host runs a server but no broker."""
-    broker, *servers = (role_address(options, None, port) for port in (BROKER, *SERVER_PORTS))
+    broker = role_address(options, None, BROKER)
+    servers = [role_address(options, None, port) for port in SERVER_PORTS]
     if is_loopback(options.host) or runs_broker(options):
         return options.host
-    if broker in (open_addresses := listening([broker, *servers], allow_slow_network=True)):  # the network is slow
+    open_addresses = listening([broker, *servers], allow_slow_network=True)
+    if broker in open_addresses:  # `runs_broker` gave up too early, because the network is slow
         return options.host
     context = make_context()
     try:

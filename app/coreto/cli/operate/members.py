@@ -53,7 +53,8 @@ def _run_command(membership: Membership, options: argparse.Namespace) -> tuple[R
 
 
 def _ask_broker(context: Context, options: argparse.Namespace, service: str, **data: str) -> dict[str, Any]:
-    broker, reference = role_address(options, None, ports.BROKER), role_address(options, options.reference, ports.REFERENCE)
+    broker = role_address(options, None, ports.BROKER)
+    reference = role_address(options, options.reference, ports.REFERENCE)
     with Client(
         broker, context=context, name=own_routing_id, reference=reference, directory=options.directory
     ) as client:
