@@ -30,41 +30,41 @@ def build_options(traits: Traits) -> list[str]:
 
 def build_jobs(plan: Plan, traits: Traits, folder: Path) -> list[Job]:
     """Return a job for each image that the project builds; their files are written below `folder`."""
-    first = {image: services[0] for image, services in plan.builds.items()}
-    read = {image: read_dockerfile(name, plan.services[name]["build"], plan.copy) for image, name in first.items()}
+    first_service = {image: services[0] for image, services in plan.builds.items()}
+    dockerfiles = {image: read_dockerfile(name, plan.services[name]["build"], plan.copy) for image, name in first_service.items()}
     # With `image: python:3.12` beside `FROM python:3.12`, the others still mean the public image.
-    own = {
+    built_images = {
         name: image
         for image, services in plan.builds.items()
         for service in services
-        if (name := plain_name(plan.original_image(service))) not in images_in(read[image][0])
+        if (name := plain_name(plan.original_image(service))) not in images_in(dockerfiles[image][0])
     }
     jobs = []
-    for number, (image, service) in enumerate(first.items()):
-        (text, file), settings, place = read[image], plan.services[service], folder / str(number)
+    for number, (image, service) in enumerate(first_service.items()):
+        (text, file), settings, job_folder = dockerfiles[image], plan.services[service], folder / str(number)
         contexts = settings["build"].get("additional_contexts", {})
-        bases = {name: own[name] for name in images_in(text) if name in own and name not in contexts} | {
+        bases = {name: built_images[name] for name in images_in(text) if name in built_images and name not in contexts} | {
             plain_name(name): plan.image_of(source.removeprefix("service:"))
             for name, source in contexts.items()
             if source.startswith("service:")
         }
-        place.mkdir(parents=True, exist_ok=True)
-        (place / "Dockerfile").write_bytes(rewritten(text, bases, plan.owner).encode(errors="surrogateescape"))
+        job_folder.mkdir(parents=True, exist_ok=True)
+        (job_folder / "Dockerfile").write_bytes(rewritten(text, bases, plan.owner).encode(errors="surrogateescape"))
         if file is not None and os.path.isfile(f"{file}.dockerignore"):  # noqa: PTH113 -- it raises no error
-            shutil.copyfile(f"{file}.dockerignore", place / "Dockerfile.dockerignore")
+            shutil.copyfile(f"{file}.dockerignore", job_folder / "Dockerfile.dockerignore")
         arguments = [
-            *("build", f"--tag={image}", f"--label={IMAGE_LABEL}=image", f"--file={place / 'Dockerfile'}"),
+            *("build", f"--tag={image}", f"--label={IMAGE_LABEL}=image", f"--file={job_folder / 'Dockerfile'}"),
             *build_options(traits),
             *_options(settings, may_pull=not bases),
-            *_newer_options(plan, service, traits, bases, place),
+            *_newer_options(plan, service, traits, bases, job_folder),
             os.path.realpath(settings["build"]["context"]),
         ]
-        after = frozenset(bases.values()) & set(plan.builds)
-        jobs.append(Job(tuple(plan.builds[image]), tuple(arguments), image, after, place))
+        base_images = frozenset(bases.values()) & set(plan.builds)
+        jobs.append(Job(tuple(plan.builds[image]), tuple(arguments), image, base_images, job_folder))
     try:
         TopologicalSorter({job.image: job.after for job in jobs}).prepare()
     except CycleError as error:
-        names = ", ".join(sorted({first[image] for image in error.args[1]}))
+        names = ", ".join(sorted({first_service[image] for image in error.args[1]}))
         raise ComposeError(_("The images of {names} are built from each other.", names=names)) from None
     return jobs
 
@@ -89,15 +89,15 @@ def _options(settings: Model, *, may_pull: bool) -> Iterator[str]:
         yield "--pull"
 
 
-def _newer_options(plan: Plan, service: str, traits: Traits, bases: Mapping[str, str], place: Path) -> Iterator[str]:
+def _newer_options(plan: Plan, service: str, traits: Traits, bases: Mapping[str, str], job_folder: Path) -> Iterator[str]:
     """Yield the options that the classic builder does not have."""
     build = plan.services[service]["build"]
     contexts = {
-        name: one for name, one in build.get("additional_contexts", {}).items() if plain_name(name) not in bases
+        name: context for name, context in build.get("additional_contexts", {}).items() if plain_name(name) not in bases
     }
-    if lack := traits.builder_lack():
+    if limitation := traits.builder_lack():
         if contexts or build.get("secrets"):
-            raise ComposeError(_("{name} cannot be built. {reason}", name=service, reason=" ".join(lack)))
+            raise ComposeError(_("{name} cannot be built. {reason}", name=service, reason=" ".join(limitation)))
         return
     if traits.builder == "buildkit":  # also for a cache mount that `rewritten` does not recognise
         yield f"--build-arg=BUILDKIT_CACHE_MOUNT_NS={plan.owner}"
@@ -107,7 +107,7 @@ def _newer_options(plan: Plan, service: str, traits: Traits, bases: Mapping[str,
         yield f"--build-context={name}={source if source.startswith('docker-image://') else os.path.realpath(source)}"
     for number, secret in enumerate(build.get("secrets", ())):
         try:
-            shutil.copyfile(plan.secret_file(secret["source"]), place / f"secret-{number}")
+            shutil.copyfile(plan.secret_file(secret["source"]), job_folder / f"secret-{number}")
         except OSError:
             file = Path(os.path.relpath(plan.secret_file(secret["source"]), plan.copy)).as_posix()
             raise ComposeError(_("{name} cannot be built: there is no file {file}.", name=service, file=file)) from None

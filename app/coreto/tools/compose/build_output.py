@@ -35,10 +35,10 @@ class _Step:
         self._last.append((self._count, line))
 
     def lines(self) -> list[str]:
-        lines, before = list(self._title), 0
+        lines, previous_number = list(self._title), 0
         for number, line in sorted((self._errors | dict(self._last)).items()):
-            lines += [line] if number == before + 1 else ["…", line]
-            before = number
+            lines += [line] if number == previous_number + 1 else ["…", line]
+            previous_number = number
         return lines
 
 
@@ -52,8 +52,8 @@ class BuildOutput:
         """The current step of a builder that runs one at a time, or what BuildKit prints outside its steps."""
 
     def add(self, line: str) -> None:
-        if found := _BUILDKIT.fullmatch(line):
-            number, seconds, text = found.groups()
+        if match := _BUILDKIT.fullmatch(line):
+            number, seconds, text = match.groups()
             if number not in self._steps:
                 self._steps[number] = _Step([text])
                 if len(self._steps) > STEPS_MAX:

@@ -58,23 +58,23 @@ class BuildError(ComposeError):
 
 
 def build(
-    engine: Engine, jobs: Sequence[Job], seconds: float, report: Callable[[Progress], None], trouble: Callable[[], str]
+    engine: Engine, jobs: Sequence[Job], seconds: float, report: Callable[[Progress], None], stop_reason: Callable[[], str]
 ) -> None:
-    """Run all jobs within `seconds`, unless `trouble` returns a reason to stop. `report` is called in this thread.
+    """Run all jobs within `seconds`, unless `stop_reason` returns a reason to stop. `report` is called in this thread.
     The first failure ends the other jobs."""
     deadline, waiting, done = time.monotonic() + seconds, list(jobs), 0
     running: dict[Job, subprocess.Popen[bytes]] = {}
     outputs = {job: BuildOutput() for job in jobs}
-    news: queue.Queue[tuple[Job, str | None]] = queue.Queue(LINES_WAITING_MAX)
+    output_queue: queue.Queue[tuple[Job, str | None]] = queue.Queue(LINES_WAITING_MAX)
     try:
         while waiting or running:
-            if reason := trouble():
+            if reason := stop_reason():
                 raise ComposeError(reason)
-            unmade = {job.image for job in (*waiting, *running)}
-            for job in [job for job in waiting if not job.after & unmade][: AT_ONCE - len(running)]:
+            unbuilt_images = {job.image for job in (*waiting, *running)}
+            for job in [job for job in waiting if not job.after & unbuilt_images][: AT_ONCE - len(running)]:
                 waiting.remove(job)
                 process = running[job] = engine.spawn(*job.arguments, folder=job.folder)
-                threading.Thread(target=_read, args=(job, process, news), name="coreto-build", daemon=True).start()
+                threading.Thread(target=_read, args=(job, process, output_queue), name="coreto-build", daemon=True).start()
                 report(Progress(job.services, "building", "", done, len(jobs)))
             if time.monotonic() > deadline:
                 job = next(iter(running))
@@ -84,7 +84,7 @@ def build(
                 )
                 raise BuildError(sentence, job.services, outputs[job].explanation())
             try:
-                job, line = news.get(timeout=SLICE_SECONDS)
+                job, line = output_queue.get(timeout=SLICE_SECONDS)
             except queue.Empty:
                 continue
             if line is not None:
@@ -102,7 +102,7 @@ def build(
             end(process)
         while running:  # the readers close the pipes, and may be waiting for room in the queue
             try:
-                job, line = news.get(timeout=SLICE_SECONDS)
+                job, line = output_queue.get(timeout=SLICE_SECONDS)
             except queue.Empty:
                 break
             if line is None:
@@ -117,10 +117,10 @@ def read_line(stream: IO[bytes]) -> str | None:
     return without_escapes(raw.decode(errors="replace")).rstrip("\r\n") if raw else None
 
 
-def _read(job: Job, process: subprocess.Popen[bytes], news: queue.Queue[tuple[Job, str | None]]) -> None:
+def _read(job: Job, process: subprocess.Popen[bytes], output_queue: queue.Queue[tuple[Job, str | None]]) -> None:
     assert process.stdout is not None
     with process.stdout:
         while (line := read_line(process.stdout)) is not None:
             if line.strip():
-                news.put((job, line))
-    news.put((job, None))
+                output_queue.put((job, line))
+    output_queue.put((job, None))

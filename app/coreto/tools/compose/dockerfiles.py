@@ -30,19 +30,19 @@ def read_dockerfile(service: str, build: Mapping[str, Any], folder: Path) -> tup
     """Return the text, and the file unless the text is in the compose file. Refuse what no builder keeps walled in."""
     text, file = build.get("dockerfile_inline"), None
     if not text:
-        wanted = build.get("dockerfile", NAMES[0])
-        files = [Path(build["context"], name) for name in (NAMES if wanted == NAMES[0] else [wanted])]
-        file = next((one for one in files if os.path.isfile(one) and one.stat().st_size <= BYTES_MAX), None)  # noqa: PTH113 -- it raises no error
+        file_name = build.get("dockerfile", NAMES[0])
+        files = [Path(build["context"], name) for name in (NAMES if file_name == NAMES[0] else [file_name])]
+        file = next((path for path in files if os.path.isfile(path) and path.stat().st_size <= BYTES_MAX), None)  # noqa: PTH113 -- it raises no error
         if file is None:
-            shown = Path(os.path.relpath(files[0], folder)).as_posix()
-            raise ComposeError(_("{name} cannot be built: there is no file {file}.", name=service, file=shown))
+            relative_path = Path(os.path.relpath(files[0], folder)).as_posix()
+            raise ComposeError(_("{name} cannot be built: there is no file {file}.", name=service, file=relative_path))
         raw = file.read_bytes()
         encoding = encoding_of(raw)
         text = raw.decode(encoding, "surrogateescape" if encoding.startswith("utf-8") else "replace")
     text = text.removeprefix("\ufeff")
     # Another front end is a program that may mount any cache of the engine.
-    named = [name or brace for name, brace in _SYNTAX.findall(text)]
-    settings = [f"syntax={name}" for name in named if not _OWN_SYNTAX.fullmatch(name)]
+    front_ends = [name or brace for name, brace in _SYNTAX.findall(text)]
+    settings = [f"syntax={name}" for name in front_ends if not _OWN_SYNTAX.fullmatch(name)]
     settings += [f"FROM {image}" for image in sorted(images_in(text)) if is_file_image(image)]
     if settings:
         raise RefusedError([forbidden(service, setting) for setting in settings])
@@ -62,11 +62,11 @@ def plain_name(image: str) -> str:
 def rewritten(text: str, images: Mapping[str, str], owner: str) -> str:
     """Replace these images, and give each cache mount an id that only `owner` has: caches belong to the engine."""
 
-    def own_cache(found: re.Match[str]) -> str:
-        fields = dict(re.findall(r"""(\w+)=([^,\s"'\\]*)""", found[0].partition("=")[2]))
+    def with_private_cache(match: re.Match[str]) -> str:
+        fields = dict(re.findall(r"""(\w+)=([^,\s"'\\]*)""", match[0].partition("=")[2]))
         name = next((fields[key] for key in ("id", "target", "dst", "destination") if key in fields), "")
         digest = hashlib.sha256(name.encode(errors="replace")).hexdigest()[:8]
-        return re.sub(r"(?i)\btype=cache\b", f"type=cache,id={owner}-{digest}", _CACHE_ID.sub("", found[0]))
+        return re.sub(r"(?i)\btype=cache\b", f"type=cache,id={owner}-{digest}", _CACHE_ID.sub("", match[0]))
 
-    text = _IMAGE.sub(lambda found: found[1] + images.get(plain_name(found[2]), found[2]), text)
-    return _CACHE.sub(own_cache, text)
+    text = _IMAGE.sub(lambda match: match[1] + images.get(plain_name(match[2]), match[2]), text)
+    return _CACHE.sub(with_private_cache, text)

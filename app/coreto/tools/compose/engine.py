@@ -130,10 +130,10 @@ class Engine:
     def has_image(self, image: str, platform: str = "") -> bool:
         """`platform`: such as `linux/amd64`; without one, any will do."""
         try:
-            found = self.run("image", "inspect", "--format", "{{.Os}}/{{.Architecture}}", "--", image)
+            image_platform = self.run("image", "inspect", "--format", "{{.Os}}/{{.Architecture}}", "--", image)
         except ComposeError:
             return False
-        return not platform or platform.split("/")[:2] == found.strip().split("/")
+        return not platform or platform.split("/")[:2] == image_platform.strip().split("/")
 
     def _environment(self) -> dict[str, str]:
         variables = {name: value for name, value in os.environ.items() if _CLIENT_NEEDS.fullmatch(name)}
@@ -175,7 +175,7 @@ class Engine:
 
     def _find_compose(self) -> None:
         """Podman passes `compose` on to another program, which calls it back through its socket."""
-        folders = [os.environ.get("PATH", ""), *(os.path.expanduser(f"{one}/cli-plugins") for one in _PLUGINS)]  # noqa: PTH111 -- it raises no error
+        folders = [os.environ.get("PATH", ""), *(os.path.expanduser(f"{folder}/cli-plugins") for folder in _PLUGINS)]  # noqa: PTH111 -- it raises no error
         self._compose = shutil.which("docker-compose", path=os.pathsep.join(folders)) or ""
         version = ""
         with contextlib.suppress(ComposeError):

@@ -56,8 +56,8 @@ class DiskWatch:
     def is_nearly_full(self, free: int, now: float) -> bool:
         self._reserve = self._reserve or max(RESERVE_BYTES_MIN, min(RESERVE_BYTES, free // 4))
         self._readings.append((free, now))
-        before, then = self._readings[0]
-        rate = max(0, before - free) / max(now - then, 1.0)
+        oldest_free, oldest_time = self._readings[0]
+        rate = max(0, oldest_free - free) / max(now - oldest_time, 1.0)
         return free - rate * STOPPING_SECONDS < self._reserve
 
 
@@ -76,21 +76,21 @@ class Gauges:
     def begin(self, container: str) -> None:
         """Return after the first reading."""
         process = self._engine.spawn("exec", container, "sh", "-c", _READINGS)
-        others: deque[str] = deque([""], maxlen=1)
-        thread = threading.Thread(target=self._read, args=(process, others), name="coreto-gauges", daemon=True)
+        error_lines: deque[str] = deque([""], maxlen=1)
+        thread = threading.Thread(target=self._read, args=(process, error_lines), name="coreto-gauges", daemon=True)
         self._running = process, thread
         thread.start()
         if not self._has_read.wait(COMMAND_SECONDS):
             raise ComposeError(_("Docker did not finish within {seconds} s.", seconds=round(COMMAND_SECONDS)))
         if process.returncode is not None:
-            raise ComposeError(_("Docker reports: {reason}", reason=others[-1] or process.returncode))
+            raise ComposeError(_("Docker reports: {reason}", reason=error_lines[-1] or process.returncode))
 
     def close(self) -> None:
         if self._running is not None:
             end(self._running[0])
             self._running[1].join(COMMAND_SECONDS)
 
-    def _read(self, process: subprocess.Popen[bytes], others: deque[str]) -> None:
+    def _read(self, process: subprocess.Popen[bytes], error_lines: deque[str]) -> None:
         assert process.stdout is not None
         disks, is_full = (DiskWatch(), DiskWatch()), False
         with process:
@@ -99,13 +99,13 @@ class Gauges:
                 try:
                     unix, blocks, block_bytes = map(float, line.split())
                 except ValueError:
-                    others.append(line)
+                    error_lines.append(line)
                     continue
                 self.clock.take(unix, arrived)
-                frees = [int(blocks * block_bytes)]
+                free_bytes = [int(blocks * block_bytes)]
                 with suppress(OSError):
-                    frees.append(shutil.disk_usage(self._workspace).free)
-                for disk, free in zip(disks, frees, strict=False):
+                    free_bytes.append(shutil.disk_usage(self._workspace).free)
+                for disk, free in zip(disks, free_bytes, strict=False):
                     if not is_full and disk.is_nearly_full(free, arrived):
                         is_full = True
                         self._stop(

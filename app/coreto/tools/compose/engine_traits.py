@@ -58,10 +58,10 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
         if self.builder != "classic":
             return None
         if self.is_podman:
-            what = _("Through Docker's client, Podman builds without `secrets` and `additional_contexts`.")
-            return Lack(what, _("To have them, let the command `docker` be Podman's own (package podman-docker)."))
-        what = _("Docker builds without BuildKit, so `RUN --mount`, `secrets` and `additional_contexts` do not work.")
-        return Lack(what, _("Install the plugin buildx, and do not set DOCKER_BUILDKIT=0."))
+            description = _("Through Docker's client, Podman builds without `secrets` and `additional_contexts`.")
+            return Lack(description, _("To have them, let the command `docker` be Podman's own (package podman-docker)."))
+        description = _("Docker builds without BuildKit, so `RUN --mount`, `secrets` and `additional_contexts` do not work.")
+        return Lack(description, _("Install the plugin buildx, and do not set DOCKER_BUILDKIT=0."))
 
 
 def read_traits(version: Mapping[str, Any], info: Mapping[str, Any], *, wants_buildkit: bool) -> Traits:
@@ -84,7 +84,7 @@ def read_traits(version: Mapping[str, Any], info: Mapping[str, Any], *, wants_bu
     is_rootless = "name=rootless" in (info.get("SecurityOptions") or ())
     has_systemd = info.get("CgroupDriver") == "systemd"
     has_cgroups = not is_rootless or (has_systemd and info.get("CgroupVersion") == "2")
-    plugins = {one.get("Name") for one in (info.get("ClientInfo") or {}).get("Plugins") or () if not one.get("Err")}
+    plugins = {plugin.get("Name") for plugin in (info.get("ClientInfo") or {}).get("Plugins") or () if not plugin.get("Err")}
     # Clients before 23 have BuildKit inside.
     has_buildkit = "buildx" in plugins or bool(re.match(r"(19|20)\.", version.get("Client", {}).get("Version", "")))
     return Traits(

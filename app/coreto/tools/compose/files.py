@@ -50,10 +50,10 @@ def read_archive(stream: IO[bytes], folder: str) -> Files:
                     return Files(files.contents, is_whole=False)
                 if not (member.isfile() and (content := archive.extractfile(member))):
                     continue
-                kept = content.read() if member.size <= FILE_BYTES_MAX else _ends(content, deadline)
-                files.contents[posixpath.join(folder, member.name)] = kept
-                size += len(kept)
-                files.is_whole = files.is_whole and len(kept) == member.size and size <= BYTES_MAX
+                data = content.read() if member.size <= FILE_BYTES_MAX else _ends(content, deadline)
+                files.contents[posixpath.join(folder, member.name)] = data
+                size += len(data)
+                files.is_whole = files.is_whole and len(data) == member.size and size <= BYTES_MAX
                 while size > BYTES_MAX:
                     size -= _cut_largest(files.contents)
     except (tarfile.TarError, TimeoutError):
@@ -79,8 +79,8 @@ def _ends(content: IO[bytes], deadline: float) -> bytes:
 
 def _cut_largest(contents: dict[str, bytes]) -> int:
     """Keep at most half of the largest file, and return the number of bytes that this frees."""
-    path = max(contents, key=lambda one: len(contents[one]))
-    whole = contents[path]
-    kept = min(END_BYTES, len(whole) // 4)
-    contents[path] = whole[:kept] + whole[len(whole) - kept :]
-    return len(whole) - 2 * kept
+    path = max(contents, key=lambda candidate: len(contents[candidate]))
+    content = contents[path]
+    end_bytes = min(END_BYTES, len(content) // 4)
+    contents[path] = content[:end_bytes] + content[len(content) - end_bytes :]
+    return len(content) - 2 * end_bytes

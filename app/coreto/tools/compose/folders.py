@@ -52,31 +52,31 @@ class TooLargeError(Exception):
 
 def find_compose_file(folder: Path, part: int | None = None) -> Choice:
     """Return the compose file of the project in a folder; raise `ComposeError` if there is none."""
-    if not (found := compose_files(files_in(folder))):
+    if not (files := compose_files(files_in(folder))):
         raise ComposeError(
             _("There is no compose file (compose.yaml or docker-compose.yml) in {folder}.", folder=folder)
         )
-    file, note = choose(found, folder, part)
+    file, note = choose(files, folder, part)
     return Choice(folder / file, note)
 
 
 def compose_files(files: Iterable[Path]) -> list[Path]:
     """Names such as `docker-compose.yml.txt` count only if no file has one of Compose's own."""
-    found = [file for file in files if _OTHER_NAME.fullmatch(file.name)]
-    return [file for file in found if file.name in NAMES] or found
+    candidates = [file for file in files if _OTHER_NAME.fullmatch(file.name)]
+    return [file for file in candidates if file.name in NAMES] or candidates
 
 
 def files_in(folder: Path, depth: int = DEPTH_MAX) -> Iterator[Path]:
     """Yield a project's own files, relative to its folder. No link is followed to a folder, or to the outside."""
-    for count, (place, folders, files) in enumerate(os.walk(folder)):
-        here = Path(place).relative_to(folder)
-        is_own = RESULTS_MARKER not in files and not (here.parts and "pyvenv.cfg" in files)
-        is_open = is_own and len(here.parts) < depth and count < FOLDERS_MAX
+    for count, (current_folder, folders, files) in enumerate(os.walk(folder)):
+        relative_folder = Path(current_folder).relative_to(folder)
+        belongs_to_project = RESULTS_MARKER not in files and not (relative_folder.parts and "pyvenv.cfg" in files)
+        may_descend = belongs_to_project and len(relative_folder.parts) < depth and count < FOLDERS_MAX
         folders[:] = sorted(
-            one for one in folders if is_open and not (one[0] == "." or is_litter(one) or one in _LIBRARIES)
+            name for name in folders if may_descend and not (name[0] == "." or is_litter(name) or name in _LIBRARIES)
         )
-        if is_own:
-            yield from (here / one for one in sorted(files) if not is_litter(one) and _is_file_in(here / one, folder))
+        if belongs_to_project:
+            yield from (relative_folder / name for name in sorted(files) if not is_litter(name) and _is_file_in(relative_folder / name, folder))
 
 
 def choose(files: Sequence[Path], folder: Path, part: int | None) -> Choice:
@@ -84,15 +84,15 @@ def choose(files: Sequence[Path], folder: Path, part: int | None) -> Choice:
     services, then the last. A folder with the teacher's skeleton has fewer services than the project."""
 
     def order(file: Path) -> tuple[object, ...]:
-        is_due = part is not None and re.search(rf"(parte?|pt|entrega)[-_ ]?0?{part}(?!\d)", file.as_posix().lower())
+        is_for_part = part is not None and re.search(rf"(parte?|pt|entrega)[-_ ]?0?{part}(?!\d)", file.as_posix().lower())
         preference = -NAMES.index(file.name) if file.name in NAMES else 0
         services = _services(folder / file) if compose_files([file]) else 0
-        return bool(is_due), -len(file.parts), services, natural(file.parent.as_posix()), preference
+        return bool(is_for_part), -len(file.parts), services, natural(file.parent.as_posix()), preference
 
     chosen = max(sorted(files, key=lambda file: natural(file.name), reverse=True), key=order)
-    others = listed([file.as_posix() for file in files if file != chosen])
-    note = _("{file} was used, and not {others}.", file=printable(chosen.as_posix(), 100), others=others)
-    return Choice(chosen, note if others else "")
+    other_names = listed([file.as_posix() for file in files if file != chosen])
+    note = _("{file} was used, and not {others}.", file=printable(chosen.as_posix(), 100), others=other_names)
+    return Choice(chosen, note if other_names else "")
 
 
 def is_litter(name: str) -> bool:
@@ -106,8 +106,8 @@ def natural(name: str) -> str:
 
 
 def listed(names: Collection[str]) -> str:
-    shown = [printable(name, 80) for name in names][:NAMES_SHOWN]
-    return ", ".join(shown) + (", …" if len(names) > NAMES_SHOWN else "")
+    shown_names = [printable(name, 80) for name in names][:NAMES_SHOWN]
+    return ", ".join(shown_names) + (", …" if len(names) > NAMES_SHOWN else "")
 
 
 def _is_file_in(file: Path, folder: Path) -> bool:
@@ -121,8 +121,8 @@ def _services(file: Path) -> int:
     """Count the lines at the first level of indentation after `services:`."""
     with suppress(OSError), file.open("rb") as opened:
         text = opened.read(1 << 20).replace(b"\0", b"").decode("latin-1")
-        if found := re.search(r"^(?:ï»¿|ÿþ)?services:.*\n((?:[ \t#].*\n?|\r?\n)*)", text, re.MULTILINE):
-            indents = re.findall(r"^([ \t]+)[^\s#]", found[1], re.MULTILINE)
+        if match := re.search(r"^(?:ï»¿|ÿþ)?services:.*\n((?:[ \t#].*\n?|\r?\n)*)", text, re.MULTILINE):
+            indents = re.findall(r"^([ \t]+)[^\s#]", match[1], re.MULTILINE)
             return indents.count(indents[0]) if indents else 0
     return 0
 
@@ -130,10 +130,10 @@ def _services(file: Path) -> int:
 # Copying.
 
 
-def copy_tree(folder: Path, copy: Path, takes_over: Callable[[Path, Path], bool], bytes_max: int) -> list[Path]:
+def copy_tree(folder: Path, copy: Path, handles_entry: Callable[[Path, Path], bool], bytes_max: int) -> list[Path]:
     """Copy folders and regular files; return the copies of the files. Raise `TooLargeError` or `OSError`.
 
-    `takes_over` gets each entry and the place of its copy, and returns True if it has dealt with the entry itself. It
+    `handles_entry` gets each entry and the place of its copy, and returns True if it has dealt with the entry itself. It
     decides what becomes of a link. Times are not copied: BuildKit takes a file of another project for the same one if
     name, size and time agree.
     """
@@ -142,7 +142,7 @@ def copy_tree(folder: Path, copy: Path, takes_over: Callable[[Path, Path], bool]
     while waiting:
         source = waiting.pop()
         target = _however_long(copy / source.relative_to(folder))
-        if source != folder and takes_over(source, target):
+        if source != folder and handles_entry(source, target):
             continue
         status = source.stat()
         count, size = count + 1, size + status.st_size
@@ -162,13 +162,13 @@ def copy_tree(folder: Path, copy: Path, takes_over: Callable[[Path, Path], bool]
 def copy_project(folder: Path, copy: Path) -> None:
     """Copy a Compose project without Git's files, caches and Python environments. Refuse links that lead outside."""
 
-    def takes_over(source: Path, target: Path) -> bool:
+    def handles_entry(source: Path, target: Path) -> bool:
         if _is_left_out(source):
             return True
         return is_link(source) and _copy_link(source, target, folder)
 
     try:
-        copy_tree(folder, copy, takes_over, BYTES_MAX)
+        copy_tree(folder, copy, handles_entry, BYTES_MAX)
     except TooLargeError:
         sentence = _("The folder is too large to be copied: it may have {files} files and {size} GiB.",
                      files=FILES_MAX, size=BYTES_MAX >> 30)  # fmt: skip

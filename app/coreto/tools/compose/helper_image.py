@@ -22,10 +22,10 @@ _ENTER = (
 
 def helper_arguments(run: str, network: str, *capabilities: str) -> list[str]:
     """Return the beginning of a `docker run` that belongs to `run`; more options, `IMAGE` and a command follow."""
-    added = [f"--cap-add={capability}" for capability in capabilities]
-    own = [f"--label={RUN_LABEL}={run}", f"--network={network}"]
-    walls = ["--security-opt=no-new-privileges", "--cap-drop=ALL"]
-    return ["run", "--rm", "--stop-timeout=0", "--log-driver=none", *walls, *added, *own]
+    capability_options = [f"--cap-add={capability}" for capability in capabilities]
+    run_options = [f"--label={RUN_LABEL}={run}", f"--network={network}"]
+    security_options = ["--security-opt=no-new-privileges", "--cap-drop=ALL"]
+    return ["run", "--rm", "--stop-timeout=0", "--log-driver=none", *security_options, *capability_options, *run_options]
 
 
 def tcpdump_arguments(traits: Traits, run: str, bridge: str) -> list[str]:
@@ -33,8 +33,8 @@ def tcpdump_arguments(traits: Traits, run: str, bridge: str) -> list[str]:
 
     A rootless engine keeps its bridges in a namespace of its own. The rights to enter it count only inside that engine.
     """
-    needed, command = ("NET_RAW", "SETUID", "SETGID"), ("tcpdump", "-i", bridge)
+    capabilities, command = ("NET_RAW", "SETUID", "SETGID"), ("tcpdump", "-i", bridge)
     if not traits.is_rootless:
-        return [*helper_arguments(run, "host", *needed), IMAGE, *command]
-    start = helper_arguments(run, "host", *needed, "SYS_ADMIN", "SYS_PTRACE")
+        return [*helper_arguments(run, "host", *capabilities), IMAGE, *command]
+    start = helper_arguments(run, "host", *capabilities, "SYS_ADMIN", "SYS_PTRACE")
     return [*start, "--pid=host", "--security-opt=label=disable", IMAGE, "sh", "-c", _ENTER, bridge, *command]

@@ -76,14 +76,14 @@ class Firewalls:
 
     def apply(self, faults: Sequence[AnyLinkFault], addresses: Mapping[str, Sequence[str]]) -> None:
         """`addresses`: those of the containers that are running or paused."""
-        wanted = {name: write_rules(name, faults, addresses) for name in addresses}
-        changed = {name: rules for name, rules in wanted.items() if rules != self._rules.get(name, [])}
+        new_rules = {name: write_rules(name, faults, addresses) for name in addresses}
+        changed = {name: rules for name, rules in new_rules.items() if rules != self._rules.get(name, [])}
         with ThreadPoolExecutor(AT_ONCE, "coreto-rules") as pool:
             list(pool.map(self._put, changed, changed.values()))
 
     def overwrite(self, name: str, changes: Iterable[Overwrite]) -> None:
         """Change what a container sends, until the next `apply`."""
-        self._put(name, [*self._rules.get(name, []), *(rule for one in changes for rule in overwrite_rules(one))])
+        self._put(name, [*self._rules.get(name, []), *(rule for change in changes for rule in overwrite_rules(change))])
 
     def try_out(self) -> None:
         """Raise `ComposeError` if the engine's kernel cannot take our rules."""

@@ -33,15 +33,15 @@ class Throttle:
     def take(self, text: str, moment: float) -> list[Line]:
         """Return the lines to show now."""
         with self._lock:
-            shown = []
+            released_lines = []
             if int(moment) > self._second:
-                shown, self._second, self._count = self._release(), int(moment), 0
+                released_lines, self._second, self._count = self._release(), int(moment), 0
             self._count += 1
             if self._count <= FIRST_LINES:
-                return [*shown, (text, moment)]
+                return [*released_lines, (text, moment)]
             self._held += 1
             self._last.append((text, moment))
-            return shown
+            return released_lines
 
     def flush(self, now: float) -> list[Line]:
         """Return the last lines of a second that is over."""

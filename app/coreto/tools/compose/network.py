@@ -67,10 +67,10 @@ class Networks:
         self._threads: list[threading.Thread] = []
 
     def create(self) -> None:
-        own_options = () if self._engine.traits.is_podman else ("inhibit_ipv4=true",)
+        engine_options = () if self._engine.traits.is_podman else ("inhibit_ipv4=true",)
         for number, (network, pools) in enumerate(self._plan.networks().items()):
             name, bridge = self._plan.docker_name(network), f"co{self._run[-8:]}-{number}"
-            options = [f"--opt=com.docker.network.bridge.{one}" for one in (*own_options, f"name={bridge}")]
+            options = [f"--opt=com.docker.network.bridge.{option}" for option in (*engine_options, f"name={bridge}")]
             options += [f"--{key.replace('_', '-')}={value}" for pool in pools for key, value in pool.items()]
             label = f"--label={RUN_LABEL}={self._run}"
             self._engine.run("network", "create", "--driver=bridge", "--internal", label, *options, name)
@@ -80,10 +80,10 @@ class Networks:
                 self._engine.run("network", "connect", *address, name, self.visitor)
             else:
                 start = helper_image.helper_arguments(self._run, name, "NET_BIND_SERVICE")
-                own = ["--detach", f"--name={self.visitor}", *address]
-                known = sorted(host.partition(".")[0] for host in self._plan.host_names())
+                container_options = ["--detach", f"--name={self.visitor}", *address]
+                known_hosts = sorted(host.partition(".")[0] for host in self._plan.host_names())
                 self._engine.run(
-                    *start, *own, helper_image.IMAGE, "perl", "-e", " ".join(NAME_SERVER.split()), "--", *known
+                    *start, *container_options, helper_image.IMAGE, "perl", "-e", " ".join(NAME_SERVER.split()), "--", *known_hosts
                 )
         joined = self._engine.inspect(self.visitor)[0]["NetworkSettings"]["Networks"]
         self.visitor_addresses = {
@@ -112,8 +112,8 @@ class Networks:
         self._closed.set()
         for thread in self._threads:
             thread.join()
-        for carrier in list(self._carriers):
-            end(carrier)
+        for relay in list(self._carriers):
+            end(relay)
 
     def _build_wall(self) -> None:
         """Podman gives each bridge an address of the machine; a rootless one has its bridges apart from the machine."""
@@ -140,33 +140,33 @@ class Networks:
                 elif select.select([listening], [], [], SLICE_SECONDS)[0]:
                     with contextlib.suppress(OSError, ComposeError):  # the caller sees a closed connection
                         connection, _address = listening.accept()
-                        carrier = self._engine.spawn(*command, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL)
-                        self._carriers.add(carrier)
-                        ends = connection, carrier
+                        relay = self._engine.spawn(*command, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL)
+                        self._carriers.add(relay)
+                        ends = connection, relay
                         threading.Thread(target=self._carry, args=ends, name="coreto-forward", daemon=True).start()
 
-    def _carry(self, connection: socket.socket, carrier: subprocess.Popen[bytes]) -> None:
-        assert carrier.stdout is not None
-        inwards = threading.Thread(target=_carry_in, args=(connection, carrier), name="coreto-forward", daemon=True)
+    def _carry(self, connection: socket.socket, relay: subprocess.Popen[bytes]) -> None:
+        assert relay.stdout is not None
+        inwards = threading.Thread(target=_carry_in, args=(connection, relay), name="coreto-forward", daemon=True)
         inwards.start()
-        with connection, carrier.stdout:
+        with connection, relay.stdout:
             with contextlib.suppress(OSError):
                 connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                while data := os.read(carrier.stdout.fileno(), CHUNK_BYTES):
+                while data := os.read(relay.stdout.fileno(), CHUNK_BYTES):
                     connection.sendall(data)
                 self._closed.wait(RETRY_SECONDS)
                 connection.shutdown(socket.SHUT_RDWR)
-            end(carrier)
+            end(relay)
             inwards.join()
-        self._carriers.discard(carrier)
+        self._carriers.discard(relay)
 
 
-def _carry_in(connection: socket.socket, carrier: subprocess.Popen[bytes]) -> None:
-    assert carrier.stdin is not None
-    with contextlib.suppress(OSError), carrier.stdin:
+def _carry_in(connection: socket.socket, relay: subprocess.Popen[bytes]) -> None:
+    assert relay.stdin is not None
+    with contextlib.suppress(OSError), relay.stdin:
         while data := connection.recv(CHUNK_BYTES):
-            carrier.stdin.write(data)
-            carrier.stdin.flush()
+            relay.stdin.write(data)
+            relay.stdin.flush()
 
 
 def _last_address(subnet: str) -> str:

@@ -132,22 +132,22 @@ class Plan:
 
     def networks(self) -> dict[str, list[dict[str, str]]]:
         """Return each network, with its pools of addresses if a service has a fixed one in it."""
-        used: dict[str, list[dict[str, str]]] = {}
+        pools_by_network: dict[str, list[dict[str, str]]] = {}
         for settings in self.services.values():
             for network, membership in settings.get("networks", {}).items():
-                used.setdefault(network, [])
+                pools_by_network.setdefault(network, [])
                 if membership and "ipv4_address" in membership:
                     pools = self._model["networks"][network].get("ipam", {}).get("config", ())
-                    used[network] = [
+                    pools_by_network[network] = [
                         {key: pool[key] for key in ("subnet", "ip_range", "gateway") if key in pool}
                         for pool in pools
                         if "." in pool.get("subnet", "")
                     ]
-        return used or {"default": []}
+        return pools_by_network or {"default": []}
 
     def host_names(self) -> set[str]:
         """Return the names that resolve while every container runs."""
-        names = {self.services[one.service].get("hostname", one.name) for one in self.containers.values()}
+        names = {self.services[replica.service].get("hostname", replica.name) for replica in self.containers.values()}
         for container in self.containers.values():
             for network in self.services[container.service].get("networks", {}):
                 names.update(self._aliases(container, network))
@@ -178,7 +178,7 @@ class Plan:
         volumes = self._model.get("volumes", {})
         return _written(
             {
-                "services": {name: self._service(one, resolvers, held) for name, one in self.containers.items()},
+                "services": {name: self._service(container, resolvers, held) for name, container in self.containers.items()},
                 "networks": {name: {"name": self.docker_name(name), "external": True} for name in self.networks()},
                 "volumes": {name: {"labels": {RUN_LABEL: self._run}} for name in volumes},
                 "secrets": self._files("secrets"),
@@ -196,15 +196,15 @@ class Plan:
                 images[service] = f"coreto-tap:{digest[:16]}"
                 self.builds.setdefault(images[service], []).append(service)
         renamed = {self.services[service].get("image"): image for service, image in images.items()}
-        others = {name: one["image"] for name, one in self.services.items() if name not in images}
-        return images | {name: renamed.get(image, image) for name, image in others.items()}
+        pulled_images = {name: service_settings["image"] for name, service_settings in self.services.items() if name not in images}
+        return images | {name: renamed.get(image, image) for name, image in pulled_images.items()}
 
     def _service(self, container: Container, resolvers: Mapping[str, str], held: Collection[str]) -> Model:
         settings = self.services[container.service]
         memory = self._limits.memory_mib << 20
-        asked = settings.get("mem_limit") or settings.get("deploy", {}).get("resources", {}).get("limits", {})
-        wanted = int(asked.get("memory", 0) if isinstance(asked, dict) else asked)
-        memory = wanted if 0 < wanted < memory else memory  # to the engine, 0 and -1 mean no limit
+        memory_setting = settings.get("mem_limit") or settings.get("deploy", {}).get("resources", {}).get("limits", {})
+        requested_memory = int(memory_setting.get("memory", 0) if isinstance(memory_setting, dict) else memory_setting)
+        memory = requested_memory if 0 < requested_memory < memory else memory  # to the engine, 0 and -1 mean no limit
         service = {key: value for key, value in settings.items() if key in KEPT and value is not None} | {
             "container_name": self.docker_name(container.name),
             "image": container.image,
@@ -241,15 +241,15 @@ class Plan:
         }
         return service | {"networks": networks, "dns": [resolvers[next(iter(networks))]], "dns_search": ["."]}
 
-    def _condition(self, wanted: str) -> str:
-        return "service_started" if wanted == "service_healthy" and not self._traits.checks_health else wanted
+    def _condition(self, condition: str) -> str:
+        return "service_started" if condition == "service_healthy" and not self._traits.checks_health else condition
 
     def _aliases(self, container: Container, network: str) -> list[str]:
         service = container.service
         links = [link.partition(":") for other in self.services.values() for link in other.get("links", ())]
-        own = (self.services[service]["networks"][network] or {}).get("aliases", ())
+        declared_aliases = (self.services[service]["networks"][network] or {}).get("aliases", ())
         linked = [alias for target, _colon, alias in links if target == service and alias]
-        return sorted({service, container.name, f"{self._model['name']}-{service}-{container.number}", *own, *linked})
+        return sorted({service, container.name, f"{self._model['name']}-{service}-{container.number}", *declared_aliases, *linked})
 
     def _volumes(self, settings: Model) -> list[Model]:
         mounts = [
@@ -265,7 +265,7 @@ class Plan:
         Docker follows links when it starts a container. With `./` in one container and `./data` in another, the first
         could replace `data` by a link to `/`. But a mount point cannot be renamed or removed.
         """
-        taken = {PurePosixPath(mount["target"]) for mount in mounts}
+        mount_targets = {PurePosixPath(mount["target"]) for mount in mounts}
         pins: dict[PurePosixPath, Model] = {}
         for mount in mounts:
             if mount["type"] != "bind" or mount.get("read_only"):
@@ -275,7 +275,7 @@ class Plan:
                 source, target = outer, PurePosixPath(mount["target"])
                 for part in inner.relative_to(outer).parts:
                     source, target = source / part, target / part
-                    if target in taken:
+                    if target in mount_targets:
                         break
                     pins[target] = {**mount, "source": str(source), "target": str(target)}
         return list(pins.values())

@@ -53,7 +53,7 @@ def wall_rules(table: str, bridges: Collection[str]) -> str:
 
     The kernel removes a table with the flag `owner` when its process ends, in whatever way.
     """
-    rules = "".join(f'iifname "{one}" udp dport 53 accept; iifname "{one}" drop; ' for one in bridges)
+    rules = "".join(f'iifname "{bridge}" udp dport 53 accept; iifname "{bridge}" drop; ' for bridge in bridges)
     return f"table inet {table} {{ flags owner; chain in {{ type filter hook input priority -10; {rules}}}; }}"
 
 
@@ -70,19 +70,19 @@ class OwnNamesFilter:
 
     def feed(self, data: bytes) -> bytes:
         """Return the whole packets that have arrived and stay."""
-        data, at, kept = self._rest + data, 0, []
+        data, offset, kept_packets = self._rest + data, 0, []
         if self._order is None and len(data) >= _FILE_HEADER:
-            self._order, at = "big" if data[0] == 0xA1 else "little", _FILE_HEADER
-            kept.append(data[:at])
-        while self._order and at + _PACKET_HEADER <= len(data):
-            end = at + _PACKET_HEADER + int.from_bytes(data[at + 8 : at + 12], self._order)
+            self._order, offset = "big" if data[0] == 0xA1 else "little", _FILE_HEADER
+            kept_packets.append(data[:offset])
+        while self._order and offset + _PACKET_HEADER <= len(data):
+            end = offset + _PACKET_HEADER + int.from_bytes(data[offset + 8 : offset + 12], self._order)
             if end > len(data):
                 break
-            if not self._is_own_lookup(data[at + _PACKET_HEADER : end]):
-                kept.append(data[at:end])
-            at = end
-        self._rest = data[at:]
-        return b"".join(kept)
+            if not self._is_own_lookup(data[offset + _PACKET_HEADER : end]):
+                kept_packets.append(data[offset:end])
+            offset = end
+        self._rest = data[offset:]
+        return b"".join(kept_packets)
 
     def _is_own_lookup(self, frame: bytes) -> bool:
         if len(frame) < _ETHERNET + _IP_MIN or frame[12:14] != _IPV4 or frame[_ETHERNET + 9] != _UDP:

@@ -50,7 +50,7 @@ def read_project(engine: Engine, copy: Path, file: Path, profiles: Sequence[str]
 
     # Compose finds no name in a folder such as `课程`, and its name is of no importance to us.
     options = [] if re.search("[a-zA-Z0-9]", file.parent.name) else ["--project-name=project"]
-    options += [f"--env-file={variables}", *(f"--file={one}" for one in files), *(f"--profile={p}" for p in profiles)]
+    options += [f"--env-file={variables}", *(f"--file={compose_file}" for compose_file in files), *(f"--profile={profile}" for profile in profiles)]
     with checked_references(files, copy, fill):
         model = _config(engine, options, file.parent, copy)
     if not model.get("services"):
@@ -61,11 +61,11 @@ def read_project(engine: Engine, copy: Path, file: Path, profiles: Sequence[str]
 
 def _config(engine: Engine, options: Sequence[str], folder: Path, copy: Path) -> Model:
     try:
-        printed = engine.compose_without_environment(*options, "config", "--format=json", folder=folder)
+        output = engine.compose_without_environment(*options, "config", "--format=json", folder=folder)
     except ComposeError as error:
         reason = error.lines[-1].replace(f"{copy}{os.sep}", "") if error.lines else str(error)
         raise ComposeError(_("The compose file is not valid: {reason}", reason=reason)) from None
-    return msgspec.json.decode(printed.replace("$$", "$"), type=dict[str, Any])
+    return msgspec.json.decode(output.replace("$$", "$"), type=dict[str, Any])
 
 
 def _first_in(folder: Path, names: Sequence[str]) -> Path | None:

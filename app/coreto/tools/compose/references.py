@@ -47,12 +47,12 @@ def checked_references(files: Sequence[Path], folder: Path, fill: Callable[[str]
         file = waiting.pop()
         text, paths = clean_text(file, folder), {}
         for key, node in _references(text, file, folder):
-            written = node.value.replace(_STAND_IN, "?")
-            path = fill(written) if "$" in written else written
+            written_path = node.value.replace(_STAND_IN, "?")
+            path = fill(written_path) if "$" in written_path else written_path
             paths[node] = target = Path(os.path.normpath(file.parent / path.replace("\\", "/")))
             if _NOT_LOCAL.search(path) or not is_inside(target, folder):
                 sentence = _("{file}: {setting} must name a file in the project's folder, not {path}.",
-                             file=file.name, setting=key, path=written)  # fmt: skip
+                             file=file.name, setting=key, path=written_path)  # fmt: skip
                 sentences.append(sentence)
             elif key in ("include", "extends") and os.path.isfile(target) and target not in seen:  # noqa: PTH113 -- it raises no error
                 seen.add(target)
@@ -79,18 +79,18 @@ def clean_text(file: Path, folder: Path) -> str:
         text = read_file(file, FILE_BYTES_MAX)
     except UnreadableError as error:
         raise _invalid(file, folder, str(error)) from None
-    text = _INDENTATION.sub(lambda found: found[0].replace("\u00a0", " "), text)
+    text = _INDENTATION.sub(lambda match: match[0].replace("\u00a0", " "), text)
     file.write_bytes(text.encode())
     return text
 
 
 def _with_paths(text: str, paths: dict[yaml.Node, Path]) -> str:
-    for node in sorted(paths, key=lambda one: -one.start_mark.index):
+    for node in sorted(paths, key=lambda path_node: -path_node.start_mark.index):
         start, end = node.start_mark.index, node.end_mark.index
-        before = _ANCHOR_AND_TAG.match(text, start, end)
-        assert before is not None
+        prefix = _ANCHOR_AND_TAG.match(text, start, end)
+        assert prefix is not None
         path = json.dumps(str(paths[node]).replace("$", "$$"), ensure_ascii=False)
-        text = text[: before.end()] + path + text[len(text[:end].rstrip()) :]
+        text = text[: prefix.end()] + path + text[len(text[:end].rstrip()) :]
     return text
 
 
@@ -99,10 +99,10 @@ def _references(text: str, file: Path, folder: Path) -> list[tuple[str, yaml.Nod
     # Compose accepts a tab between words, and since version 5 `[health?x=1]`. PyYAML does not.
     text = _INNER_QUESTION_MARK.sub(_STAND_IN, text.replace("\t", " "))
     try:
-        tops = list(yaml.compose_all(text, yaml.SafeLoader))
-        for top in tops:
-            _check_plain(top)
-        return [found for top in tops for key, node in _settings(top) for found in _paths(key, node)]
+        documents = list(yaml.compose_all(text, yaml.SafeLoader))
+        for document in documents:
+            _check_plain(document)
+        return [reference for document in documents for key, node in _settings(document) for reference in _paths(key, node)]
     except yaml.MarkedYAMLError as error:
         line = error.problem_mark.line + 1 if error.problem_mark else 1
         raise _invalid(file, folder, _("line {line}: {reason}", line=line, reason=error.problem)) from None
@@ -112,9 +112,9 @@ def _references(text: str, file: Path, folder: Path) -> list[tuple[str, yaml.Nod
         raise _invalid(file, folder, _("brackets are nested too deeply")) from None
 
 
-def _settings(top: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
+def _settings(document: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
     """Yield the settings that name files. `extends: NAME` names a service."""
-    for key, value in _pairs(top):
+    for key, value in _pairs(document):
         if key == "include":
             yield key, value
         for _name, service in _pairs(value) if key == "services" else ():
@@ -133,8 +133,8 @@ def _pairs(node: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
             yield _word(key), value
 
 
-def _check_plain(top: yaml.Node) -> None:
-    waiting = [top]
+def _check_plain(document: yaml.Node) -> None:
+    waiting = [document]
     for _count in range(VALUES_MAX):
         if not waiting:
             return

@@ -110,16 +110,16 @@ class Run:
         """Create the networks, then build or pull every image; raise `BuildError` for the first that fails.
         Before that, `warn` gets a sentence for each thing that this engine cannot do."""
         traits, seconds = self._engine.traits, self._limits.build_seconds
-        lacks = list(traits.lacks())
-        for sentence in dict.fromkeys([*(lack.what for lack in lacks), *(lack.advice for lack in lacks)]):
+        limitations = list(traits.lacks())
+        for sentence in dict.fromkeys([*(limitation.what for limitation in limitations), *(limitation.advice for limitation in limitations)]):
             warn(sentence)
         jobs = build_jobs(self._plan, traits, self._space.path / "build")
         if not self._engine.has_image(helper.IMAGE):
             context = self._space.path / "helper"
             context.mkdir(exist_ok=True)
             (context / "Dockerfile").write_bytes(helper.DOCKERFILE.encode())
-            ours = Job((VISITOR,), ("build", *build_options(traits), f"--tag={helper.IMAGE}", context), helper.IMAGE)
-            build(self._engine, [ours], seconds, report, str)
+            helper_job = Job((VISITOR,), ("build", *build_options(traits), f"--tag={helper.IMAGE}", context), helper.IMAGE)
+            build(self._engine, [helper_job], seconds, report, str)
         self._networks.create()
         self._gauges.begin(self._networks.visitor)
         self._try_engine(warn)
@@ -175,7 +175,7 @@ class Run:
     def addresses(self) -> dict[str, str]:
         """Return the name at each address that is in use."""
         with self.lock:
-            return {address: name for name, several in self._watch.addresses.items() for address in several}
+            return {address: name for name, container_addresses in self._watch.addresses.items() for address in container_addresses}
 
     def log(self, name: str) -> list[str]:
         """Return the last lines of a container's output."""
@@ -249,7 +249,7 @@ class Run:
                 if fault.kind or not isinstance(fault, Partition | Drop):
                     raise ComposeError(_("Between containers, only /partition and /drop work, and without --kind."))
                 links[fault.source, fault.target, fault.code()] = fault
-            self._apply({way: fault for way, fault in links.items() if not fault.is_undo})
+            self._apply({link: fault for link, fault in links.items() if not fault.is_undo})
 
     def overwrite(self, name: str, changes: Iterable[Overwrite]) -> None:
         """Change bytes in what a container sends, until the next restart, cut or heal."""
@@ -257,12 +257,12 @@ class Run:
             self._admit(name)
             self._firewalls.overwrite(name, changes)
 
-    def heal(self, ways: Collection[tuple[str, str]] = ()) -> None:
+    def heal(self, routes: Collection[tuple[str, str]] = ()) -> None:
         """End the faults on these ways, or all."""
         with self._acting:
-            for name in (name for way in ways for name in way):
+            for name in (name for way in routes for name in way):
                 self.state(name)
-            self._apply({way: fault for way, fault in self._links.items() if ways and way[:2] not in ways})
+            self._apply({way: fault for way, fault in self._links.items() if routes and way[:2] not in routes})
 
     # Private.
 
@@ -277,14 +277,14 @@ class Run:
             raise ComposeError(self.end_reason)
 
     def _pulls(self) -> list[Job]:
-        wanted: dict[tuple[str, str], dict[str, None]] = {}
-        for one in self.containers.values():
-            if one.image not in self._plan.builds:
-                platform = self._plan.services[one.service].get("platform", "")
-                wanted.setdefault((one.image, platform), {})[one.service] = None
+        services_by_image: dict[tuple[str, str], dict[str, None]] = {}
+        for container in self.containers.values():
+            if container.image not in self._plan.builds:
+                platform = self._plan.services[container.service].get("platform", "")
+                services_by_image.setdefault((container.image, platform), {})[container.service] = None
         return [
             Job(tuple(names), ("pull", *([f"--platform={platform}"] if platform else []), "--", image), image)
-            for (image, platform), names in wanted.items()
+            for (image, platform), names in services_by_image.items()
             if not self._engine.has_image(image, platform)
         ]
 
@@ -327,8 +327,8 @@ class Run:
         problem = None
         with self._watch.starting():
             try:
-                if wanted := [name for name in names if name not in held]:
-                    self._engine.run(*compose, "start", "--", *wanted, seconds=seconds)
+                if names_to_start := [name for name in names if name not in held]:
+                    self._engine.run(*compose, "start", "--", *names_to_start, seconds=seconds)
             except ComposeError as error:
                 problem = str(error).replace(self._plan.docker_name(""), "")
         if self.end_reason:  # some may have started after the others were stopped
@@ -376,14 +376,14 @@ class Run:
         try:
             self._firewalls.apply(list(links.values()), addresses)
         except ComposeError:
-            alive = {name: several for name, several in addresses.items() if self._is_alive(name)}
+            alive = {name: container_addresses for name, container_addresses in addresses.items() if self._is_alive(name)}
             self._firewalls.apply(list(links.values()), alive)
-        before, self._links = self._links, links
-        for way, fault in before.items():
-            if way not in links:
+        old_links, self._links = self._links, links
+        for link, fault in old_links.items():
+            if link not in links:
                 self._note(fault.event(on=False))
-        for way, fault in links.items():
-            if before.get(way) != fault:
+        for link, fault in links.items():
+            if old_links.get(link) != fault:
                 self._note(fault.event(on=True))
 
     def _note(self, event: Event) -> None:

@@ -94,7 +94,7 @@ def is_inside(path: Path, folder: Path) -> bool:
     """
     if not path.is_absolute() or "\0" in str(path):
         return False
-    return all(Path(os.path.realpath(one)).is_relative_to(folder) for one in (path, os.path.normpath(path)))
+    return all(Path(os.path.realpath(spelling)).is_relative_to(folder) for spelling in (path, os.path.normpath(path)))
 
 
 def is_time_zone(mount: dict[str, Any]) -> bool:
@@ -119,16 +119,16 @@ def _forbidden_build_settings(build: dict[str, Any]) -> Iterator[str]:
 def _forbidden_settings(service: dict[str, Any]) -> Iterator[str]:
     yield from _unknown(service, KEPT | REPLACED)
     yield from (f"build.{key}" for key in _forbidden_build_settings(service.get("build") or {}))
-    for key, own in _OWN_NAMESPACES.items():
-        if (mode := service.get(key)) and mode not in own and not mode.startswith("service:"):
+    for key, private_modes in _OWN_NAMESPACES.items():
+        if (mode := service.get(key)) and mode not in private_modes and not mode.startswith("service:"):
             yield f"{key}: {mode}"
     for capability in service.get("cap_add", ()):
         if capability.upper().removeprefix("CAP_") not in _USUAL_CAPABILITIES:
             yield f"cap_add: {capability}"
     if is_file_image(service.get("image", "")):
         yield f"image: {service['image']}"
-    yield from (f"security_opt: {one}" for one in service.get("security_opt", ()) if one not in _HARMLESS_SECURITY)
-    yield from (f"volumes_from: {one}" for one in service.get("volumes_from", ()) if one.startswith("container:"))
+    yield from (f"security_opt: {value}" for value in service.get("security_opt", ()) if value not in _HARMLESS_SECURITY)
+    yield from (f"volumes_from: {value}" for value in service.get("volumes_from", ()) if value.startswith("container:"))
     for mount in service.get("volumes", ()):
         if mount["type"] not in ("bind", "volume", "tmpfs"):
             yield f"volumes.type: {mount['type']}"
@@ -136,9 +136,9 @@ def _forbidden_settings(service: dict[str, Any]) -> Iterator[str]:
         yield "deploy.resources.reservations.devices"
 
 
-def _unknown(settings: dict[str, Any], known: frozenset[str]) -> list[str]:
+def _unknown(settings: dict[str, Any], known_keys: frozenset[str]) -> list[str]:
     """`privileged: false` asks for nothing, and `x-…` is the author's own note."""
-    return [key for key, value in settings.items() if value and key not in known and not key.startswith("x-")]
+    return [key for key, value in settings.items() if value and key not in known_keys and not key.startswith("x-")]
 
 
 def _paths(service: dict[str, Any]) -> Iterator[tuple[str, Path]]:
@@ -162,7 +162,7 @@ def forbidden(name: str, setting: str) -> str:
 def _outside(name: str, setting: str, path: Path, folder: Path) -> str:
     """A relative path has become one beside the copy, which the user does not know."""
     is_near = path.is_absolute() and path.is_relative_to(folder.parent)
-    shown = Path(os.path.relpath(path, folder) if is_near else path).as_posix()
+    shown_path = Path(os.path.relpath(path, folder) if is_near else path).as_posix()
     return _(
-        "{name}: `{setting}` leads outside the project's folder, to {path}.", name=name, setting=setting, path=shown
+        "{name}: `{setting}` leads outside the project's folder, to {path}.", name=name, setting=setting, path=shown_path
     )

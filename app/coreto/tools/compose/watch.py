@@ -70,16 +70,16 @@ class Watch:
         plan: Plan,
         observer: Observer,
         lock: threading.Condition,
-        lost: Callable[[str], None],
+        on_lost: Callable[[str], None],
         clock: EngineClock,
     ) -> None:
-        """`lock` guards the observer and the fields below, and is notified of every change. `lost` gets the reason if
+        """`lock` guards the observer and the fields below, and is notified of every change. `on_lost` gets the reason if
         nothing more can be seen."""
         self._engine = engine
         self._plan = plan
         self._observer = observer
         self._lock = lock
-        self._lost = lost
+        self._lost = on_lost
         self._clock = clock
         self.states: dict[str, State] = {}
         """The containers that exist."""
@@ -105,10 +105,10 @@ class Watch:
             options = f"-n -U --immediate-mode -B {BUFFER_KIB} -s 0 -w -".split()
             start = helper_image.tcpdump_arguments(self._engine.traits, run, bridge)
             process = self._engine.spawn(*start, *options, "tcp or udp port 53", stderr=subprocess.PIPE)
-            heard: queue.Queue[str] = queue.Queue()
-            self._read(process, partial(self._capture, process, source, heard))
+            start_result: queue.Queue[str] = queue.Queue()
+            self._read(process, partial(self._capture, process, source, start_result))
             try:
-                problem = heard.get(timeout=COMMAND_SECONDS)
+                problem = start_result.get(timeout=COMMAND_SECONDS)
             except queue.Empty:
                 problem = _("Docker did not finish within {seconds} s.", seconds=round(COMMAND_SECONDS))
             if problem:
@@ -128,10 +128,10 @@ class Watch:
                 self._starts = starts = self._starts + 1
         self.wait_until(lambda: self._starts_seen >= starts)
 
-    def wait_until(self, holds: Callable[[], bool]) -> None:
+    def wait_until(self, condition: Callable[[], bool]) -> None:
         deadline = time.monotonic() + COMMAND_SECONDS
         with self._lock:
-            while not holds():
+            while not condition():
                 if self._finished.is_set():
                     raise ComposeError(_("The project is no longer running."))
                 if time.monotonic() > deadline:
@@ -169,11 +169,11 @@ class Watch:
             batch.append(self._news.get(timeout=SLICE_SECONDS))
             batch += [self._news.get_nowait() for _waiting in range(self._news.qsize())]
         with self._lock:
-            starts, must_look = self._starts, self._starting or self._starts > self._starts_seen
+            starts, must_inspect = self._starts, self._starting or self._starts > self._starts_seen
             names = list(self.states)
-        seen = self._engine.inspect(*map(self._plan.docker_name, names)) if must_look else []
+        inspections = self._engine.inspect(*map(self._plan.docker_name, names)) if must_inspect else []
         with self._lock:
-            for name, details in zip(names, seen, strict=False):
+            for name, details in zip(names, inspections, strict=False):
                 self._note_start(name, details)
             self._starts_seen = starts
             for deliver in batch:
@@ -186,16 +186,16 @@ class Watch:
             self._lock.notify_all()
 
     def _note_start(self, name: str, details: dict[str, Any]) -> None:
-        life = details["State"]["StartedAt"]
-        if life.startswith("0001") or life == self._lives.get(name):
+        started_at = details["State"]["StartedAt"]
+        if started_at.startswith("0001") or started_at == self._lives.get(name):
             return
         since = f"--since={self._ends.get(name, 1)}"
-        self._lives[name], self.states[name] = life, "running"
+        self._lives[name], self.states[name] = started_at, "running"
         networks = details["NetworkSettings"]["Networks"] or {}
-        self.addresses[name] = [one["IPAddress"] for one in networks.values() if one["IPAddress"]]
+        self.addresses[name] = [network["IPAddress"] for network in networks.values() if network["IPAddress"]]
         for address in self.addresses[name]:
             self._observer.name(address, name)
-        self._observer.started(name, self._unix_time(life))
+        self._observer.started(name, self._unix_time(started_at))
         self._throttles[name] = Throttle()
         process = self._engine.spawn("logs", "--follow", "--timestamps", since, details["Id"])
         self._read(process, partial(self._follow, process, name, since))
@@ -245,21 +245,21 @@ class Watch:
                 return self._news.put(deliver, timeout=SLICE_SECONDS)
         return None
 
-    def _capture(self, process: subprocess.Popen[bytes], source: int, heard: queue.Queue[str]) -> None:
+    def _capture(self, process: subprocess.Popen[bytes], source: int, start_result: queue.Queue[str]) -> None:
         assert process.stdout is not None
         assert process.stderr is not None
-        last = "tcpdump"
+        last_line = "tcpdump"
         while (line := read_line(process.stderr)) is not None and "listening on" not in line:
-            last = line if line and "--help" not in line else last
-        heard.put(last if line is None else "")
-        sieve = OwnNamesFilter(self._plan.host_names()).feed if self._engine.traits.is_podman else bytes
+            last_line = line if line and "--help" not in line else last_line
+        start_result.put(last_line if line is None else "")
+        filter_packets = OwnNamesFilter(self._plan.host_names()).feed if self._engine.traits.is_podman else bytes
         while data := os.read(process.stdout.fileno(), CHUNK_BYTES):
-            if kept := sieve(data):
-                self._put(partial(self._observer.feed, kept, source))
+            if packets := filter_packets(data):
+                self._put(partial(self._observer.feed, packets, source))
         raise ComposeError(_("The capture has ended, probably because Docker was stopped."))
 
-    def _follow(self, process: subprocess.Popen[bytes], name: str, first: str) -> None:
-        """`first`: the option that leaves out the container's earlier lives."""
+    def _follow(self, process: subprocess.Popen[bytes], name: str, since_option: str) -> None:
+        """`since_option`: the option that leaves out the container's earlier lives."""
         assert process.stdout is not None
         followed = FollowedLines()
         self._take_lines(process.stdout, name, followed.note)
@@ -267,10 +267,10 @@ class Watch:
             state = self._engine.inspect(self._plan.docker_name(name))[0]["State"]
             if not state["Running"]:
                 if self._engine.traits.is_podman:
-                    since = f"--since={followed.since()}" if followed.since() else first
-                    with self._engine.spawn("logs", "--timestamps", since, self._plan.docker_name(name)) as rest:
-                        assert rest.stdout is not None
-                        self._take_lines(rest.stdout, name, followed.is_new)
+                    since = f"--since={followed.since()}" if followed.since() else since_option
+                    with self._engine.spawn("logs", "--timestamps", since, self._plan.docker_name(name)) as second_reading:
+                        assert second_reading.stdout is not None
+                        self._take_lines(second_reading.stdout, name, followed.is_new)
                 has_crashed = state["ExitCode"] and name not in self.doomed
                 ended = self._unix_time(state["FinishedAt"])
                 errors = last_errors(self._engine, self._plan.docker_name(name), ended) if has_crashed else []

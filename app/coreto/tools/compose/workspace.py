@@ -45,11 +45,11 @@ class Workspace:
         """Make a new workspace, and remove what dead runs have left."""
         cache = platformdirs.user_cache_path("coreto", appauthor=False) / "tap"
         home = Path(os.path.realpath(Path.home() / "coreto-tap" if engine.is_snap else cache))  # it reads no ~/.*
-        new = cls(engine, home / f"{PREFIX}{secrets.token_hex(4)}")
+        workspace = cls(engine, home / f"{PREFIX}{secrets.token_hex(4)}")
         try:
-            make_folder(new.path)
-            new._lock.take()
-            (new.path / "locked").touch()
+            make_folder(workspace.path)
+            workspace._lock.take()
+            (workspace.path / "locked").touch()
             others = [cls(engine, mark.parent) for mark in home.glob(f"{PREFIX}*/locked")]
         except OSError as error:
             sentence = _("The folder {folder} cannot be used: {reason}", folder=home, reason=error.strerror)
@@ -58,7 +58,7 @@ class Workspace:
             with contextlib.suppress(OSError, ComposeError):  # a third run was faster, or a later one will succeed
                 if not other._lock.is_held() and other._lock.take():
                     other.remove()
-        return new
+        return workspace
 
     def remove(self) -> None:
         """Remove the run's containers, networks, volumes and files. After a `ComposeError`, a later run does it."""
@@ -71,14 +71,14 @@ class Workspace:
 
     def _remove_from_engine(self) -> None:
         """Each try begins with the containers: one that was created after they were listed keeps its network."""
-        for left in reversed(range(REMOVAL_TRIES)):
+        for tries_left in reversed(range(REMOVAL_TRIES)):
             try:
                 for kind, options in _LISTS.items():
                     listing = [kind, "ls", *options, "--quiet", f"--filter=label={RUN_LABEL}={self.name}"]
-                    if found := self._engine.run(*listing).split():
-                        self._engine.run(kind, "rm", *_REMOVALS[kind], *found)
+                    if identifiers := self._engine.run(*listing).split():
+                        self._engine.run(kind, "rm", *_REMOVALS[kind], *identifiers)
             except ComposeError:
-                if not left:
+                if not tries_left:
                     raise
                 time.sleep(REMOVAL_PAUSE)
             else:

@@ -74,7 +74,7 @@ def _entries_of(archive: Path) -> Iterator[Iterator[_Entry]]:
 
 
 def _write(entries: Iterator[_Entry], folder: Path, archive: str) -> list[str]:
-    left_out, room = [], BYTES_MAX
+    skipped_names, bytes_left = [], BYTES_MAX
     for count, entry in enumerate(entries):
         if count >= ENTRIES_MAX:
             raise ArchiveError(_too_large(archive))
@@ -85,16 +85,16 @@ def _write(entries: Iterator[_Entry], folder: Path, archive: str) -> list[str]:
         if stat.S_ISDIR(entry.mode):
             target.mkdir(parents=True, exist_ok=True)
         elif not stat.S_ISREG(entry.mode) or (source := entry.open()) is None:
-            left_out.append("/".join(parts))
+            skipped_names.append("/".join(parts))
         else:
             target.parent.mkdir(parents=True, exist_ok=True)
             with source, target.open("wb") as file:
                 while chunk := source.read(CHUNK_BYTES):  # the size that an entry claims may be false
-                    if (room := room - len(chunk)) < 0:
+                    if (bytes_left := bytes_left - len(chunk)) < 0:
                         raise ArchiveError(_too_large(archive))
                     file.write(chunk)
             target.chmod(0o755 if entry.mode & 0o111 else 0o644)
-    return left_out
+    return skipped_names
 
 
 def _too_large(archive: str) -> str:

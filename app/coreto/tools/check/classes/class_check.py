@@ -89,12 +89,12 @@ class _SavedClass(msgspec.Struct):
 class ClassCheck:
     """One check of a class. `out` gets a folder for each group."""
 
-    def __init__(self, plan: Plan, out: Path, keep: Keep, tell: Tell, *, again: bool = False) -> None:
+    def __init__(self, plan: Plan, out: Path, save_record: Keep, report_progress: Tell, *, again: bool = False) -> None:
         """`again`: ignore saved results."""
         self._plan = plan
         self._out = out
-        self._keep = keep
-        self._tell = tell
+        self._keep = save_record
+        self._tell = report_progress
         self._again = again
         self.finished: dict[str, Group] = {}
         """The groups that have their results, also after an interruption."""
@@ -106,12 +106,12 @@ class ClassCheck:
         """Check every group in a folder, or in an archive of one. Raise `SubmissionError` if there is no group."""
         with tempfile.TemporaryDirectory(prefix="coreto-class-", ignore_cleanup_errors=True) as scratch:
             stamp = fingerprint(folder) if folder.is_file() else ""
-            hand_ins, others = find_hand_ins(open_class(folder, Path(scratch), self._tell))
+            hand_ins, ignored_names = find_hand_ins(open_class(folder, Path(scratch), self._tell))
             prepare_results(self._out)
-            if others:
-                self._tell(_("Not a group's folder or archive, and left out: {names}.", names=listed(others)))
-            if absent := sorted(self._plan.members.named.keys() - {one_line(one.name) for one in hand_ins}):
-                self._tell(_("--members names groups that are not in the class: {names}.", names=listed(absent)))
+            if ignored_names:
+                self._tell(_("Not a group's folder or archive, and left out: {names}.", names=listed(ignored_names)))
+            if absent_groups := sorted(self._plan.members.named.keys() - {one_line(hand_in.name) for hand_in in hand_ins}):
+                self._tell(_("--members names groups that are not in the class: {names}.", names=listed(absent_groups)))
             groups = self._check_all(hand_ins, stamp, jobs or min(os.cpu_count() or 1, JOBS_MAX))
         self._date_decisions(groups)
         save_class(self._out, groups)
@@ -119,28 +119,28 @@ class ClassCheck:
 
     def _date_decisions(self, groups: Sequence[Group]) -> None:
         """A decision that was written by hand names no hand-in. When other files come, note the earlier ones."""
-        path, now = self._out / decisions.FILE, {group.name: group.hand_in for group in groups}
+        path, current_digests = self._out / decisions.FILE, {group.name: group.hand_in for group in groups}
         with suppress(SubmissionError):
-            replaced = [old for old in read_class(self._out) if old.hand_in not in ("", now.get(old.name, old.hand_in))]
-            dated = [
-                msgspec.structs.replace(decision, hand_in=old.hand_in)
-                for old in replaced
-                for decision in decisions.read_decisions(path).get(one_line(old.name), {}).values()
+            replaced_groups = [old_group for old_group in read_class(self._out) if old_group.hand_in not in ("", current_digests.get(old_group.name, old_group.hand_in))]
+            dated_decisions = [
+                msgspec.structs.replace(decision, hand_in=old_group.hand_in)
+                for old_group in replaced_groups
+                for decision in decisions.read_decisions(path).get(one_line(old_group.name), {}).values()
                 if not decision.hand_in
             ]
-            if dated:
-                decisions.add_decisions(path, dated)
+            if dated_decisions:
+                decisions.add_decisions(path, dated_decisions)
 
     def _check_all(self, hand_ins: Sequence[HandIn], stamp: str, jobs: int) -> list[Group]:
         waiting: queue.SimpleQueue[HandIn] = queue.SimpleQueue()
-        done: queue.SimpleQueue[Group] = queue.SimpleQueue()
+        results: queue.SimpleQueue[Group] = queue.SimpleQueue()
         for hand_in in hand_ins:
             waiting.put(hand_in)
 
         def work() -> None:
             with suppress(queue.Empty, StoppedError):
                 while not self._stop.is_set():
-                    done.put(self._checked(waiting.get_nowait(), stamp))
+                    results.put(self._checked(waiting.get_nowait(), stamp))
 
         workers = [threading.Thread(target=work, name="coreto-group", daemon=True) for _job in range(jobs)]
         groups = self.finished = {}
@@ -149,7 +149,7 @@ class ClassCheck:
                 worker.start()
             while len(groups) < len(hand_ins):
                 with suppress(queue.Empty):  # on Windows, only a wait with a limit lets Ctrl-C through
-                    group = done.get(timeout=0.5)
+                    group = results.get(timeout=0.5)
                     groups[group.name] = group
                     self._tell(f"[{len(groups)}/{len(hand_ins)}] {group.name}: {group.summary()}")
         finally:
@@ -162,26 +162,26 @@ class ClassCheck:
 
     def _checked(self, hand_in: HandIn, stamp: str) -> Group:
         """Return the results of a group, whatever it handed in."""
-        place = self._out / folder_name(hand_in.name)
+        group_folder = self._out / folder_name(hand_in.name)
         try:
             plan = msgspec.to_builtins(self._plan.for_group(hand_in.name), str_keys=True, order="deterministic")
             settings = msgspec.json.encode([__version__, SAVED_FORMAT, plan, stamp or fingerprint(hand_in.path)])
             key = hashlib.sha256(settings).hexdigest()
-            if not self._again and (saved := _read_saved(place / SAVED, key)):
+            if not self._again and (saved := _read_saved(group_folder / SAVED, key)):
                 return saved
-            place.mkdir(exist_ok=True)
-            group = self._check(hand_in, place)
+            group_folder.mkdir(exist_ok=True)
+            group = self._check(hand_in, group_folder)
             if self._stop.is_set():  # Ctrl-C has reached its programs too
                 raise StoppedError
-            (place / SAVED).write_bytes(msgspec.json.encode(_Saved(key, group)))
+            (group_folder / SAVED).write_bytes(msgspec.json.encode(_Saved(key, group)))
         except StoppedError:
             raise
         except Exception as error:
             return Group(hand_in.name, notes=(_("The check failed: {reason}", reason=repr(error)),))
         return group
 
-    def _check(self, hand_in: HandIn, place: Path) -> Group:
-        page = f"{place.name}/{PAGE}"
+    def _check(self, hand_in: HandIn, group_folder: Path) -> Group:
+        page = f"{group_folder.name}/{PAGE}"
         with tempfile.TemporaryDirectory(prefix="coreto-group-", ignore_cleanup_errors=True) as scratch:
             try:
                 project = open_project(hand_in.path, Path(scratch), self._plan.part)
@@ -189,7 +189,7 @@ class ClassCheck:
                 return Group(hand_in.name, notes=(str(error),), page=page)
             digest = content_digest(project.root)
             reports, problems = self._check_programs(project)
-            system = self._check_system(hand_in.name, project, place)
+            system = self._check_system(hand_in.name, project, group_folder)
         if system is None and not reports and not problems:
             problems = [_("There is no compose file, and no {file} with a program.", file=FILE)]
         notes = [*problems, *_reasons(reports, system), *project.notes]
@@ -221,21 +221,21 @@ class ClassCheck:
         except SubmissionError as error:
             return [], [str(error).replace(f"{project.root}{os.sep}", "")]
         reports = []
-        for sort in get_args(Sort):
-            if submission and project.programs and (part := submission.part(sort)) and not self._stop.is_set():
-                job = msgspec.structs.replace(self._plan.job, kind=sort, program=part.recipe(project.programs))
+        for kind in get_args(Sort):
+            if submission and project.programs and (part := submission.part(kind)) and not self._stop.is_set():
+                job = msgspec.structs.replace(self._plan.job, kind=kind, program=part.recipe(project.programs))
                 with self._one_at_a_time:
-                    reports.append(msgspec.structs.replace(run_enclosed(job), command=f"coreto check {sort}"))
+                    reports.append(msgspec.structs.replace(run_enclosed(job), command=f"coreto check {kind}"))
         return reports, []
 
-    def _check_system(self, name: str, project: Project, place: Path) -> SystemReport | None:
+    def _check_system(self, name: str, project: Project, group_folder: Path) -> SystemReport | None:
         if project.compose is None:
             return None
         setup = msgspec.structs.replace(self._plan.for_group(name).setup, file=str(project.compose))
-        teacher = decisions.read_row_corrections(self._out / decisions.FILE).get(one_line(name), Corrections())
-        record = record_system(project.root, setup, lambda step: self._tell(f"{name}: {step}"), self._stop, teacher)
+        teacher_corrections = decisions.read_row_corrections(self._out / decisions.FILE).get(one_line(name), Corrections())
+        record = record_system(project.root, setup, lambda step: self._tell(f"{name}: {step}"), self._stop, teacher_corrections)
         record.name = name
-        return self._keep(record, place)
+        return self._keep(record, group_folder)
 
 
 def prepare_results(folder: Path) -> None:
@@ -251,8 +251,8 @@ def prepare_results(folder: Path) -> None:
 
 def folder_name(group: str) -> str:
     """Return a name for a group's results that every file system takes, and that no other group gets."""
-    plain = re.sub(r"[^\w-]+", "-", group).strip("-")[:40]
-    return f"{plain or 'group'}-{hashlib.sha256(group.encode()).hexdigest()[:6]}"
+    plain_name = re.sub(r"[^\w-]+", "-", group).strip("-")[:40]
+    return f"{plain_name or 'group'}-{hashlib.sha256(group.encode()).hexdigest()[:6]}"
 
 
 def save_class(folder: Path, groups: list[Group]) -> None:

@@ -75,19 +75,19 @@ Decisions = dict[str, dict[str, Decision]]
 
 def one_line(text: str) -> str:
     """Return a name or a remark as it comes back from the file, whichever editor has saved that."""
-    letters = (one for one in as_typed(text) if one.isspace() or unicodedata.category(one) not in ("Cc", "Cs"))
+    letters = (character for character in as_typed(text) if character.isspace() or unicodedata.category(character) not in ("Cc", "Cs"))
     return unicodedata.normalize("NFC", " ".join("".join(letters).split()))
 
 
 def read_decisions(path: Path) -> Decisions:
     """Raise `DecisionsError` if the file exists and cannot be used."""
-    found: Decisions = {}
+    decisions: Decisions = {}
     for entry in _parsed(_text_of(path), path).decision:
-        own, rule = found.setdefault(one_line(entry.group), {}), entry.rule.strip().upper()
-        own[rule] = entry
+        group_decisions, rule = decisions.setdefault(one_line(entry.group), {}), entry.rule.strip().upper()
+        group_decisions[rule] = entry
         if entry.result == "open":
-            del own[rule]
-    return found
+            del group_decisions[rule]
+    return decisions
 
 
 def read_row_corrections(path: Path) -> dict[str, Corrections]:
@@ -95,17 +95,17 @@ def read_row_corrections(path: Path) -> dict[str, Corrections]:
     rows: dict[str, dict[str, str | None]] = {}
     for _line, entry in corrections_with_lines(path):
         rows.setdefault(entry.group, {})[entry.row] = entry.meaning
-    return {group: Corrections.of_rows(own) for group, own in rows.items()}
+    return {group: Corrections.of_rows(group_rows) for group, group_rows in rows.items()}
 
 
 def corrections_with_lines(path: Path) -> list[tuple[int, RowCorrection]]:
     """Return the corrections in force, with `one_line` of each group's name. Errors as in `read_decisions`."""
     text = _text_of(path)
     entries, file = _parsed(text, path).correction, TomlFile(text, path)
-    latest = {(one_line(entry.group), entry.row): (place, entry.meaning) for place, entry in enumerate(entries)}
+    latest = {(one_line(entry.group), entry.row): (index, entry.meaning) for index, entry in enumerate(entries)}
     return [
-        (file.line_of(("correction", place)), RowCorrection(group, row, meaning))
-        for (group, row), (place, meaning) in latest.items()
+        (file.line_of(("correction", index)), RowCorrection(group, row, meaning))
+        for (group, row), (index, meaning) in latest.items()
         if meaning is not None
     ]
 
@@ -117,7 +117,7 @@ def add_decisions(path: Path, decisions: Sequence[Decision | RowCorrection]) -> 
     if not text.strip():
         heading = _("The teacher's decisions. For each group and rule, the last one counts. result: ok, wrong or open.")
         text = f"# {heading}\nformat = {FORMAT}\n"
-    if any(isinstance(one, RowCorrection) or one.hand_in for one in decisions):  # format 1 has neither
+    if any(isinstance(entry, RowCorrection) or entry.hand_in for entry in decisions):  # format 1 has neither
         text = re.sub(r"(?m)^(\s*format\s*=\s*)1\b", rf"\g<1>{FORMAT}", text, count=1)
     text = text.rstrip("\n") + "\n" + "".join(map(_entry, decisions))
     _parsed(text, path)  # TOML has a way to write a list to which no table can be added
@@ -153,19 +153,19 @@ def _parsed(text: str, path: Path) -> _File:
     try:
         file = TomlFile(text, path)
         if isinstance(number := file.values.get("format"), int) and not 1 <= number <= FORMAT:
-            what = _(
+            problem = _(
                 "this Coreto reads only formats up to {number}; use the version that wrote the file", number=FORMAT
             )
-            file.refuse([(("format",), what)])
+            file.refuse([(("format",), problem)])
         content = file.convert(_File)
         file.refuse(
-            (("correction", place, "meaning"), _("the row {row} cannot have this meaning", row=printable(entry.row)))
-            for place, entry in enumerate(content.correction)
+            (("correction", index, "meaning"), _("the row {row} cannot have this meaning", row=printable(entry.row)))
+            for index, entry in enumerate(content.correction)
             if not _can_be_meant(entry)
         )
         file.refuse(
-            (("decision", place, "rule"), _("There is no rule {rule}: see `coreto check list`.", rule=printable(rule)))
-            for place, entry in enumerate(content.decision)
+            (("decision", index, "rule"), _("There is no rule {rule}: see `coreto check list`.", rule=printable(rule)))
+            for index, entry in enumerate(content.decision)
             if (rule := entry.rule.strip().upper()) not in EVERY_RULE
         )
     except TomlError as error:

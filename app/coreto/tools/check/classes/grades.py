@@ -26,10 +26,10 @@ class Grade(msgspec.Struct, frozen=True):
 
 
 def grade_of(results: Mapping[str, Result], weights: Mapping[str, float]) -> Grade:
-    counted = [rule for rule in results if weights.get(rule)]
-    passed = [rule for rule in counted if PASSED.get(results[rule])]
-    undecided = tuple(rule for rule in counted if results[rule] not in PASSED)
+    rules_with_points = [rule for rule in results if weights.get(rule)]
+    passed = [rule for rule in rules_with_points if PASSED.get(results[rule])]
+    undecided = tuple(rule for rule in rules_with_points if results[rule] not in PASSED)
     certain, possible, total = (
-        round(fsum(weights[rule] for rule in rules), 9) for rules in (passed, [*passed, *undecided], counted)
+        round(fsum(weights[rule] for rule in rules), 9) for rules in (passed, [*passed, *undecided], rules_with_points)
     )
     return Grade(certain, possible, total, undecided)

@@ -43,8 +43,8 @@ class Group(msgspec.Struct, frozen=True):
 
     def verdicts(self) -> list[AnyVerdict]:
         """Return what the reports say, and the untried rules that the teacher has decided."""
-        own = [verdict for report in self.every_report() for verdict in report.verdicts]
-        return own + [verdict for verdict in self.untried if verdict.checked]
+        reported = [verdict for report in self.every_report() for verdict in report.verdicts]
+        return reported + [verdict for verdict in self.untried if verdict.checked]
 
     def results(self) -> dict[str, Result]:
         return {verdict.rule: verdict.result for verdict in self.verdicts()}
@@ -52,7 +52,7 @@ class Group(msgspec.Struct, frozen=True):
     def decided(self, decisions: Mapping[str, Decision]) -> Group:
         """Return the group with the teacher's results in place of the check's."""
 
-        def changed(verdicts: Sequence[AnyVerdict]) -> tuple[AnyVerdict, ...]:
+        def with_decisions(verdicts: Sequence[AnyVerdict]) -> tuple[AnyVerdict, ...]:
             return tuple(
                 replace(one, result=decision.result, checked=one.result, remark=one_line(decision.remark))
                 if (decision := decisions.get(one.rule))
@@ -62,9 +62,9 @@ class Group(msgspec.Struct, frozen=True):
 
         return replace(
             self,
-            reports=tuple(replace(report, verdicts=changed(report.verdicts)) for report in self.reports),
-            system=self.system and replace(self.system, verdicts=changed(self.system.verdicts)),
-            untried=changed(self.untried),
+            reports=tuple(replace(report, verdicts=with_decisions(report.verdicts)) for report in self.reports),
+            system=self.system and replace(self.system, verdicts=with_decisions(self.system.verdicts)),
+            untried=with_decisions(self.untried),
             resubmitted=tuple(rule for rule, one in decisions.items() if one.hand_in not in ("", self.hand_in)),
             outdated=tuple(
                 one.rule
@@ -73,19 +73,19 @@ class Group(msgspec.Struct, frozen=True):
             ),
         )
 
-    def warnings(self, only: str = "") -> list[str]:
-        """Return why the teacher should look again at some decisions, or at the one about the rule `only`."""
+    def warnings(self, only_rule: str = "") -> list[str]:
+        """Return why the teacher should look again at some decisions, or at the one about the rule `only_rule`."""
         reasons = {
             N_("The check has another result than when you decided. Look again at {rules}."): self.outdated,
             N_("You decided for an earlier hand-in. Look again at {rules}."): self.resubmitted,
         }
         return [
-            _(text, rules=only or ", ".join(rules)) for text, rules in reasons.items() if rules and only in ("", *rules)
+            _(text, rules=only_rule or ", ".join(rules)) for text, rules in reasons.items() if rules and only_rule in ("", *rules)
         ]
 
     def is_judged(self) -> bool:
         """Whether any rule has a verdict. That containers start and speak ZeroMQ says nothing about what they do."""
-        return any(one.result in PASSED and (one.checked or one.rule not in ("P1", "P2")) for one in self.verdicts())
+        return any(verdict.result in PASSED and (verdict.checked or verdict.rule not in ("P1", "P2")) for verdict in self.verdicts())
 
     def has_run(self) -> bool:
         """Whether everything that was handed in could be run."""

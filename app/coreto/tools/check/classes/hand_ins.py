@@ -51,7 +51,7 @@ class Project(NamedTuple):
     """What was chosen or left out."""
 
 
-def open_class(path: Path, scratch: Path, tell: Callable[[str], None]) -> Path:
+def open_class(path: Path, scratch: Path, report_progress: Callable[[str], None]) -> Path:
     """Return the folder with the hand-ins. A platform or a teacher may have packed it into archives and further
     folders; those are unpacked into `scratch`. Raise `SubmissionError` if that fails."""
     folder = path
@@ -61,22 +61,22 @@ def open_class(path: Path, scratch: Path, tell: Callable[[str], None]) -> Path:
         except ArchiveError as error:
             raise SubmissionError(str(error)) from None
     names: list[str] = []
-    inner, archives = folder, 0
-    while len(names) < DEPTH_MAX and len(found := _hand_ins_or_none(inner)) == 1 and not _is_project(inner, names):
-        names.append(found[0].name)
-        inner = found[0].path
+    inner, archive_count = folder, 0
+    while len(names) < DEPTH_MAX and len(hand_ins := _hand_ins_or_none(inner)) == 1 and not _is_project(inner, names):
+        names.append(hand_ins[0].name)
+        inner = hand_ins[0].path
         if not inner.is_dir():
-            if (archives := archives + 1) > NESTING_MAX:
+            if (archive_count := archive_count + 1) > NESTING_MAX:
                 return folder
             try:
-                unpack(inner, inner := scratch / f"inner-{archives}")
+                unpack(inner, inner := scratch / f"inner-{archive_count}")
             except ArchiveError:
                 return folder  # it is one group's archive, and that group gets the reason
         if folder != path and names == [path.name[: -len(archive_ending(path))]]:
             folder = inner
     if inner == folder or not _is_class(inner):
         return folder
-    tell(_("The groups are in {folder}.", folder=printable("/".join(names), 200)))
+    report_progress(_("The groups are in {folder}.", folder=printable("/".join(names), 200)))
     return inner
 
 
@@ -95,8 +95,8 @@ def _is_class(folder: Path) -> bool:
     """Whether several projects lie side by side, and are not the parts or the programs of one group."""
     if _has_project(files_in(folder, depth=0)):
         return False
-    others = (one for one in _hand_ins_or_none(folder) if not says("piece of a project", one.name))
-    return sum(_promise(one.path) > 0 for one in others) > 1
+    candidates = (hand_in for hand_in in _hand_ins_or_none(folder) if not says("piece of a project", hand_in.name))
+    return sum(_promise(hand_in.path) > 0 for hand_in in candidates) > 1
 
 
 def _promise(path: Path) -> int:
@@ -119,20 +119,20 @@ def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
     except OSError:
         raise SubmissionError(_("{folder} is not a folder. Choose the one that has a subfolder for each group.",
                                 folder=folder)) from None  # fmt: skip
-    found, others = [], []
+    hand_ins, ignored_names = [], []
     for path in paths:
         if is_litter(path.name) or path.name in (".git", RESULTS_MARKER):
             continue
         is_folder = os.path.isdir(path) and not os.path.exists(path / RESULTS_MARKER)  # noqa: PTH110, PTH112 -- no errors
         ending = archive_ending(path) if os.path.isfile(path) else ""  # noqa: PTH113
         if (is_folder or ending) and not path.name.startswith("."):
-            found.append(HandIn(_text(path.name[: len(path.name) - len(ending)]), path))
+            hand_ins.append(HandIn(_text(path.name[: len(path.name) - len(ending)]), path))
         else:
-            others.append(_text(path.name))
-    if not found:
+            ignored_names.append(_text(path.name))
+    if not hand_ins:
         raise SubmissionError(_("{folder} has no subfolder for a group.", folder=folder))
-    counts = Counter(one.name for one in found)
-    return [one if counts[one.name] == 1 else HandIn(_text(one.path.name), one.path) for one in found], others
+    counts = Counter(hand_in.name for hand_in in hand_ins)
+    return [hand_in if counts[hand_in.name] == 1 else HandIn(_text(hand_in.path.name), hand_in.path) for hand_in in hand_ins], ignored_names
 
 
 def open_project(path: Path, scratch: Path, part: int | None = None) -> Project:
@@ -160,7 +160,7 @@ def open_project(path: Path, scratch: Path, part: int | None = None) -> Project:
 def fingerprint(path: Path) -> str:
     """Return a text that changes if a file of a hand-in does."""
     digest = hashlib.sha256()
-    for file in [path / one for one in files_in(path, depth=100)] if path.is_dir() else [path]:
+    for file in [path / name for name in files_in(path, depth=100)] if path.is_dir() else [path]:
         with suppress(OSError):
             status = file.lstat()
             digest.update(os.fsencode(f"{file.relative_to(path)} {status.st_size} {status.st_mtime_ns}\n"))

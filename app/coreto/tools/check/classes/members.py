@@ -25,16 +25,16 @@ class Members(msgspec.Struct, frozen=True):
         return self.named.get(one_line(group), self.every)
 
 
-def read_members(given: str | None) -> Members:
+def read_members(argument: str | None) -> Members:
     """Read a number, or the TOML file of this name; raise `SubmissionError` if it cannot be used."""
-    if given is None:
+    if argument is None:
         return Members()
-    if given.removeprefix("-").isdecimal():
-        if not 1 <= float(given) <= MEMBERS_MAX:
+    if argument.removeprefix("-").isdecimal():
+        if not 1 <= float(argument) <= MEMBERS_MAX:
             raise SubmissionError(_("A group has from 1 to {limit} members.", limit=MEMBERS_MAX))
-        return Members(every=int(given))
+        return Members(every=int(argument))
     try:
-        found = read_toml_file(Path(given)).convert(dict[str, Annotated[int, msgspec.Meta(ge=1, le=MEMBERS_MAX)]])
+        counts = read_toml_file(Path(argument)).convert(dict[str, Annotated[int, msgspec.Meta(ge=1, le=MEMBERS_MAX)]])
     except TomlError as error:
         raise SubmissionError(str(error)) from None
-    return Members(named={one_line(name): count for name, count in found.items()})
+    return Members(named={one_line(name): count for name, count in counts.items()})

@@ -39,9 +39,9 @@ Pairs = Mapping[str, Mapping[str, Pair]]
 """The results by the client's group, then by the server's group."""
 
 
-def check_pairs(folder: Path, job: Job, tell: Tell) -> Pairs:
+def check_pairs(folder: Path, job: Job, report_progress: Tell) -> Pairs:
     """Try every pair in a folder that has a subfolder for each group. Raise `SubmissionError` if there is no pair."""
-    clients, servers = _recipes(folder, tell)
+    clients, servers = _recipes(folder, report_progress)
     at_once = (os.cpu_count() or 1) if enclosing_command() else 1  # without namespaces, the pairs share the ports
     with (
         tempfile.TemporaryDirectory(prefix="coreto-builds-", ignore_cleanup_errors=True) as builds,
@@ -59,15 +59,15 @@ def check_pairs(folder: Path, job: Job, tell: Tell) -> Pairs:
 
         def check(names: tuple[str, str]) -> Pair:
             (client, problem), (server, other_problem) = built_clients[names[0]], built_servers[names[1]]
-            both = msgspec.structs.replace(job, kind="pair", program=client, server=server, only=PAIR_RULES)
+            pair_job = msgspec.structs.replace(job, kind="pair", program=client, server=server, only=PAIR_RULES)
             problem = problem or other_problem
-            pair = Pair("no verdict", problem) if problem else _try_pair(both)
-            tell(f"{names[0]} → {names[1]}: " + (pair.problem or _("the client and the server work together")))
+            pair = Pair("no verdict", problem) if problem else _try_pair(pair_job)
+            report_progress(f"{names[0]} → {names[1]}: " + (pair.problem or _("the client and the server work together")))
             return pair
 
-        wanted = [(client, server) for client in clients for server in servers]
-        found = dict(zip(wanted, workers.map(check, wanted), strict=True))
-    return {client: {server: found[client, server] for server in servers} for client in clients}
+        name_pairs = [(client, server) for client in clients for server in servers]
+        results = dict(zip(name_pairs, workers.map(check, name_pairs), strict=True))
+    return {client: {server: results[client, server] for server in servers} for client in clients}
 
 
 def _try_pair(job: Job) -> Pair:
@@ -76,24 +76,24 @@ def _try_pair(job: Job) -> Pair:
     return pair_of(run_enclosed(job)) if pair.result == "wrong" else pair
 
 
-def _recipes(folder: Path, tell: Tell) -> tuple[dict[str, Recipe], dict[str, Recipe]]:
+def _recipes(folder: Path, report_progress: Tell) -> tuple[dict[str, Recipe], dict[str, Recipe]]:
     """Return the clients and the servers of all groups."""
     if not folder.is_dir():
         raise SubmissionError(_("{folder} is not a folder. Choose the one that has a subfolder for each group.",
                                 folder=folder))  # fmt: skip
     clients, servers = dict[str, Recipe](), dict[str, Recipe]()
-    for place in sorted(path for path in folder.iterdir() if path.is_dir() and not path.name.startswith(".")):
+    for group_folder in sorted(path for path in folder.iterdir() if path.is_dir() and not path.name.startswith(".")):
         try:
-            found = read_submission(place)
+            submission = read_submission(group_folder)
         except SubmissionError as error:
-            tell(f"{place.name}: {error}")
+            report_progress(f"{group_folder.name}: {error}")
             continue
-        if found is None:
-            tell(f"{place.name}: " + _("there is no {file} in this folder", file=FILE))
+        if submission is None:
+            report_progress(f"{group_folder.name}: " + _("there is no {file} in this folder", file=FILE))
             continue
-        for recipes, part in ((clients, found.client), (servers, found.server)):
+        for recipes, part in ((clients, submission.client), (servers, submission.server)):
             if part is not None:
-                recipes[place.name] = part.recipe(place)
+                recipes[group_folder.name] = part.recipe(group_folder)
     if not clients or not servers:
         raise SubmissionError(_("There is nothing to check: at least one {file} needs a [client] section, and at "
                                 "least one needs [server].", file=FILE))  # fmt: skip

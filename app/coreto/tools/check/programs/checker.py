@@ -85,34 +85,34 @@ def run_check(job: Job, folder: Path, make_operator: MakeOperator = None) -> Che
 
     `make_operator` creates the object that operates the client under test; by default, a `TypingOperator`.
     """
-    began, meter = time.monotonic(), make_meter(enclosed=job.enclosed)
+    started_at, meter = time.monotonic(), make_meter(enclosed=job.enclosed)
     report = CheckReport(job.kind, job.seed, began=time.time())
     meter.start()
     recorder = Recorder(meter, job.patience, keeps_output=job.kind in ("client", "pair"))
-    trouble, in_force = "", list[str]()
+    error_text, restrictions = "", list[str]()
     try:
-        in_force = restrict_process() if job.enclosed else [_("the network and the files of this machine")]
+        restrictions = restrict_process() if job.enclosed else [_("the network and the files of this machine")]
         server = job.server and built(job.server, job, folder / "built-server", meter)
         job = msgspec.structs.replace(job, program=built(job.program, job, folder / "built", meter), server=server)
         if job.kind != "build":
-            with _room(job, folder, recorder) as room:
-                _COURSES[job.kind](room, make_operator)
+            with _room(job, folder, recorder) as resources:
+                _COURSES[job.kind](resources, make_operator)
     except (StuckError, TooSlowError) as error:
         recorder.act("stuck", why=str(error))
     except (*EXPLAINED, TooLargeError, CommandError, EnclosureError) as error:
-        trouble = str(error)
+        error_text = str(error)
     finally:
         meter.stop()
     limits, exchange = job.limits, recorder.exchange()
-    in_force += [f"{limits.memory_mib} MiB", _("{count} processes", count=limits.processes), f"{limits.seconds:g} s"]
+    restrictions += [f"{limits.memory_mib} MiB", _("{count} processes", count=limits.processes), f"{limits.seconds:g} s"]
     return msgspec.structs.replace(
         report,
-        verdicts=() if trouble else judge(RULES[job.kind], exchange, job.edition, job.only),
+        verdicts=() if error_text else judge(RULES[job.kind], exchange, job.edition, job.only),
         exchange=exchange,
         dialect=propose_dialect(exchange),
-        trouble=trouble,
-        in_force=tuple(in_force) if make_operator is None else (),
-        seconds=round(time.monotonic() - began, 1),
+        trouble=error_text,
+        in_force=tuple(restrictions) if make_operator is None else (),
+        seconds=round(time.monotonic() - started_at, 1),
         stalled=round(meter.seconds, 1),
     )
 
@@ -135,35 +135,35 @@ def _base_port() -> int:
     return free_base_port(LOOPBACK)
 
 
-def _run(room: Room, worker: Worker) -> None:
+def _run(resources: Room, worker: Worker) -> None:
     worker.start()
-    room.exits.callback(worker.join)
-    room.exits.callback(worker.stop)
+    resources.exits.callback(worker.join)
+    resources.exits.callback(worker.stop)
 
 
-def _placeholders(room: Room, number: int, offsets: Mapping[str, int]) -> dict[str, str]:
+def _placeholders(resources: Room, number: int, offsets: Mapping[str, int]) -> dict[str, str]:
     """Return the values for the placeholders in a `check.toml`, such as `{port}`. Each copy of a program gets its own
     values."""
-    addresses = {name: room.address(offset) for name, offset in offsets.items()}
-    port = str(room.base + ports.FIRST_SERVER + number)
-    own = {"name": f"servidor-{number}", "number": str(number), "port": port, "host": LOOPBACK}
-    return {**world_of(room.job.seed).words(), **addresses, **own}
+    addresses = {name: resources.address(offset) for name, offset in offsets.items()}
+    port = str(resources.base + ports.FIRST_SERVER + number)
+    copy_values = {"name": f"servidor-{number}", "number": str(number), "port": port, "host": LOOPBACK}
+    return {**world_of(resources.job.seed).words(), **addresses, **copy_values}
 
 
-def _answer_any_port(room: Room, role: Role, target: Callable[[str], int]) -> None:
+def _answer_any_port(resources: Room, role: Role, target: Callable[[str], int]) -> None:
     """Forward each port at which a program looks for a role by name. The program's socket tries again by itself."""
-    network, opened = room.network, set[int]()
+    network, opened_ports = resources.network, set[int]()
     if network is None:
         return
 
-    def see(packet: Packet) -> None:
+    def on_packet(packet: Packet) -> None:
         is_wanted = packet.is_opening and packet.target == network.address(role)
-        if is_wanted and packet.port not in opened and len(opened) < OTHER_PORTS_MAX + len(DEFAULT_PORTS):
-            opened.add(packet.port)
+        if is_wanted and packet.port not in opened_ports and len(opened_ports) < OTHER_PORTS_MAX + len(DEFAULT_PORTS):
+            opened_ports.add(packet.port)
             with contextlib.suppress(OSError):  # one of the usual ports
                 PortForwarder(packet.target, packet.port, target)
 
-    network.watchers.append(see)
+    network.watchers.append(on_packet)
 
 
 # Clients.
@@ -171,29 +171,29 @@ def _answer_any_port(room: Room, role: Role, target: Callable[[str], int]) -> No
 _FOR_CLIENTS = {"broker": ports.BROKER, "proxy": ports.XPUB, "reference": ports.REFERENCE}
 
 
-def _check_client(room: Room, make_operator: MakeOperator) -> None:
-    stage = room.exits.enter_context(Stage(ClusterPart(servers=1), room.job.language, nowhere))
+def _check_client(resources: Room, make_operator: MakeOperator) -> None:
+    stage = resources.exits.enter_context(Stage(ClusterPart(servers=1), resources.job.language, nowhere))
     info = stage.cluster.info()
     xpub = str(info["proxy"])
     host, _colon, port = xpub.rpartition(":")
     xsub = f"{host}:{int(port) - ports.XPUB + ports.XSUB}"
-    interference = Interference(room.job.dialect)
-    _run(room, PublicationTap(room.context, room.binds(ports.XPUB), xpub, room.recorder, interference))
-    _answer_any_port(room, "broker", lambda _source: room.base + ports.BROKER)
-    _lead_client(room, RealCluster(str(info["broker"]), xsub), interference, make_operator)
+    interference = Interference(resources.job.dialect)
+    _run(resources, PublicationTap(resources.context, resources.binds(ports.XPUB), xpub, resources.recorder, interference))
+    _answer_any_port(resources, "broker", lambda _source: resources.base + ports.BROKER)
+    _lead_client(resources, RealCluster(str(info["broker"]), xsub), interference, make_operator)
 
 
-def _lead_client(room: Room, cluster: RealCluster, interference: Interference, make_operator: MakeOperator) -> None:
-    job, recorder, words = room.job, room.recorder, _placeholders(room, 1, _FOR_CLIENTS)
-    _run(room, RequestTap(room.context, room.binds(ports.BROKER), cluster.broker, recorder, interference))
+def _lead_client(resources: Room, cluster: RealCluster, interference: Interference, make_operator: MakeOperator) -> None:
+    job, recorder, placeholders = resources.job, resources.recorder, _placeholders(resources, 1, _FOR_CLIENTS)
+    _run(resources, RequestTap(resources.context, resources.binds(ports.BROKER), cluster.broker, recorder, interference))
 
     def start() -> tuple[Program, Typist]:
-        return room.launcher.start(job.program, "client", "client", words), Typist(job.program.type, words)
+        return resources.launcher.start(job.program, "client", "client", placeholders), Typist(job.program.type, placeholders)
 
     operator = make_operator(recorder) if make_operator else TypingOperator(start, recorder)
-    course = ClientSteps(room.context, cluster, recorder, interference, operator, job)
-    room.exits.callback(course.close)
-    take_steps(job, course.steps(), recorder)
+    client_steps = ClientSteps(resources.context, cluster, recorder, interference, operator, job)
+    resources.exits.callback(client_steps.close)
+    take_steps(job, client_steps.steps(), recorder)
 
 
 # Servers.
@@ -206,31 +206,31 @@ _FOR_SERVERS = {
 }
 
 
-def _serve_others(room: Room, xpub: int) -> StandInReference:
+def _serve_others(resources: Room, xpub: int) -> StandInReference:
     """Run a reference and a proxy for the servers under test. `xpub` is the offset where the proxy publishes."""
-    reference = StandInReference(room.context, room.binds(ports.REFERENCE_OTHER, ports.REFERENCE), room.recorder)
-    _run(room, reference)
-    _answer_any_port(room, "reference", lambda _source: room.base + ports.REFERENCE)
-    _run(room, StandInProxy(room.context, room.binds(ports.XSUB), room.binds(xpub), room.recorder))
+    reference = StandInReference(resources.context, resources.binds(ports.REFERENCE_OTHER, ports.REFERENCE), resources.recorder)
+    _run(resources, reference)
+    _answer_any_port(resources, "reference", lambda _source: resources.base + ports.REFERENCE)
+    _run(resources, StandInProxy(resources.context, resources.binds(ports.XSUB), resources.binds(xpub), resources.recorder))
     return reference
 
 
-def _server_copies(room: Room, recipe: Recipe, count: int, lines: Mapping[int, int], wiring: Wiring) -> ServerCopies:
-    """Return the copies of a server. `lines` has the port to which each copy's connection to the broker leads."""
-    if room.network is not None:
+def _server_copies(resources: Room, recipe: Recipe, count: int, broker_ports: Mapping[int, int], wiring: Wiring) -> ServerCopies:
+    """Return the copies of a server. `broker_ports` has the port to which each copy's connection to the broker leads."""
+    if resources.network is not None:
         has_addresses = any(name in word for word in (*recipe.run, *recipe.env.values()) for name in ADDRESS_NAMES)
-        room.network.copies, room.network.are_apart = count, room.network.has_hosts and not has_addresses
-    copies = ServerCopies(wiring, room.recorder, room.network)
-    forwarder = PortForwarder(room.host, room.base + ports.FOREIGN_BACKEND, lambda ip: lines[copies.number_at(ip)])
-    room.exits.callback(forwarder.close)
-    _answer_any_port(room, "broker", lambda ip: lines[copies.number_at(ip)])
+        resources.network.copies, resources.network.are_apart = count, resources.network.has_hosts and not has_addresses
+    copies = ServerCopies(wiring, resources.recorder, resources.network)
+    forwarder = PortForwarder(resources.host, resources.base + ports.FOREIGN_BACKEND, lambda ip: broker_ports[copies.number_at(ip)])
+    resources.exits.callback(forwarder.close)
+    _answer_any_port(resources, "broker", lambda ip: broker_ports[copies.number_at(ip)])
     return copies
 
 
-def _wiring(room: Room, recipe: Recipe, broker: StandInBroker, offsets: Mapping[str, int]) -> Wiring:
+def _wiring(resources: Room, recipe: Recipe, broker: StandInBroker, offsets: Mapping[str, int]) -> Wiring:
     def launch(number: int, disk: int) -> Program:
-        name, words = _("copy {number}", number=number), _placeholders(room, number, offsets)
-        return room.launcher.start(recipe, name, f"server-{number}", words, copy=number, disk=f"server-{disk}")
+        name, placeholders = _("copy {number}", number=number), _placeholders(resources, number, offsets)
+        return resources.launcher.start(recipe, name, f"server-{number}", placeholders, copy=number, disk=f"server-{disk}")
 
     return Wiring(launch, broker.is_connected, lambda number, address: broker.lines[number].socket.connect(address))
 
@@ -239,16 +239,16 @@ def _manner(job: Job) -> Manner:
     return Manner("msgpack" if "format" in job.edition.demands else "json")
 
 
-def _check_server(room: Room, _make_operator: MakeOperator) -> None:
-    job, recorder = room.job, room.recorder
+def _check_server(resources: Room, _make_operator: MakeOperator) -> None:
+    job, recorder = resources.job, resources.recorder
     count = job.copies if "rank" in job.edition.demands else 1
-    reference = _serve_others(room, ports.XPUB)
-    broker = StandInBroker(room.context, room.binds(ports.BROKER)[0], count, recorder)
-    room.exits.callback(broker.close)
-    for line in broker.lines.values():
-        line.manner, line.words = _manner(job), job.dialect.requests
-    copies = _server_copies(room, job.program, count, broker.ports, _wiring(room, job.program, broker, _FOR_SERVERS))
-    group = Group(room.context, copies, broker, reference, recorder, job.seed)
+    reference = _serve_others(resources, ports.XPUB)
+    broker = StandInBroker(resources.context, resources.binds(ports.BROKER)[0], count, recorder)
+    resources.exits.callback(broker.close)
+    for sender in broker.lines.values():
+        sender.manner, sender.words = _manner(job), job.dialect.requests
+    copies = _server_copies(resources, job.program, count, broker.ports, _wiring(resources, job.program, broker, _FOR_SERVERS))
+    group = Group(resources.context, copies, broker, reference, recorder, job.seed)
     take_steps(job, ServerSteps(group, recorder, job).steps(), recorder)
 
 
@@ -256,50 +256,50 @@ _BESIDE_CLIENTS = {**_FOR_SERVERS, "proxy_sub": ports.VIEWS["msgpack"]}
 """Ports for a server that is checked with a client."""
 
 
-def _check_pair(room: Room, _make_operator: MakeOperator) -> None:
-    server, recorder, xpub = room.job.server, room.recorder, _BESIDE_CLIENTS["proxy_sub"]
+def _check_pair(resources: Room, _make_operator: MakeOperator) -> None:
+    server, recorder, xpub = resources.job.server, resources.recorder, _BESIDE_CLIENTS["proxy_sub"]
     assert server is not None
     recorder.act("pair")
-    _serve_others(room, xpub)
+    _serve_others(resources, xpub)
     interference = Interference(translates=False)
-    _run(room, PublicationTap(room.context, room.binds(ports.XPUB), room.address(xpub), recorder, interference))
-    front = room.address(ports.BACKEND)
-    broker = StandInBroker(room.context, front, 1, recorder)
-    room.exits.callback(broker.close)
-    copies = _server_copies(room, server, 1, broker.ports, _wiring(room, server, broker, _BESIDE_CLIENTS))
+    _run(resources, PublicationTap(resources.context, resources.binds(ports.XPUB), resources.address(xpub), recorder, interference))
+    front = resources.address(ports.BACKEND)
+    broker = StandInBroker(resources.context, front, 1, recorder)
+    resources.exits.callback(broker.close)
+    copies = _server_copies(resources, server, 1, broker.ports, _wiring(resources, server, broker, _BESIDE_CLIENTS))
     copies.start(1)
-    _lead_client(room, RealCluster(front, room.address(ports.XSUB)), interference, None)
+    _lead_client(resources, RealCluster(front, resources.address(ports.XSUB)), interference, None)
 
 
 # References.
 
 
-def _check_reference(room: Room, _make_operator: MakeOperator) -> None:
-    job, recorder = room.job, room.recorder
-    usual = [room.base + offset for offset in (ports.FIRST_SERVER + 1, ports.REFERENCE, ports.REFERENCE_OTHER)]
-    line = Asker(room.context.socket(zmq.DEALER), "server", "reference", recorder)
-    line.manner = _manner(job)
-    room.exits.callback(lambda: line.socket.close())  # noqa: PLW0108 -- each start replaces the socket
+def _check_reference(resources: Room, _make_operator: MakeOperator) -> None:
+    job, recorder = resources.job, resources.recorder
+    usual_ports = [resources.base + offset for offset in (ports.FIRST_SERVER + 1, ports.REFERENCE, ports.REFERENCE_OTHER)]
+    sender = Asker(resources.context.socket(zmq.DEALER), "server", "reference", recorder)
+    sender.manner = _manner(job)
+    resources.exits.callback(lambda: sender.socket.close())  # noqa: PLW0108 -- each start replaces the socket
 
-    def listening(program: Program) -> list[int]:
-        if room.network is None:
-            return [port for port in usual if not is_free(LOOPBACK, port)]
-        return sorted(listening_ports(program.pid), key=lambda port: port not in usual)
+    def ports_of(program: Program) -> list[int]:
+        if resources.network is None:
+            return [port for port in usual_ports if not is_free(LOOPBACK, port)]
+        return sorted(listening_ports(program.pid), key=lambda port: port not in usual_ports)
 
     def start() -> Program:
-        program = room.launcher.start(job.program, "reference", "reference", _placeholders(room, 1, {}))
-        recorder.wait(recorder.at_least(START_SECONDS), lambda _seen: listening(program) or not program.is_alive)
-        recorder.wait(1.0, lambda _seen: set(listening(program)) & set(usual))  # it may open another port first
-        if ended := program.why_ended():
-            raise StuckError(_("The program exited: {reason}", reason=ended))
-        if not (found := listening(program)):
-            raise StuckError(_("The program does not listen on port {ports}.", ports=", ".join(map(str, usual))))
-        line.socket.close()
-        line.socket = room.context.socket(zmq.DEALER)
-        line.socket.connect(f"tcp://{LOOPBACK}:{found[0]}")
+        program = resources.launcher.start(job.program, "reference", "reference", _placeholders(resources, 1, {}))
+        recorder.wait(recorder.at_least(START_SECONDS), lambda _seen: ports_of(program) or not program.is_alive)
+        recorder.wait(1.0, lambda _seen: set(ports_of(program)) & set(usual_ports))  # it may open another port first
+        if exit_reason := program.why_ended():
+            raise StuckError(_("The program exited: {reason}", reason=exit_reason))
+        if not (open_ports := ports_of(program)):
+            raise StuckError(_("The program does not listen on port {ports}.", ports=", ".join(map(str, usual_ports))))
+        sender.socket.close()
+        sender.socket = resources.context.socket(zmq.DEALER)
+        sender.socket.connect(f"tcp://{LOOPBACK}:{open_ports[0]}")
         return program
 
-    take_steps(job, ReferenceSteps(Caller(line, recorder, start), recorder).steps(), recorder)
+    take_steps(job, ReferenceSteps(Caller(sender, recorder, start), recorder).steps(), recorder)
 
 
 _COURSES: dict[str, Callable[[Room, MakeOperator], None]] = {

@@ -95,9 +95,9 @@ class RealCluster(NamedTuple):
 
 def world_of(seed: int) -> World:
     """Return the user and channel names for a seed."""
-    chance = random.Random(seed)
-    user, namesake = chance.choice(PEOPLE)
-    return World(user, namesake, chance.choice(OTHERS), chance.choice(CHANNELS[:4]))
+    generator = random.Random(seed)
+    user, namesake = generator.choice(PEOPLE)
+    return World(user, namesake, generator.choice(OTHERS), generator.choice(CHANNELS[:4]))
 
 
 class ClientSteps:
@@ -158,13 +158,13 @@ class ClientSteps:
         ):
             raise StuckError(_("The server does not answer the requests of the assignment."))
         is_working = self._enter()
-        if not (is_working and self._is_subscribed()) and self._may_retry and (answered := self._answered()):
-            evidence, why = answered[0 if self._operator.is_alive else -1].evidence, self._operator.excuse()
+        if not (is_working and self._is_subscribed()) and self._may_retry and (answered_calls := self._answered()):
+            evidence, reason = answered_calls[0 if self._operator.is_alive else -1].evidence, self._operator.excuse()
             if not is_working and not self._operator.is_alive:
-                self._recorder.act("exited on reply", evidence, why=why)
+                self._recorder.act("exited on reply", evidence, why=reason)
             is_working = self._try_other_replies(evidence) or (is_working and self._enter())
             if not is_working:
-                raise StuckError(why)
+                raise StuckError(reason)
         if not is_working:
             raise StuckError(self._operator.excuse())
         if self._is_bot:
@@ -183,18 +183,18 @@ class ClientSteps:
             return operator.is_alive and len(self._answered("login")) == 1
         if operator.offers("join"):
             since, channel = recorder.now, self._world.channel
-            operator.pursue("join", "", lambda seen: set(seen.topics()) - {self._user(), "servers"}, SHOWN_SECONDS * 2)
+            operator.pursue("join", "", lambda record: set(record.topics()) - {self._user(), "servers"}, SHOWN_SECONDS * 2)
             operator.settle()
-            seen = recorder.exchange()
-            if not operator.is_tireless or channel in " ".join(seen.typed()[-2:]):
-                recorder.act("joined", channel=channel, printed=seen.printed(since)[:1000])
-        written = self._writes_after(recorder.exchange().started)
-        operator.pursue("write", self._text(), lambda seen: written(seen) or self._repeats_login(),
+            record = recorder.exchange()
+            if not operator.is_tireless or channel in " ".join(record.typed()[-2:]):
+                recorder.act("joined", channel=channel, printed=record.printed(since)[:1000])
+        has_written = self._writes_after(recorder.exchange().started)
+        operator.pursue("write", self._text(), lambda record: has_written(record) or self._repeats_login(),
                     recorder.at_least(BOT_SECONDS))  # fmt: skip
-        seen = recorder.exchange()
+        record = recorder.exchange()
         writes = self._answered(*WRITES)
-        self._is_bot = operator.is_tireless and bool(writes) and not any(_is_typed(call, seen) for call in writes)
-        return written(seen)
+        self._is_bot = operator.is_tireless and bool(writes) and not any(_is_typed(call, record) for call in writes)
+        return has_written(record)
 
     def _start(self) -> None:
         self._operator.stop()
@@ -202,7 +202,7 @@ class ClientSteps:
         self._recorder.act("started")
         self._operator.start()
 
-    def _has_begun(self, _seen: Exchange) -> bool:
+    def _has_begun(self, _record: Exchange) -> bool:
         return bool(self._answered("login", *WRITES))
 
     def _repeats_login(self) -> bool:
@@ -212,10 +212,10 @@ class ClientSteps:
         """Wait until the client has subscribed to all that it needs."""
         if self._is_bot or "subscribe" not in self._job.edition.demands:
             return True
-        seen = self._recorder.exchange()
-        wanted = [self._user(), *(act.words["channel"] for act in seen.acts("joined") if act.time > seen.started)]
+        record = self._recorder.exchange()
+        needed_topics = [self._user(), *(action.words["channel"] for action in record.acts("joined") if action.time > record.started)]
         has_all = self._recorder.wait(
-            GOAL_SECONDS / 2, lambda now: all(is_covered(one, now.topics()) for one in wanted)
+            GOAL_SECONDS / 2, lambda latest_record: all(is_covered(topic, latest_record.topics()) for topic in needed_topics)
         )
         self._has_subscribed |= has_all
         return has_all
@@ -227,8 +227,8 @@ class ClientSteps:
 
     def _try_other_replies(self, evidence: tuple[Message, ...]) -> bool:
         """Start the client with replies in other words until it works; return whether it does."""
-        usual, answers = self._interference.dialect, self._answered("channel")
-        is_refused = any(call.answer and outcome_of(body_of(call.answer)) is False for call in answers)
+        original_dialect, channel_calls = self._interference.dialect, self._answered("channel")
+        is_refused = any(call.answer and outcome_of(body_of(call.answer)) is False for call in channel_calls)
         has_complained = (
             not self._operator.is_alive or not self._answered(*WRITES) or self._complains(self._answered()[0])
         )
@@ -238,16 +238,16 @@ class ClientSteps:
                 name = "joins by creating" if values is JOINING_DIALECT else "other replies"
                 self._recorder.act(name, evidence, dialect=json.dumps(values))
                 return True
-            self._interference.dialect = usual
+            self._interference.dialect = original_dialect
         return False
 
     def _speak(self, *values: DialectValues) -> None:
-        known = msgspec.json.decode(msgspec.json.encode(self._interference.dialect))
-        self._interference.dialect = read_dialect([known, *values])
+        current_values = msgspec.json.decode(msgspec.json.encode(self._interference.dialect))
+        self._interference.dialect = read_dialect([current_values, *values])
 
     def _complains(self, call: Call) -> bool:
-        printed = self._recorder.exchange().printed(call.asked.time)
-        return COMPLAINT.search(printed) is not None
+        output = self._recorder.exchange().printed(call.asked.time)
+        return COMPLAINT.search(output) is not None
 
     def _why_ended(self) -> str:
         return "" if self._operator.is_alive else self._operator.excuse()
@@ -282,16 +282,16 @@ class ClientSteps:
 
         if not self._may_retry or not self._publishes or not complains() or not self._answered("publish"):
             return
-        usual, evidence = self._interference.dialect, self._answered("publish")[-1].evidence
+        original_dialect, evidence = self._interference.dialect, self._answered("publish")[-1].evidence
         for values in REPLY_DIALECTS:
             self._speak(values)
-            is_content = not complains()
-            self._interference.dialect = usual
-            if is_content and complains():
+            is_satisfied = not complains()
+            self._interference.dialect = original_dialect
+            if is_satisfied and complains():
                 status = values["replies"].get("status")
-                wanted = {"replies": {"status": {"OK": status["OK"]}}} if status else values
-                self._speak(wanted)
-                self._recorder.act("other replies", evidence, dialect=json.dumps(wanted))
+                needed_values = {"replies": {"status": {"OK": status["OK"]}}} if status else values
+                self._speak(needed_values)
+                self._recorder.act("other replies", evidence, dialect=json.dumps(needed_values))
                 return
 
     def _write(self) -> bool:
@@ -300,38 +300,38 @@ class ClientSteps:
 
     def _watch_bot(self) -> None:
         """Watch a bot until it has finished some rounds, however long its messages take."""
-        most = ROUNDS_TO_ONE_MAX * (self._job.edition.numbers.burst or 1)
+        messages_max = ROUNDS_TO_ONE_MAX * (self._job.edition.numbers.burst or 1)
         while self._await_bot():
             rounds = bot_rounds(self._recorder.exchange())
             if (
                 len(rounds) > BOT_ROUNDS
                 or not rounds
-                or len(rounds[-1]) > most
-                or len(self._answered(*WRITES)) > 4 * most
+                or len(rounds[-1]) > messages_max
+                or len(self._answered(*WRITES)) > 4 * messages_max
             ):
                 break
-        seen = self._recorder.exchange()
-        self._recorder.act("bot watched", tuple(seen.messages("broker", sent=False)[-1:]), ended=self._why_ended(),
-                           since=str(seen.started))  # fmt: skip
+        record = self._recorder.exchange()
+        self._recorder.act("bot watched", tuple(record.messages("broker", sent=False)[-1:]), ended=self._why_ended(),
+                           since=str(record.started))  # fmt: skip
 
     def _await_bot(self) -> bool:
         """Wait for the next message of a bot; return whether there is one."""
-        written = self._writes_after(self._recorder.now)
+        has_written = self._writes_after(self._recorder.now)
         self._recorder.wait(
-            self._recorder.at_least(BOT_SECONDS), lambda seen: written(seen) or not self._operator.is_alive
+            self._recorder.at_least(BOT_SECONDS), lambda record: has_written(record) or not self._operator.is_alive
         )
-        return written(self._recorder.exchange())
+        return has_written(self._recorder.exchange())
 
     def _offer_no_channel(self) -> None:
         """Start a bot with an empty list of channels, so that it sends the request that creates one, if it has that."""
         self._interference.hides_channels = True
         self._start()
-        if self._operator.pursue("login", "", lambda _seen: self._answered("channels"), GOAL_SECONDS * 2):
-            self._recorder.wait(SHOWN_SECONDS, lambda _seen: self._answered("channel", *WRITES))
+        if self._operator.pursue("login", "", lambda _record: self._answered("channels"), GOAL_SECONDS * 2):
+            self._recorder.wait(SHOWN_SECONDS, lambda _record: self._answered("channel", *WRITES))
 
-        def has_gone_on(seen: Exchange) -> bool:
+        def has_gone_on(record: Exchange) -> bool:
             """Only the request after `channel` shows what the reply did to the bot's clock."""
-            return meaning_of(seen.calls("broker")[-1].asked).service != "channel" or not self._operator.is_alive
+            return meaning_of(record.calls("broker")[-1].asked).service != "channel" or not self._operator.is_alive
 
         self._recorder.wait(self._recorder.allowed(BOT_SECONDS), has_gone_on)
 
@@ -342,31 +342,31 @@ class ClientSteps:
         if not is_covered(self._topic(), self._recorder.exchange().topics()):
             return
         for _message in range(GREETINGS_MAX):
-            act = self._publish("said")
-            if self._operator.look(act, SHOWN_SECONDS):
+            action = self._publish("said")
+            if self._operator.look(action, SHOWN_SECONDS):
                 self._operator.settle()
                 return
         self._write()  # a client with one thread may show messages only after an input
-        if self._may_retry and not self._operator.look(act, SHOWN_SECONDS / 2):
-            self._try_other_publications(act)
+        if self._may_retry and not self._operator.look(action, SHOWN_SECONDS / 2):
+            self._try_other_publications(action)
             self._interference.only = b""
 
-    def _try_other_publications(self, act: Act) -> None:
+    def _try_other_publications(self, action: Act) -> None:
         for number in range(len(list(other_publications(self._sample())))):
             self._interference.only = b"nothing yet"  # the client's own first message would come back in our format
-            if not self._operator.is_alive or self._recorder.exchange().printed(act.time).strip():
+            if not self._operator.is_alive or self._recorder.exchange().printed(action.time).strip():
                 self._enter_again()  # the thread that reads publications may have died
                 self._operator.settle()
             sample = self._sample()
             self._interference.only = sample.message.encode()
             dialect, frames = list(other_publications(sample))[number]
-            act = self._recorder.act("tried", user=sample.user, token=sample.message)
+            action = self._recorder.act("tried", user=sample.user, token=sample.message)
             self._publish_raw(frames)
-            if self._operator.look(act, SHOWN_SECONDS / 2):
+            if self._operator.look(action, SHOWN_SECONDS / 2):
                 self._operator.settle()
-                found = name_keys(dialect, sample, self._recorder.exchange().printed(act.time))
-                self._recorder.act("understood", dialect=json.dumps(found), format=found["publications"]["format"])
-                self._speak(found)
+                working_dialect = name_keys(dialect, sample, self._recorder.exchange().printed(action.time))
+                self._recorder.act("understood", dialect=json.dumps(working_dialect), format=working_dialect["publications"]["format"])
+                self._speak(working_dialect)
                 return
 
     def _sample(self) -> Publication:
@@ -376,8 +376,8 @@ class ClientSteps:
     def _topic(self) -> str:
         """Return a channel that the client has subscribed to, or else the name of its user."""
         topics = self._recorder.exchange().topics()
-        used = [str(meaning_of(call.asked).data.get("channel")) for call in self._answered("publish")]
-        channels = (*used[-1:], self._world.channel, *CHANNELS)
+        used_channels = [str(meaning_of(call.asked).data.get("channel")) for call in self._answered("publish")]
+        channels = (*used_channels[-1:], self._world.channel, *CHANNELS)
         return next((channel for channel in channels if is_covered(channel, topics)), self._user())
 
     def _publish_and_look(self, name: str) -> bool:
@@ -388,31 +388,31 @@ class ClientSteps:
         self._revive()
         other, token, topic = self._world.other, self._token(), self._topic()
         text = f"{self._chance.choice(GREETINGS)}, {token} 🎉\n{self._chance.choice(QUESTIONS)}"
-        act = self._recorder.act(name, user=other, token=token, text=text)
+        action = self._recorder.act(name, user=other, token=token, text=text)
         if topic == self._user():
             self._others.ask("message", src=other, dst=topic, message=text, jump=JUMP)
         else:
             self._others.ask("publish", user=other, channel=topic, message=text, jump=JUMP)
-        return act
+        return action
 
     def _hears(self) -> bool:
         """Whether the client has shown a message, so that it makes sense to disturb its publications."""
-        seen = self._recorder.exchange()
-        return bool(seen.acts("understood")) or any(act.words["token"] in seen.printed() for act in seen.acts("said"))
+        record = self._recorder.exchange()
+        return bool(record.acts("understood")) or any(action.words["token"] in record.printed() for action in record.acts("said"))
 
     def _lead_clock(self) -> None:
         """Publish a Lamport value that is ahead of all replies. Once the client has shown it, make the client write."""
         if not (self._operator.is_alive and self._recorder.exchange().topics() if self._is_bot else self._hears()):
             return
         self._interference.lead = self._peek().encode()
-        act = self._publish("lead")
-        if self._operator.look(act, SHOWN_SECONDS):
+        action = self._publish("lead")
+        if self._operator.look(action, SHOWN_SECONDS):
             self._recorder.pause(SHOWN_SECONDS / 5)  # a client may print first, and set its clock afterwards
             for _message in range(2):  # a bot may have stamped its first message before the publication arrived
                 since = self._recorder.now
                 is_written = self._await_bot() if self._is_bot else self._write()
             if is_written:
-                self._recorder.act("lead shown", token=act.words["token"], since=str(since))
+                self._recorder.act("lead shown", token=action.words["token"], since=str(since))
 
     def _write_to_namesake(self) -> None:
         """Send a direct message to a user whose name starts with the name of the client's user, such as `anabela` for
@@ -480,9 +480,9 @@ class ClientSteps:
         self._revive()
         self._interference.keep_next = True
         if self._await_bot() if self._is_bot else self._write():
-            self._recorder.wait(REPLY_WAIT_SECONDS, lambda seen: _sends_again(seen) or not self._operator.is_alive)
-            seen = self._recorder.exchange()
-            if not self._is_bot and self._operator.is_alive and not _sends_again(seen):
+            self._recorder.wait(REPLY_WAIT_SECONDS, lambda record: _sends_again(record) or not self._operator.is_alive)
+            record = self._recorder.exchange()
+            if not self._is_bot and self._operator.is_alive and not _sends_again(record):
                 self._write()  # the client may have given up, and have returned to its prompt
             self._recorder.act("silence", seconds=str(int(REPLY_WAIT_SECONDS)), ended=self._why_ended())
         self._interference.keep_next = False
@@ -491,8 +491,8 @@ class ClientSteps:
 
     def _answered(self, *services: str) -> list[Call]:
         """Return the answered requests of the running client; only those for `services`, if there are any."""
-        life = f"{self._interference.life}:"
-        calls = (call for call in self._recorder.exchange().calls("broker") if call.asked.connection.startswith(life))
+        connection_prefix = f"{self._interference.life}:"
+        calls = (call for call in self._recorder.exchange().calls("broker") if call.asked.connection.startswith(connection_prefix))
         return [call for call in calls if call.answer and (not services or meaning_of(call.asked).service in services)]
 
     def _writes_after(self, moment: float, services: tuple[str, ...] = WRITES) -> Callable[[Exchange], bool]:
@@ -501,9 +501,9 @@ class ClientSteps:
         If the checker did not forward the message, no reply is expected.
         """
 
-        def reached(seen: Exchange) -> bool:
-            calls = [call for call in seen.calls("broker") if call.asked.time >= moment]
-            return any((c.answer or c.asked.withheld) and meaning_of(c.asked).service in services for c in calls)
+        def reached(record: Exchange) -> bool:
+            calls = [call for call in record.calls("broker") if call.asked.time >= moment]
+            return any((sent_call.answer or sent_call.asked.withheld) and meaning_of(sent_call.asked).service in services for sent_call in calls)
 
         return reached
 
@@ -524,14 +524,14 @@ class ClientSteps:
         return f"{FRUITS[self._count % len(FRUITS)]}{self._count + 100}"
 
 
-def _is_typed(call: Call, seen: Exchange) -> bool:
+def _is_typed(call: Call, record: Exchange) -> bool:
     """Whether the text of a message comes from a line that the checker has typed."""
-    text, lines = str(meaning_of(call.asked).data.get("message")), seen.typed()
-    whole = str(body_of(call.asked).fields)
-    return text in lines or any(fruit in line and line.split()[-1] in whole for line in lines for fruit in FRUITS)
+    text, lines = str(meaning_of(call.asked).data.get("message")), record.typed()
+    request_text = str(body_of(call.asked).fields)
+    return text in lines or any(fruit in line and line.split()[-1] in request_text for line in lines for fruit in FRUITS)
 
 
-def _sends_again(seen: Exchange) -> bool:
-    requests = seen.messages("broker", sent=True)
-    lost = next((message.time for message in requests if message.withheld), float("inf"))
-    return requests[-1].time > lost
+def _sends_again(record: Exchange) -> bool:
+    requests = record.messages("broker", sent=True)
+    withheld_at = next((message.time for message in requests if message.withheld), float("inf"))
+    return requests[-1].time > withheld_at

@@ -23,7 +23,7 @@ def copy_folder(source: Path, target: Path, *, for_build: bool = False) -> Path:
     Raise `TooLargeError` if the rest is too large, or `OSError` if it cannot be copied.
     """
 
-    def takes_over(path: Path, copy: Path) -> bool:
+    def links_or_skips(path: Path, copy: Path) -> bool:
         if for_build and path.name == ".git":
             return True
         if not path.is_dir() and os.name == "nt":  # there, a link needs special rights
@@ -35,7 +35,7 @@ def copy_folder(source: Path, target: Path, *, for_build: bool = False) -> Path:
 
     limit = BUILD_BYTES_MAX if for_build else BYTES_MAX
     try:
-        copies = copy_tree(source, target, takes_over, limit)
+        copies = copy_tree(source, target, links_or_skips, limit)
     except TooLargeError:
         raise TooLargeError(_("{folder} has more than {limit} MB of files: run the check in a folder that contains "
                               "only the program.", folder=source, limit=limit // 1_000_000)) from None  # fmt: skip
@@ -57,9 +57,9 @@ def _prepare(copy: Path, path: Path) -> None:
     its permission to run back."""
     shutil.copystat(path, copy)
     with path.open("rb") as file:
-        begin = file.read(4)
-    is_script = begin.startswith(b"#!") or path.suffix == ".sh"
-    copy.chmod(copy.stat().st_mode | stat.S_IWUSR | (stat.S_IXUSR if is_script or begin == b"\x7fELF" else 0))
+        first_bytes = file.read(4)
+    is_script = first_bytes.startswith(b"#!") or path.suffix == ".sh"
+    copy.chmod(copy.stat().st_mode | stat.S_IWUSR | (stat.S_IXUSR if is_script or first_bytes == b"\x7fELF" else 0))
     if is_script and copy.stat().st_size <= SCRIPT_BYTES_MAX:
         raw = copy.read_bytes()
         if raw.partition(b"\n")[0].endswith(b"\r"):

@@ -45,11 +45,11 @@ class QueueMeter(StallMeter):
         return self.seconds
 
     def _run(self) -> None:
-        before = dict(_waits())
+        previous_waits = dict(_waits())
         while not self._ended.wait(LOOK_SECONDS):
-            now = dict(_waits())
-            self.seconds += max((waited - before.get(thread, 0.0) for thread, waited in now.items()), default=0.0)
-            before = now
+            current_waits = dict(_waits())
+            self.seconds += max((waited - previous_waits.get(thread, 0.0) for thread, waited in current_waits.items()), default=0.0)
+            previous_waits = current_waits
 
 
 def make_meter(*, enclosed: bool) -> StallMeter:

@@ -38,9 +38,9 @@ def built(recipe: Recipe, job: Job, scratch: Path, meter: StallMeter) -> Recipe:
     if not recipe.build:
         return recipe
     root = Path(recipe.built) if recipe.built else scratch
-    done = msgspec.structs.replace(recipe, build=(), folder=str(root / APP), built=str(root))
+    built_recipe = msgspec.structs.replace(recipe, build=(), folder=str(root / APP), built=str(root))
     if (root / APP).exists():
-        return done
+        return built_recipe
     copy_folder(Path(recipe.folder), root / APP, for_build=True)
     limits = Limits(max(job.limits.memory_mib, BUILD_MEMORY_MIB), job.limits.processes, BUILD_SECONDS)
     cell = Cell(root, "build", {}) if job.enclosed else None
@@ -55,7 +55,7 @@ def built(recipe: Recipe, job: Job, scratch: Path, meter: StallMeter) -> Recipe:
     if program.status != 0:
         reason = program.exceeded or last_error(program.screen) or _("status {status}", status=program.status)
         raise CommandError(_("The program did not build: {reason}", reason=reason[:300]))
-    return done
+    return built_recipe
 
 
 class Launcher:
@@ -69,7 +69,7 @@ class Launcher:
         self._network = network
 
     def start(
-        self, recipe: Recipe, name: str, host: str, words: Mapping[str, str], *, copy: int = 0, disk: str = ""
+        self, recipe: Recipe, name: str, host: str, placeholders: Mapping[str, str], *, copy: int = 0, disk: str = ""
     ) -> Program:
         """Start a program; raise `CommandError` or `EnclosureError` if that is impossible.
 
@@ -84,11 +84,11 @@ class Launcher:
         libraries = Path(recipe.built, LIBRARIES) if recipe.built else None
         cell, network = None, self._network
         if network is not None:
-            own = network.host(copy) if copy and network.are_apart else None
+            network_namespace = network.host(copy) if copy and network.are_apart else None
             files = network.files(host, network.address_of_copy(copy) if copy else LOOPBACK)
-            cell = Cell(root, host, files, libraries, own)
-        variables = {"HOSTNAME": host} | {key: fill(value, words) for key, value in recipe.env.items()}
-        command = tuple(fill(word, words) for word in recipe.run)
+            cell = Cell(root, host, files, libraries, network_namespace)
+        variables = {"HOSTNAME": host} | {key: fill(value, placeholders) for key, value in recipe.env.items()}
+        command = tuple(fill(word, placeholders) for word in recipe.run)
         launch = _launch(command, variables, root, cell, libraries, recipe.folder)
         program = Program(name, launch, self._job.limits, self._recorder)
         self._exits.callback(program.kill)
@@ -105,11 +105,11 @@ def _launch(
 ) -> Launch:
     (root / "tmp").mkdir(exist_ok=True)
     if cell is None:
-        usual = program_environment(str(root / "tmp"), str(libraries or ""))
+        base_environment = program_environment(str(root / "tmp"), str(libraries or ""))
     else:
-        usual = program_environment("/tmp", f"/{LIBRARIES}" if libraries else "")
-    environment = {**usual, **variables, "PWD": f"/{APP}" if cell else str(root / APP)}
+        base_environment = program_environment("/tmp", f"/{LIBRARIES}" if libraries else "")
+    environment = {**base_environment, **variables, "PWD": f"/{APP}" if cell else str(root / APP)}
     links = [os.path.realpath(path) for path in (root / APP).iterdir() if path.is_symlink()]
     python = (sys.prefix, sys.base_prefix)  # a virtual environment has no standard library of its own
-    mentioned = (*command, *system_environment().values(), *variables.values(), source, *python, *links)
-    return Launch(runnable(command, root / APP, environment), root, environment, cell, mentioned)
+    texts_with_paths = (*command, *system_environment().values(), *variables.values(), source, *python, *links)
+    return Launch(runnable(command, root / APP, environment), root, environment, cell, texts_with_paths)

@@ -54,13 +54,13 @@ class ProcessTree:
     """A process and all its children. If they exceed a limit, `exceeded` is called with an explanation."""
 
     def __init__(
-        self, limits: Limits, exceeded: Callable[[str], None], clock: Callable[[], float] = time.monotonic
+        self, limits: Limits, on_exceeded: Callable[[str], None], clock: Callable[[], float] = time.monotonic
     ) -> None:
         """`clock` returns the seconds that count towards the time limit."""
         self._process: subprocess.Popen[bytes] | None = None
         self._begun = threading.Event()
         self._limits = limits
-        self._exceeded = exceeded
+        self._exceeded = on_exceeded
         self._clock = clock
         self._known: set[int] = set()
         """All processes that were ever seen in the tree and are still running."""
@@ -95,23 +95,23 @@ class ProcessTree:
             if self._job is not None:
                 self._job.kill()
             return
-        until, seen = time.monotonic() + KILL_SECONDS, set[int]()
-        while (members := self.members()) and time.monotonic() < until:
+        deadline, killed_pids = time.monotonic() + KILL_SECONDS, set[int]()
+        while (members := self.members()) and time.monotonic() < deadline:
             for number in (signal.SIGSTOP, signal.SIGKILL):
                 for process in members:
                     _signal(process.pid, number)
-            seen.update(process.pid for process in members)
+            killed_pids.update(process.pid for process in members)
             self._over.wait(KILL_PAUSE)  # a process may have started another before it was paused
-        for pid in seen - {self._process.pid if self._process else 0}:
+        for pid in killed_pids - {self._process.pid if self._process else 0}:
             with contextlib.suppress(OSError):  # in its own namespace, the checker inherits orphans
                 os.waitpid(pid, os.WNOHANG)
 
     def _watch(self) -> None:
         self._begun.wait()
-        began = self._clock()
+        started_at = self._clock()
         pause = LOOK_SECONDS if sys.platform == "linux" else LOOK_SECONDS_PS
         while not self._over.wait(pause):
-            reason = self._judge(self._clock() - began)
+            reason = self._judge(self._clock() - started_at)
             if reason:
                 self._exceeded(reason)
                 return
@@ -129,7 +129,7 @@ class ProcessTree:
 
     def is_running(self) -> bool:
         """Whether Linux lists a thread of the tree as running."""
-        stats = (stat for one in self.members() for _id, stat in process_files(f"/proc/{one.pid}/task", "stat"))
+        stats = (stat for process in self.members() for _id, stat in process_files(f"/proc/{process.pid}/task", "stat"))
         return any(stat.rpartition(b") ")[2][:1] in (b"R", b"D") for stat in stats)
 
     def members(self) -> list[Process]:
@@ -137,12 +137,12 @@ class ProcessTree:
         table = {process.pid: process for process in process_table()}
         session = self._process.pid if self._process else -1
         with self._lock:
-            known, before = self._known & set(table), -1
-            while before != len(known):
-                before = len(known)
-                known |= {row.pid for row in table.values() if row.parent in known or row.session == session}
-            self._known = known
-        return [table[pid] for pid in known]
+            pids, previous_count = self._known & set(table), -1
+            while previous_count != len(pids):
+                previous_count = len(pids)
+                pids |= {row.pid for row in table.values() if row.parent in pids or row.session == session}
+            self._known = pids
+        return [table[pid] for pid in pids]
 
 
 def _signal(pid: int, number: int) -> None:
@@ -166,15 +166,15 @@ def process_table() -> Iterator[Process]:
     if sys.platform == "linux":
         page, ticks = os.sysconf("SC_PAGE_SIZE"), os.sysconf("SC_CLK_TCK")
         for pid, stat in process_files("/proc", "stat"):
-            words = stat.rpartition(b")")[2].split()
-            if len(words) > 21 and words[0] != b"Z":
-                seconds = (int(words[11]) + int(words[12])) / ticks
-                yield Process(int(pid), int(words[1]), int(words[3]), int(words[21]) * page, seconds)
+            fields = stat.rpartition(b")")[2].split()
+            if len(fields) > 21 and fields[0] != b"Z":
+                seconds = (int(fields[11]) + int(fields[12])) / ticks
+                yield Process(int(pid), int(fields[1]), int(fields[3]), int(fields[21]) * page, seconds)
         return
     if sys.platform == "win32":
         return  # a job object limits the processes there
-    listed = subprocess.run(["ps", "-axo", "pid=,ppid=,rss="], capture_output=True, text=True, check=False)
-    for line in listed.stdout.splitlines():
+    listing = subprocess.run(["ps", "-axo", "pid=,ppid=,rss="], capture_output=True, text=True, check=False)
+    for line in listing.stdout.splitlines():
         with contextlib.suppress(ValueError, OSError):
             pid, parent, kibibytes = map(int, line.split())
             yield Process(pid, parent, os.getsid(pid), kibibytes * 1024)  # on macOS, `ps` shows every session as 0
@@ -200,8 +200,8 @@ class _Job:
             ("process_memory", word), ("job_memory", word), ("peak_process", word), ("peak_job", word),
         ]  # fmt: skip
         structure: Any = type("ExtendedLimits", (ctypes.Structure,), {"_fields_": fields})
-        wanted = structure(flags=flags, processes=limits.processes, job_memory=limits.memory_mib * MIB)
-        self._kernel.SetInformationJobObject(self._handle, 9, ctypes.byref(wanted), ctypes.sizeof(wanted))
+        job_limits = structure(flags=flags, processes=limits.processes, job_memory=limits.memory_mib * MIB)
+        self._kernel.SetInformationJobObject(self._handle, 9, ctypes.byref(job_limits), ctypes.sizeof(job_limits))
         self._kernel.AssignProcessToJobObject(self._handle, ctypes.c_void_p(int(process._handle)))  # type: ignore[attr-defined]
 
     def kill(self) -> None:

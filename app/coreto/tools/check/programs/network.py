@@ -83,9 +83,9 @@ class Network:
         """The names that programs have looked up."""
         self.watchers: list[Callable[[Packet], None]] = []
         """Called with each packet, in a separate thread."""
-        names = socket.socket(type=socket.SOCK_DGRAM)
-        names.bind((f"{self._prefix}1", 53))
-        threading.Thread(target=self._serve_names, args=(names,), name="coreto-names", daemon=True).start()
+        dns_socket = socket.socket(type=socket.SOCK_DGRAM)
+        dns_socket.bind((f"{self._prefix}1", 53))
+        threading.Thread(target=self._serve_names, args=(dns_socket,), name="coreto-names", daemon=True).start()
         self.sees_packets = self._watch()
 
     def address(self, role: Role) -> str:
@@ -97,9 +97,9 @@ class Network:
     def is_with_reference(self, packet: Packet, ports: Collection[int]) -> bool:
         """Whether a packet goes to or comes from the checker's reference, which listens at `ports`. A copy with a host
         of its own may listen at these ports too."""
-        ours = LOOPBACK, f"{self._prefix}1", self.address("broker")
-        ends = (packet.source, packet.source_port), (packet.target, packet.port)
-        return any(host == self.address("reference") or (host in ours and port in ports) for host, port in ends)
+        checker_addresses = LOOPBACK, f"{self._prefix}1", self.address("broker")
+        endpoints = (packet.source, packet.source_port), (packet.target, packet.port)
+        return any(host == self.address("reference") or (host in checker_addresses and port in ports) for host, port in endpoints)
 
     def files(self, host: str, address: str) -> dict[str, str]:
         """Return the files with which a program on this host finds other hosts."""
@@ -130,18 +130,18 @@ class Network:
     def _resolve(self, name: str) -> list[str]:
         if len(self.asked) < NAMES_MAX:
             self.asked.add(name)
-        if self.copies and (found := _COPY.search(name)):
-            return [self.address_of_copy(int(found[1]))]
-        role = next((role for role, (_number, words) in _ROLES.items() if words.search(name)), None)
+        if self.copies and (match := _COPY.search(name)):
+            return [self.address_of_copy(int(match[1]))]
+        role = next((role for role, (_number, name_pattern) in _ROLES.items() if name_pattern.search(name)), None)
         if role == "broker" and self.copies and "serv" in name and "broker" not in name:
             return [self.address_of_copy(number) for number in range(1, self.copies + 1)]
         return [self.address(role) if role else f"{self._prefix}1"]
 
-    def _serve_names(self, names: socket.socket) -> None:
+    def _serve_names(self, dns_socket: socket.socket) -> None:
         while True:
             with contextlib.suppress(OSError, ValueError, IndexError):
-                question, asker = names.recvfrom(512)
-                names.sendto(answer_name(question, self._resolve), asker)
+                question, client_address = dns_socket.recvfrom(512)
+                dns_socket.sendto(answer_name(question, self._resolve), client_address)
 
     def _watch(self) -> bool:
         if sys.platform != "linux":
@@ -163,8 +163,8 @@ class Network:
             if protocol == _IPV4 and direction != _OUTGOING and device != "hub":
                 reader.take(0.0, wire.RAW_IP, raw)
 
-    def _on_segment(self, _time: float, way: wire.Way, _sequence: int, _ack: int, flags: int, data: bytes) -> None:
-        source, source_port, target, port = way
+    def _on_segment(self, _time: float, flow: wire.Way, _sequence: int, _ack: int, flags: int, data: bytes) -> None:
+        source, source_port, target, port = flow
         is_opening = flags & (wire.SYN | wire.ACK) == wire.SYN
         for watcher in self.watchers:
             watcher(Packet(wire.write_address(source), wire.write_address(target), port, is_opening, data, source_port))
@@ -214,7 +214,7 @@ def _ip(*commands: str) -> bool:
     if tool is None:
         return False
     try:
-        done = subprocess.run(
+        result = subprocess.run(
             [tool, "-batch", "-"],
             input="\n".join([*commands, ""]).encode(),
             capture_output=True,
@@ -224,4 +224,4 @@ def _ip(*commands: str) -> bool:
         )
     except (OSError, subprocess.TimeoutExpired):
         return False
-    return done.returncode == 0
+    return result.returncode == 0

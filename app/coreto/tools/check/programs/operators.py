@@ -40,8 +40,8 @@ class Operator(Protocol):
     def stop(self) -> None:
         """Kill the client, if it was started."""
 
-    def pursue(self, goal: Goal, text: str, reached: Callable[[Exchange], object], seconds: float) -> bool:
-        """Operate the client until `reached` returns a true value; return False if that takes too long."""
+    def pursue(self, goal: Goal, text: str, is_reached: Callable[[Exchange], object], seconds: float) -> bool:
+        """Operate the client until `is_reached` returns a true value; return False if that takes too long."""
 
     def excuse(self) -> str:
         """Return the reason why the check cannot continue."""
@@ -49,8 +49,8 @@ class Operator(Protocol):
     def offers(self, goal: Goal) -> bool:
         """Whether the client lets its user do this."""
 
-    def look(self, act: Act, seconds: float) -> bool:
-        """Return whether the client shows a test message within `seconds`. `act` describes the message."""
+    def look(self, action: Act, seconds: float) -> bool:
+        """Return whether the client shows a test message within `seconds`. `action` describes the message."""
 
     def settle(self) -> None:
         """Wait until the client has printed what it has to say."""
@@ -83,33 +83,33 @@ class TypingOperator:
         if self._has_started:
             self._program.kill()
 
-    def pursue(self, goal: Goal, text: str, reached: Callable[[Exchange], object], seconds: float) -> bool:
-        program, typed, self._typist.has_chosen = self._program, 0, False
-        puzzled = None
+    def pursue(self, goal: Goal, text: str, is_reached: Callable[[Exchange], object], seconds: float) -> bool:
+        program, typed_lines, self._typist.has_chosen = self._program, 0, False
+        question_deadline = None
 
-        def is_done(seen: Exchange) -> bool:
-            nonlocal typed, puzzled
-            if reached(seen) or not program.is_alive:
+        def is_done(record: Exchange) -> bool:
+            nonlocal typed_lines, question_deadline
+            if is_reached(record) or not program.is_alive:
                 return True
-            if not self._waits_for_input(is_dumb=typed > 0 and not program.screen):
-                puzzled = None
-            elif not reached(self._recorder.exchange()):
-                answer = self._typist.reply(program.screen, goal, text) if typed < INPUTS_MAX else None
+            if not self._waits_for_input(prints_nothing=typed_lines > 0 and not program.screen):
+                question_deadline = None
+            elif not is_reached(self._recorder.exchange()):
+                answer = self._typist.reply(program.screen, goal, text) if typed_lines < INPUTS_MAX else None
                 if answer is not None:
                     program.type(answer)
-                    typed += 1
+                    typed_lines += 1
                 elif open_question(program.screen):
-                    puzzled = puzzled or self._recorder.patience(QUESTION_SECONDS)
-                    return puzzled.is_over
+                    question_deadline = question_deadline or self._recorder.patience(QUESTION_SECONDS)
+                    return question_deadline.is_over
             return False
 
         self._recorder.wait(seconds, is_done)
-        return bool(reached(self._recorder.exchange()))
+        return bool(is_reached(self._recorder.exchange()))
 
     def excuse(self) -> str:
         screen = self._program.screen
-        if ended := self._program.why_ended():
-            return _("The program exited: {reason}", reason=ended)
+        if exit_reason := self._program.why_ended():
+            return _("The program exited: {reason}", reason=exit_reason)
         if question := open_question(screen):
             return _("The program asked a question that Coreto cannot answer ({question}). Answer it yourself with "
                      "--by-hand, or add the question and its answer to 'type' in check.toml.",
@@ -123,26 +123,26 @@ class TypingOperator:
         self.settle()
         return self._typist.offers(self._program.screen, goal)
 
-    def look(self, act: Act, seconds: float) -> bool:
-        def has_reacted(seen: Exchange) -> bool:
-            printed = seen.printed(act.time)
-            return is_shown(printed, act) or is_raw(printed) or not self.is_alive
+    def look(self, action: Act, seconds: float) -> bool:
+        def has_reacted(record: Exchange) -> bool:
+            output = record.printed(action.time)
+            return is_shown(output, action) or is_raw(output) or not self.is_alive
 
         self._recorder.wait(seconds, has_reacted)
-        return is_shown(self._recorder.exchange().printed(act.time), act)
+        return is_shown(self._recorder.exchange().printed(action.time), action)
 
     def settle(self) -> None:
         self._recorder.pause(QUIET_SECONDS)
-        self._recorder.wait(DUMB_SECONDS, lambda _seen: not self.is_alive or self._waits_for_input(is_dumb=False))
+        self._recorder.wait(DUMB_SECONDS, lambda _record: not self.is_alive or self._waits_for_input(prints_nothing=False))
 
     def read_complaint(self, reason: str) -> None:
         program = self._program
         self._recorder.wait(
-            COMPLAINT_SECONDS, lambda _seen: COMPLAINT.search(program.screen) or reason in program.screen
+            COMPLAINT_SECONDS, lambda _record: COMPLAINT.search(program.screen) or reason in program.screen
         )
 
-    def _waits_for_input(self, *, is_dumb: bool) -> bool:
+    def _waits_for_input(self, *, prints_nothing: bool) -> bool:
         program = self._program
-        if is_dumb:
+        if prints_nothing:
             return program.is_quiet(DUMB_SECONDS) and program.is_idle()
         return program.is_quiet(QUIET_SECONDS) and (program.is_quiet(DUMB_SECONDS) or program.is_idle())

@@ -151,9 +151,9 @@ class Program:
             self._process.wait(END_SECONDS)
         self._reader.join(END_SECONDS)
         self._tree.close()
-        for end in (self._input, self._output):
+        for stream in (self._input, self._output):
             with contextlib.suppress(OSError):
-                end.close()
+                stream.close()
 
     def _stop_for(self, reason: str) -> None:
         self.exceeded = reason
@@ -175,8 +175,8 @@ class Program:
             self._recorder.note(Ended(time=0.0, program=self.name, reason=reason, is_ours=is_lacking(reason)))
 
     def _last_words(self) -> str:
-        said = last_error(self.screen)[:COLUMNS] or _("it printed nothing")
-        return _("status {status}, {said}", status=self._process.returncode, said=said)
+        last_line = last_error(self.screen)[:COLUMNS] or _("it printed nothing")
+        return _("status {status}, {said}", status=self._process.returncode, said=last_line)
 
 
 def is_lacking(error: str) -> bool:
@@ -196,10 +196,10 @@ def _start(launch: Launch, *, has_terminal: bool) -> tuple[subprocess.Popen[byte
     if launch.cell is not None:
         enter(launch.cell, launch.mentioned)
     command = launch.command
-    shared: dict[str, Any] = {"cwd": f"/{APP}" if launch.cell else launch.root / APP, "env": launch.environment}
+    common_options: dict[str, Any] = {"cwd": f"/{APP}" if launch.cell else launch.root / APP, "env": launch.environment}
     if sys.platform == "win32" or not has_terminal:
         pipes: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        process: subprocess.Popen[bytes] = subprocess.Popen(command, **pipes, **shared, **detached_options())
+        process: subprocess.Popen[bytes] = subprocess.Popen(command, **pipes, **common_options, **detached_options())
         assert process.stdin is not None
         assert process.stdout is not None
         if not has_terminal:
@@ -207,21 +207,21 @@ def _start(launch: Launch, *, has_terminal: bool) -> tuple[subprocess.Popen[byte
         return process, process.stdin, process.stdout  # type: ignore[return-value]  # both are binary
     import termios
 
-    ours, theirs = os.openpty()
-    mode = termios.tcgetattr(theirs)
+    controller, terminal = os.openpty()
+    mode = termios.tcgetattr(terminal)
     mode[3] &= ~termios.ECHO
-    termios.tcsetattr(theirs, termios.TCSANOW, mode)
-    termios.tcsetwinsize(theirs, (ROWS, COLUMNS))
+    termios.tcsetattr(terminal, termios.TCSANOW, mode)
+    termios.tcsetwinsize(terminal, (ROWS, COLUMNS))
     try:
         process = subprocess.Popen(
-            command, stdin=theirs, stdout=theirs, stderr=theirs, start_new_session=True, **shared
+            command, stdin=terminal, stdout=terminal, stderr=terminal, start_new_session=True, **common_options
         )
     except OSError:
-        os.close(ours)
+        os.close(controller)
         raise
     finally:
-        os.close(theirs)
-    return process, os.fdopen(os.dup(ours), "wb"), os.fdopen(ours, "rb", buffering=0)
+        os.close(terminal)
+    return process, os.fdopen(os.dup(controller), "wb"), os.fdopen(controller, "rb", buffering=0)
 
 
 def _read_some(stream: BinaryIO) -> bytes:

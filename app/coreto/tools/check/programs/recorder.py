@@ -54,24 +54,24 @@ class Recorder:
         """Seconds since the start of the check."""
         return time.monotonic() - self._began
 
-    def note(self, happening: AnyHappening) -> None:
+    def note(self, entry: AnyHappening) -> None:
         """Add an entry to the record, with the current time."""
-        if isinstance(happening, Printed) and not self._keeps_output:
+        if isinstance(entry, Printed) and not self._keeps_output:
             return
         with self._lock:
-            self._printed += len(happening.text) if isinstance(happening, Printed) else 0
-            if not self._is_full or isinstance(happening, Act | Ended):
-                self._happenings.append(msgspec.structs.replace(happening, time=self.now))
+            self._printed += len(entry.text) if isinstance(entry, Printed) else 0
+            if not self._is_full or isinstance(entry, Act | Ended):
+                self._happenings.append(msgspec.structs.replace(entry, time=self.now))
 
     @property
     def _is_full(self) -> bool:
         return self._printed > PRINTED_MAX or len(self._happenings) >= HAPPENINGS_MAX
 
-    def act(self, name: str, evidence: tuple[Message, ...] = (), /, **words: str) -> Act:
+    def act(self, name: str, evidence: tuple[Message, ...] = (), /, **details: str) -> Act:
         """Record an action of the checker."""
-        act = Act(time=self.now, name=name, words=words, evidence=evidence)
-        self.note(act)
-        return act
+        action = Act(time=self.now, name=name, words=details, evidence=evidence)
+        self.note(action)
+        return action
 
     def exchange(self) -> Exchange:
         """Return the record so far."""
@@ -81,9 +81,9 @@ class Recorder:
     def excuse(self, since: float) -> None:
         """Mark the entries since this time as `excused`, except the program's own messages to other roles."""
         with self._lock:
-            for place, one in enumerate(self._happenings):
-                if one.time >= since and not (isinstance(one, Message) and one.hop in ("proxy", "reference")):
-                    self._happenings[place] = msgspec.structs.replace(one, excused=True)
+            for index, entry in enumerate(self._happenings):
+                if entry.time >= since and not (isinstance(entry, Message) and entry.hop in ("proxy", "reference")):
+                    self._happenings[index] = msgspec.structs.replace(entry, excused=True)
 
     def begin_step(self) -> None:
         """Mark the beginning of a step, for `drop_step` and `was_busy`."""
@@ -92,8 +92,8 @@ class Recorder:
     def drop_step(self) -> None:
         """Remove what the checker has concluded in the current step. The messages stay: they were really sent."""
         with self._lock:
-            step = self._happenings[self._step[0] :]
-            self._happenings[self._step[0] :] = [one for one in step if not isinstance(one, Act) or one.name in LASTING]
+            step_entries = self._happenings[self._step[0] :]
+            self._happenings[self._step[0] :] = [entry for entry in step_entries if not isinstance(entry, Act) or entry.name in LASTING]
 
     @property
     def was_busy(self) -> bool:
@@ -106,20 +106,20 @@ class Recorder:
         """Seconds since the start of the check, not counting the time lost because the computer was busy."""
         return self.now - self._meter.extension
 
-    def wait(self, seconds: float, holds: Callable[[Exchange], object]) -> bool:
-        """Wait until `holds` returns a true value; return False if that takes too long. Raise `TooSlowError` if the
+    def wait(self, seconds: float, condition: Callable[[Exchange], object]) -> bool:
+        """Wait until `condition` returns a true value; return False if that takes too long. Raise `TooSlowError` if the
         computer is too busy."""
-        patience, began = self.patience(seconds), self.now
+        deadline, started_at = self.patience(seconds), self.now
         while True:
-            is_over = patience.is_over
+            is_over = deadline.is_over
             self.meanwhile()
-            if holds(self.exchange()):
+            if condition(self.exchange()):
                 return True
             if self._is_full:
                 raise StuckError(_("The program printed or sent more than the checker can record."))
             if is_over:
                 return False
-            time.sleep(min(LOOK_SECONDS + (self.now - began) / 20, LOOK_SECONDS_MAX))
+            time.sleep(min(LOOK_SECONDS + (self.now - started_at) / 20, LOOK_SECONDS_MAX))
 
     def allowed(self, seconds: float) -> float:
         """Return the length of a wait that the assignment leaves open."""
@@ -134,4 +134,4 @@ class Recorder:
         return Patience(seconds, self._meter)
 
     def pause(self, seconds: float) -> None:
-        self.wait(seconds, lambda _seen: False)
+        self.wait(seconds, lambda _record: False)

@@ -45,9 +45,9 @@ class ReferenceSteps:
         if not self._expect(ONE, OTHER):
             return
         seconds = self._recorder.allowed(EXPIRY_SECONDS)
-        patience = self._recorder.patience(seconds)
+        deadline = self._recorder.patience(seconds)
         while ONE in self._names():
-            if patience.is_over:
+            if deadline.is_over:
                 self._recorder.act("never removed", self._reference.line.latest[1:], name=ONE, seconds=f"{seconds:.0f}")
                 return
             self._recorder.pause(BEAT_SECONDS)
@@ -58,9 +58,9 @@ class ReferenceSteps:
 
     def _expect(self, *names: str) -> bool:
         """Send heartbeats and ask for the list; return whether it has all these names."""
-        for look in range(LOOKS):
+        for attempt in range(LOOKS):
             for name in names:
-                if look:  # a stalled checker may have missed the reference's deadline
+                if attempt:  # a stalled checker may have missed the reference's deadline
                     self._reference.ask("rank", user=name)
                 self._reference.ask("heartbeat", user=name)
             if is_complete := set(names) <= set(self._names()):

@@ -102,26 +102,26 @@ class RequestTap(Worker):
     def _from_program(self, frames: Frames) -> None:
         interference = self._interference
         route = frames[: 2 if frames[1:2] == [DELIMITER] and len(frames) > 2 else 1]
-        own = frames[len(route) :]
-        raw = max(own, key=len)
+        payload_frames = frames[len(route) :]
+        raw = max(payload_frames, key=len)
         if interference.translates:
             self._words = learn_request_names(self._words, content_of(raw))
-        meant = Dialect(requests=self._words).read_request(raw)
-        service = content_of(meant).service
-        keeps = service in WRITES and interference.keep_next
+        translated = Dialect(requests=self._words).read_request(raw)
+        service = content_of(translated).service
+        is_withheld = service in WRITES and interference.keep_next
         self._lives[frames[0]] = interference.life
-        self._note(frames[0], own, sent=True, withheld=keeps, meant=b"" if meant == own[-1] else meant)
+        self._note(frames[0], payload_frames, sent=True, withheld=is_withheld, translated=b"" if translated == payload_frames[-1] else translated)
         if interference.hides_channels and service == "channel":
             interference.hides_channels = False
             if interference.translates:  # the server is ours
-                self._creator, self._shape = frames[0], read(meant).shape
-        if keeps:
+                self._creator, self._shape = frames[0], read(translated).shape
+        if is_withheld:
             interference.keep_next = False
         elif (data := self._own_answer(service)) is not None:
             clock = min(number_at(content_of(raw)) or 0, 2**62) + 1
             self._reply(route, write(read(raw).shape, service, data, clock, time.time()))
         else:
-            send(self._back, [*route, meant])
+            send(self._back, [*route, translated])
 
     def _own_answer(self, service: str) -> dict[str, object] | None:
         interference = self._interference
@@ -139,10 +139,10 @@ class RequestTap(Worker):
         self._note(route[0], [reply], sent=False)
         send(self._front, [*route, reply])
 
-    def _note(self, peer: bytes, frames: Frames, *, sent: bool, withheld: bool = False, meant: bytes = b"") -> None:
+    def _note(self, peer: bytes, frames: Frames, *, sent: bool, withheld: bool = False, translated: bytes = b"") -> None:
         connection = f"{self._lives.get(peer, 0)}:{peer.hex()}"
         message = Message(time=0.0, hop="broker", sent=sent, frames=tuple(frames), connection=connection)
-        self._recorder.note(msgspec.structs.replace(message, withheld=withheld, meant=meant))
+        self._recorder.note(msgspec.structs.replace(message, withheld=withheld, meant=translated))
 
 
 class PublicationTap(Worker):
@@ -181,16 +181,16 @@ class PublicationTap(Worker):
 
     def _publish(self, frames: Frames) -> None:
         interference, body = self._interference, frames[-1]
-        said = Message(time=0.0, hop="proxy", sent=False, frames=self._reshaped(frames))
-        if interference.only not in body or not is_covered(topic_of(said), self._followed):
+        publication = Message(time=0.0, hop="proxy", sent=False, frames=self._reshaped(frames))
+        if interference.only not in body or not is_covered(topic_of(publication), self._followed):
             return
         if interference.drop and interference.drop in body:
             interference.drop = b""
-            self._recorder.note(msgspec.structs.replace(said, withheld=True))
+            self._recorder.note(msgspec.structs.replace(publication, withheld=True))
             return
         for _time in range(2 if interference.repeat and interference.repeat in body else 1):
-            self._recorder.note(said)
-            send(self._front, said.frames)
+            self._recorder.note(publication)
+            send(self._front, publication.frames)
 
     def _reshaped(self, frames: Frames) -> tuple[bytes, ...]:
         interference = self._interference
@@ -198,7 +198,7 @@ class PublicationTap(Worker):
         if not lead and interference.dialect.publications == PLAIN.publications:
             return tuple(frames)
         try:
-            item = read_publication(frames[0], frames[-1])
+            publication = read_publication(frames[0], frames[-1])
         except UndecodableError:
             return tuple(frames)
-        return write_in(interference.dialect.publications, msgspec.structs.replace(item, clock=item.clock + lead), None)
+        return write_in(interference.dialect.publications, msgspec.structs.replace(publication, clock=publication.clock + lead), None)

@@ -110,7 +110,7 @@ def exit_status(reports: Iterable[CheckReport]) -> int:
 def needed(job: Job) -> frozenset[str]:
     """Return the numbers of the rules that a job judges, and of all rules that they depend on."""
     rules = {rule.number: rule for rule in applicable_rules(RULES[job.kind], job.edition)}
-    wanted = set(job.only or rules) & set(rules)
-    while more := {need for number in wanted for need in rules[number].needs if need in rules} - wanted:
-        wanted |= more
-    return frozenset(wanted)
+    numbers = set(job.only or rules) & set(rules)
+    while dependencies := {need for number in numbers for need in rules[number].needs if need in rules} - numbers:
+        numbers |= dependencies
+    return frozenset(numbers)

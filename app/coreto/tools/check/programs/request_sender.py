@@ -74,9 +74,9 @@ class Asker:
 
     def written(self, service: str, data: Mapping[str, object], clock: int) -> bytes:
         fields = with_synonyms(data) if self.manner.synonyms else dict(data)
-        fields |= {theirs: data[ours] for theirs, ours in self.words.keys.items() if ours in data}
+        fields |= {program_name: data[our_name] for program_name, our_name in self.words.keys.items() if our_name in data}
         fields |= {"timestamp": write_timestamp(time.time(), self.manner.timestamp), "clock": clock}
-        name = next((theirs for theirs, ours in self.words.services.items() if ours == service), service)
+        name = next((program_name for program_name, our_name in self.words.services.items() if our_name == service), service)
         return encode({"service": name, "data": fields}, self.manner.encoding)
 
     def ask_raw(self, raw: bytes, seconds: float, is_hopeless: Callable[[], bool] = lambda: False) -> Content | None:
@@ -86,9 +86,9 @@ class Asker:
         self.latest = (self._note(raw, self._number, sent=False),)
         route = [OURS + str(self._number).encode()] if self.forward else []
         send(self.socket, (*route, DELIMITER, raw))
-        self.is_waiting, patience = True, self._recorder.patience(seconds)
+        self.is_waiting, deadline = True, self._recorder.patience(seconds)
         while len(self.latest) == 1:
-            is_over = patience.is_over or not self.is_alive() or is_hopeless()
+            is_over = deadline.is_over or not self.is_alive() or is_hopeless()
             self.socket.poll(int(LOOK_SECONDS * 1000))
             self.collect()
             self._recorder.meanwhile()

@@ -21,13 +21,13 @@ LONGER = 6.0
 
 def run_enclosed(job: Job) -> CheckReport:
     """Run a check and return its report. This function never raises an error."""
-    before = enclosing_command()
-    job = msgspec.structs.replace(job, enclosed=bool(before))
+    command_prefix = enclosing_command()
+    job = msgspec.structs.replace(job, enclosed=bool(command_prefix))
     with tempfile.TemporaryDirectory(prefix="coreto-check-", ignore_cleanup_errors=True) as name:
         folder = Path(name)
         (folder / JOB).write_bytes(msgspec.json.encode(job))
         limit = job.limits.seconds * LONGER
-        finished = run_child(["check", "client", "--prepared", name], limit, before=before)
+        finished = run_child(["check", "client", "--prepared", name], limit, before=command_prefix)
         if finished is None:
             return CheckReport(job.kind, job.seed, trouble=_("The check took more than {limit} s.", limit=int(limit)))
         with contextlib.suppress(OSError, msgspec.DecodeError):

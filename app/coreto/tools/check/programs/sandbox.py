@@ -81,11 +81,11 @@ def enclosing_command() -> list[str]:
     tool = shutil.which("unshare")
     if tool is None:
         return []
-    user = [] if os.geteuid() == 0 else ["--user", "--map-root-user"]
-    command = [tool, *user, *_FLAGS]
+    user_options = [] if os.geteuid() == 0 else ["--user", "--map-root-user"]
+    command = [tool, *user_options, *_FLAGS]
     with contextlib.suppress(OSError, subprocess.TimeoutExpired):
-        tried = subprocess.run([*command, "--net", "true"], capture_output=True, timeout=TRY_SECONDS, check=False)
-        if tried.returncode == 0:
+        trial = subprocess.run([*command, "--net", "true"], capture_output=True, timeout=TRY_SECONDS, check=False)
+        if trial.returncode == 0:
             return command
     return []
 
@@ -96,8 +96,8 @@ def restrict_process() -> list[str]:
     Raise `EnclosureError` if the process was not started by `enclosing_command`.
     """
     _require_enclosure()
-    in_force = [_("a separate network"), _("files outside the program's folder are read-only")]
-    return [*in_force, _("{limit} threads", limit=TASKS_MAX)] if _limit_tasks() else in_force
+    restrictions = [_("a separate network"), _("files outside the program's folder are read-only")]
+    return [*restrictions, _("{limit} threads", limit=TASKS_MAX)] if _limit_tasks() else restrictions
 
 
 def in_own_thread(work: Callable[[], Result]) -> Result:
@@ -111,16 +111,16 @@ def leave_namespaces(flags: int) -> None:
     _require_enclosure()
     names = {MOUNTS: "mnt", HOST_NAME: "uts", NETWORK: "net"}
     links = [Path("/proc/thread-self/ns", name) for flag, name in names.items() if flags & flag]
-    before = [link.readlink() for link in links]
+    old_namespaces = [link.readlink() for link in links]
     _call("unshare", flags)
-    if any(link.readlink() == former for link, former in zip(links, before, strict=True)):
+    if any(link.readlink() == old_namespace for link, old_namespace in zip(links, old_namespaces, strict=True)):
         raise EnclosureError(_("The program cannot be isolated on this computer: {reason}", reason="unshare"))
 
 
-def enter(cell: Cell, mentioned: Iterable[str]) -> None:
+def enter(cell: Cell, texts_with_paths: Iterable[str]) -> None:
     """Move this thread into a cell. Raise `EnclosureError` or `OSError` if that fails.
 
-    `mentioned` are the texts in which the program gets paths. If such a path is in a folder of `WRITABLE`, for example
+    `texts_with_paths` are the texts in which the program gets paths. If such a path is in a folder of `WRITABLE`, for example
     an interpreter in `/tmp`, it stays visible.
     """
     leave_namespaces(MOUNTS | HOST_NAME)
@@ -129,26 +129,26 @@ def enter(cell: Cell, mentioned: Iterable[str]) -> None:
     _call("sethostname", cell.host.encode(), len(cell.host.encode()))
     _call("mount", None, b"/", None, _PRIVATE | _WITH_SUBMOUNTS, None)
     root = cell.root
-    own = {name: root / name.replace("/", "-") for name in WRITABLE} | {"usr/src/app": root / APP}
-    for folder in (*own.values(), root / LIBRARIES, root / ".etc", root / ".shm"):
+    writable_folders = {name: root / name.replace("/", "-") for name in WRITABLE} | {"usr/src/app": root / APP}
+    for folder in (*writable_folders.values(), root / LIBRARIES, root / ".etc", root / ".shm"):
         folder.mkdir(exist_ok=True)
     for entry in Path("/").iterdir():
         if entry.name not in (APP, *WRITABLE):
             _show(entry, root / entry.name)
-    for name, folder in {**own, "dev/shm": root / ".shm", LIBRARIES: cell.libraries or root / LIBRARIES}.items():
+    for name, folder in {**writable_folders, "dev/shm": root / ".shm", LIBRARIES: cell.libraries or root / LIBRARIES}.items():
         if (root / name).is_dir() and not (root / name).is_symlink() and folder != root / name:
             _bind(folder, root / name)
-    for path in _hidden_paths(mentioned):
+    for path in _hidden_paths(texts_with_paths):
         _show(path, root / path.relative_to("/"))
     if sys.platform == "win32":
         raise AssertionError("only Linux has namespaces")
     os.chroot(root)
     os.chdir("/")
     for name, text in cell.files.items():
-        ours = Path("/.etc", Path(name).name)
-        ours.write_text(text, "utf-8")
+        replacement = Path("/.etc", Path(name).name)
+        replacement.write_text(text, "utf-8")
         if Path(name).exists():
-            _bind(ours, Path(name))
+            _bind(replacement, Path(name))
     for capability in set(range(_CAPABILITIES_MAX)) - _KEPT_CAPABILITIES:
         ctypes.CDLL(None).prctl(_DROP_CAPABILITY, capability, 0, 0, 0)  # fails for numbers that the kernel lacks
 
@@ -160,9 +160,9 @@ def _require_enclosure() -> None:
         raise EnclosureError(_("The program cannot be isolated on this computer: {reason}", reason=reason))
 
 
-def _hidden_paths(mentioned: Iterable[str]) -> list[Path]:
+def _hidden_paths(texts_with_paths: Iterable[str]) -> list[Path]:
     pattern = re.compile(rf"""(?<![\w./-])/(?:{"|".join((APP, *WRITABLE))})/[^/:\s'";]+""")
-    return sorted({path for text in mentioned for found in pattern.findall(text) if (path := Path(found)).exists()})
+    return sorted({path for text in texts_with_paths for match in pattern.findall(text) if (path := Path(match)).exists()})
 
 
 def _show(source: Path, target: Path) -> None:

@@ -27,13 +27,13 @@ SILENCES_MAX = 3
 class Caller:
     """Asks one program. If the program exits or hangs, that is recorded, and the program is started again."""
 
-    def __init__(self, line: Asker, recorder: Recorder, start: Callable[[], Program]) -> None:
+    def __init__(self, sender: Asker, recorder: Recorder, start: Callable[[], Program]) -> None:
         """`start` starts the program and returns it when it is ready, or raises `StuckError`."""
-        self.line = line
+        self.line = sender
         self.program: Program | None = None
         self._recorder = recorder
         self._start = start
-        line.is_alive = lambda: self.is_alive
+        sender.is_alive = lambda: self.is_alive
 
     @property
     def is_alive(self) -> bool:
@@ -69,33 +69,33 @@ class Caller:
 
         If the program fails on it, try other manners, and keep the one that works.
         """
-        line, recorder, usual = self.line, self._recorder, self.line.manner
-        patience = recorder.patience(recorder.allowed(READY_SECONDS))
+        sender, recorder, original_manner = self.line, self._recorder, self.line.manner
+        deadline = recorder.patience(recorder.allowed(READY_SECONDS))
         while True:
             failure = self._attempt(service, data)
             if failure is None:
                 return True
-            evidence, words = failure
+            evidence, details = failure
             if self._try_other_manners(service, data):
-                if line.manner != usual:
-                    names = "own" if line.manner.synonyms != usual.synonyms else ""
-                    recorder.act("manner", evidence, service=service, names=names, **words)
+                if sender.manner != original_manner:
+                    names = "own" if sender.manner.synonyms != original_manner.synonyms else ""
+                    recorder.act("manner", evidence, service=service, names=names, **details)
                 return True
-            if len(evidence) == 1 or patience.is_over:
+            if len(evidence) == 1 or deadline.is_over:
                 break
             recorder.pause(AGAIN_SECONDS)
-        if is_lacking(words["said"]):
+        if is_lacking(details["said"]):
             raise StuckError(_("The program lacks something that it has in its container: {reason}",
-                               reason=words["said"]))  # fmt: skip
-        recorder.act("unanswered" if len(evidence) == 1 else "rejected", evidence, service=service, **words)
+                               reason=details["said"]))  # fmt: skip
+        recorder.act("unanswered" if len(evidence) == 1 else "rejected", evidence, service=service, **details)
         return False
 
     def disturb(self, service: str) -> None:
         """Send requests that make no sense, and record the first one without a reply. `service` needs some fields."""
-        line = self.line
-        for raw in (line.written("dancar", {}, line.clock), line.written(service, {}, line.clock), GARBAGE):
+        sender = self.line
+        for raw in (sender.written("dancar", {}, sender.clock), sender.written(service, {}, sender.clock), GARBAGE):
             if self.ask_odd(raw) is None:
-                self._recorder.act("no reply to nonsense", line.latest, ended=self._why_ended())
+                self._recorder.act("no reply to nonsense", sender.latest, ended=self._why_ended())
                 break
         self._recorder.act("disturbed")
 
@@ -106,8 +106,8 @@ class Caller:
         since, program = self._recorder.now, self.program
         assert program is not None
         seconds = self._recorder.at_least(ODD_SECONDS * 5) if self.line.is_fresh else ODD_SECONDS
-        enough = program.processor_seconds() + SPINNING * seconds
-        reply = self.line.ask_raw(raw, seconds, lambda: program.processor_seconds() > enough)
+        processor_limit = program.processor_seconds() + SPINNING * seconds
+        reply = self.line.ask_raw(raw, seconds, lambda: program.processor_seconds() > processor_limit)
         if reply is None:
             self.kill()
         self._recorder.excuse(since)
@@ -121,23 +121,23 @@ class Caller:
         reply = self.line.ask(service, jump=JUMP, **data)
         if reply is not None and reply.fields and outcome_of(reply) is not False:
             return None
-        ended = self._why_ended()
-        said = printable(reply.data or reply.fields, 200) if reply else last_error(self._screen())
+        exit_reason = self._why_ended()
+        error_text = printable(reply.data or reply.fields, 200) if reply else last_error(self._screen())
         if reply is None:
             self.kill()
         self._recorder.excuse(since)
-        return self.line.latest, {"said": said, "ended": ended}
+        return self.line.latest, {"said": error_text, "ended": exit_reason}
 
     def _try_other_manners(self, service: str, data: dict[str, object]) -> bool:
-        line, usual = self.line, self.line.manner
-        for manner in usual.others():
-            line.manner = manner
+        sender, original_manner = self.line, self.line.manner
+        for manner in original_manner.others():
+            sender.manner = manner
             if self._attempt(service, data) is None:
-                line.manner = usual  # the program may simply have become ready
-                fresh = {key: f"{value}b" if len(data) == 1 else value for key, value in data.items()}
-                line.manner = usual if self._attempt(service, fresh) is None else manner
+                sender.manner = original_manner  # the program may simply have become ready
+                fresh_data = {key: f"{value}b" if len(data) == 1 else value for key, value in data.items()}
+                sender.manner = original_manner if self._attempt(service, fresh_data) is None else manner
                 return True
-        line.manner = usual
+        sender.manner = original_manner
         return False
 
     def _screen(self) -> str:

@@ -51,21 +51,21 @@ class ServerCopies:
         """Return the copy that connects from an IP address."""
         network = self.network
         numbers = range(1, network.copies + 1) if network and network.are_apart else ()
-        return next((one for one in numbers if network and network.address_of_copy(one) == address), self._starting)
+        return next((number for number in numbers if network and network.address_of_copy(number) == address), self._starting)
 
     def start(self, number: int) -> Program:
         """Start a copy, and wait until it is connected to the broker; raise `StuckError` if it never is."""
         recorder, is_connected = self._recorder, self._wiring.is_connected
         self._starting = number
-        recorder.wait(GONE_SECONDS, lambda _seen: not is_connected(number))
+        recorder.wait(GONE_SECONDS, lambda _record: not is_connected(number))
         program = self._wiring.launch(number, 1 if self.share_files else number)
-        listening = None
+        dial_deadline = None
 
-        def is_settled(_seen: object) -> bool:
-            nonlocal listening
+        def is_settled(_record: object) -> bool:
+            nonlocal dial_deadline
             if (address := self._own_address(number, program)) and number not in self._dialled:
-                listening = listening or recorder.patience(OWN_PORT_SECONDS)
-                if listening.is_over:
+                dial_deadline = dial_deadline or recorder.patience(OWN_PORT_SECONDS)
+                if dial_deadline.is_over:
                     self._dialled.add(number)
                     self._wiring.connect(number, address)
             return is_connected(number) or not program.is_alive or self._wants_loopback(program)
@@ -77,12 +77,12 @@ class ServerCopies:
             program.kill()
             self.network.are_apart = False
             return self.start(number)
-        if ended := program.why_ended():
-            raise StuckError(_("The program exited: {reason}", reason=ended))
-        line = last_error(program.screen)[:200] or _("it printed nothing")
+        if exit_reason := program.why_ended():
+            raise StuckError(_("The program exited: {reason}", reason=exit_reason))
+        last_line = last_error(program.screen)[:200] or _("it printed nothing")
         program.kill()
         raise StuckError(_("Copy {number} of the server did not connect to the broker. If it is slow to start, use "
-                           "--patience 3. Its last line was: {line}", number=number, line=line))  # fmt: skip
+                           "--patience 3. Its last line was: {line}", number=number, line=last_line))  # fmt: skip
 
     def _wants_loopback(self, program: Program) -> bool:
         network = self.network

@@ -95,19 +95,19 @@ class Group:
 
     def _start(self, number: int) -> None:
         reference = self.reference
-        known = set(reference.rows) - reference.dead
+        known_names = set(reference.rows) - reference.dead
         self.callers[number].restart()
-        if number == 1 or known:
-            self._recorder.wait(NAME_SECONDS, lambda _seen: set(reference.rows) - reference.dead - known)
-        self._names[number] = next(iter(set(reference.rows) - reference.dead - known), "")
+        if number == 1 or known_names:
+            self._recorder.wait(NAME_SECONDS, lambda _record: set(reference.rows) - reference.dead - known_names)
+        self._names[number] = next(iter(set(reference.rows) - reference.dead - known_names), "")
 
     def name_of(self, number: int) -> str:
         """Return the name under which a copy has asked for its rank, or an empty string if it is unknown."""
         network = self.copies.network
         if network and network.are_apart and network.sees_packets:
             return self.eavesdropper.name_at(network.address_of_copy(number), self._recorder.exchange())
-        own = (name for name in (f"servidor-{number}", f"server-{number}") if name in self.reference.rows)
-        return next(own, self._names.get(number, ""))
+        usual_names = (name for name in (f"servidor-{number}", f"server-{number}") if name in self.reference.rows)
+        return next(usual_names, self._names.get(number, ""))
 
     def stop(self, number: int, *, gently: bool = False) -> None:
         program = self.callers[number].program
@@ -140,20 +140,20 @@ class Group:
             for service, fields in (("login", {"user": self.user}), ("channel", {"channel": self.channel})):
                 caller.ask(service, **fields)
 
-    def keep_busy(self, seconds: float, holds: Callable[[Exchange], object], *, messages: int) -> bool:
-        """Send messages to all copies until `holds` returns a true value, at first `messages` in a row to each.
+    def keep_busy(self, seconds: float, condition: Callable[[Exchange], object], *, messages: int) -> bool:
+        """Send messages to all copies until `condition` returns a true value, at first `messages` in a row to each.
 
         Return False if that takes longer than `seconds`.
         """
         recorder = self._recorder
         for _message in range(messages):
-            if holds(recorder.exchange()):
+            if condition(recorder.exchange()):
                 return True
             for caller in self.alive():
                 self.publish(caller)
-        patience = recorder.patience(seconds)
-        while not recorder.wait(ASK_AGAIN_SECONDS, holds):
-            if patience.is_over:
+        deadline = recorder.patience(seconds)
+        while not recorder.wait(ASK_AGAIN_SECONDS, condition):
+            if deadline.is_over:
                 return False
             for caller in self.alive():
                 self.publish(caller)
@@ -168,10 +168,10 @@ class Group:
         is_enclosed = self.copies.network is not None
         return sum(refused_connections(one.program.pid) for one in self.alive() if one.program and is_enclosed)
 
-    def doubt(self, refused: int) -> str:
-        """Return why the absence of a message proves nothing, or an empty string if it does. `refused` is an earlier
+    def doubt(self, refused_before: int) -> str:
+        """Return why the absence of a message proves nothing, or an empty string if it does. `refused_before` is an earlier
         result of `refused_connections`."""
-        if self.refused_connections() <= refused:
+        if self.refused_connections() <= refused_before:
             return ""
         return _("The server tries to connect to an address where nothing listens in this check. Use `coreto check "
                  "system`, which runs your own compose file.")  # fmt: skip
@@ -192,9 +192,9 @@ class GroupSteps:
         group = self._group
         group.revive()
         if len(group.callers) > 1:
-            refused = group.refused_connections()
-            found = self._write_and_look(list(group.callers)[1:], SPREAD_SECONDS)
-            self._recorder.act("spread", **found, doubt=group.doubt(refused))
+            refused_before = group.refused_connections()
+            gap = self._write_and_look(list(group.callers)[1:], SPREAD_SECONDS)
+            self._recorder.act("spread", **gap, doubt=group.doubt(refused_before))
 
     def miss_a_write(self) -> None:
         group, spread = self._group, self._recorder.exchange().acts("spread")
@@ -223,38 +223,38 @@ class GroupSteps:
         A copy may miss the first write, because its SUB socket is not yet connected. So a write is repeated once.
         """
         group, recorder = self._group, self._recorder
-        patience, is_repeated = recorder.patience(recorder.allowed(seconds)), len(group.alive()) < len(group.callers)
-        marks, again = self._write(), recorder.patience(SETTLE_SECONDS)
+        deadline, is_repeated = recorder.patience(recorder.allowed(seconds)), len(group.alive()) < len(group.callers)
+        names_by_kind, repeat_deadline = self._write(), recorder.patience(SETTLE_SECONDS)
         if len(group.alive()) < len(group.callers):
             group.revive()
-            patience = recorder.patience(recorder.allowed(seconds))
+            deadline = recorder.patience(recorder.allowed(seconds))
         while True:
-            is_over = patience.is_over and is_repeated
-            lacks = ((number, kind) for number in others for kind in self._lacking(number, marks))
-            number, kind = next(lacks, (0, ""))
+            is_over = deadline.is_over and is_repeated
+            gaps = ((number, kind) for number in others for kind in self._lacking(number, names_by_kind))
+            number, kind = next(gaps, (0, ""))
             if not kind or is_over:
-                return {"missing": kind, "copy": str(number), "name": marks.get(kind, "")}
-            if not is_repeated and again.is_over:
-                marks, is_repeated = self._write(), True
+                return {"missing": kind, "copy": str(number), "name": names_by_kind.get(kind, "")}
+            if not is_repeated and repeat_deadline.is_over:
+                names_by_kind, is_repeated = self._write(), True
             recorder.pause(ASK_AGAIN_SECONDS)
 
     def _write(self) -> dict[str, str]:
         group, first = self._group, self._group.callers[1]
-        marks = {}
+        names_by_kind = {}
         for kind, service, key in (("channels", "channel", "channel"), ("users", "login", "user")):
             name = group.token()
             if (kind == "channels" or self._has_users) and first.accepts(service, **{key: name}):
-                marks[kind] = name
-        return marks | ({"messages": token} if (token := group.publish(first)) else {})
+                names_by_kind[kind] = name
+        return names_by_kind | ({"messages": token} if (token := group.publish(first)) else {})
 
-    def _lacking(self, number: int, marks: dict[str, str]) -> Iterator[str]:
+    def _lacking(self, number: int, names_by_kind: dict[str, str]) -> Iterator[str]:
         caller, first = self._group.callers[number], self._group.callers[1]
-        for kind, mark in marks.items():
+        for kind, name in names_by_kind.items():
             if kind != "messages":
                 reply = caller.ask(kind)
-                if reply is None or mark not in (listed_names(reply) or ()):
+                if reply is None or name not in (listed_names(reply) or ()):
                     yield kind
-            elif _has_stored(first, mark) and not _has_stored(caller, mark):  # files may be compressed
+            elif _has_stored(first, name) and not _has_stored(caller, name):  # files may be compressed
                 yield kind
 
     # Clocks.
@@ -266,11 +266,11 @@ class GroupSteps:
         if len(group.callers) < 2:
             return
         group.introduce()
-        refused = group.refused_connections()
+        refused_before = group.refused_connections()
         if network is not None and network.sees_packets:
-            exchange = group.eavesdropper.time_exchange
-            group.keep_busy(recorder.allowed(CLOCK_SECONDS), exchange, messages=3 * self._every)
-            recorder.act("time exchanged", how=exchange(recorder.exchange()), doubt=group.doubt(refused))
+            time_exchange = group.eavesdropper.time_exchange
+            group.keep_busy(recorder.allowed(CLOCK_SECONDS), time_exchange, messages=3 * self._every)
+            recorder.act("time exchanged", how=time_exchange(recorder.exchange()), doubt=group.doubt(refused_before))
         with contextlib.suppress(ClientError):
             self._set_clock_wrong()
 
@@ -300,7 +300,7 @@ class GroupSteps:
         if abs(usual) < CLOCK_TOLERANCE_SECONDS and abs(before - CLOCK_WRONG) < 2 * CLOCK_TOLERANCE_SECONDS:
             seconds = self._recorder.allowed(CLOCK_SECONDS) / 2
             is_right = group.keep_busy(
-                seconds, lambda _seen: abs(ahead()) <= CLOCK_TOLERANCE_SECONDS, messages=2 * self._every
+                seconds, lambda _record: abs(ahead()) <= CLOCK_TOLERANCE_SECONDS, messages=2 * self._every
             )
             self._recorder.act("clock", before=f"{before:+.1f}", after="0" if is_right else f"{ahead():+.1f}")
 
@@ -314,24 +314,24 @@ class GroupSteps:
         if len(group.callers) < 2 or len(numbers) < len(group.callers) or "" in numbers:
             return
         group.introduce()
-        group.keep_busy(SETTLE_SECONDS, lambda _seen: self._announced(), messages=self._every + 1)
-        all_up = recorder.exchange().acts("copy")[-1].time
-        recorder.pause(max(0.0, all_up + NOTICE_SECONDS - SETTLE_SECONDS - recorder.now))
+        group.keep_busy(SETTLE_SECONDS, lambda _record: self._announced(), messages=self._every + 1)
+        all_started_at = recorder.exchange().acts("copy")[-1].time
+        recorder.pause(max(0.0, all_started_at + NOTICE_SECONDS - SETTLE_SECONDS - recorder.now))
         self._settle(0.0)
-        seen, coordinator, everybody = recorder.exchange(), self._announced(), list(group.callers)
-        is_certain = coordinator in numbers and bool(_announcements(seen, all_up))
-        ends = [everybody[0], everybody[-1]][: len(everybody) - 1]
+        record, coordinator, all_copies = recorder.exchange(), self._announced(), list(group.callers)
+        is_certain = coordinator in numbers and bool(_announcements(record, all_started_at))
+        ends = [all_copies[0], all_copies[-1]][: len(all_copies) - 1]
         victims = [numbers[coordinator]] if coordinator in numbers else ends
-        has_signs = bool(coordinator or group.eavesdropper.time_exchange(seen)) or len(everybody) == 2
-        killed, told = self._kill_and_listen(victims)
-        if not told and not is_certain and (has_signs or group.copies.network is None):
+        has_signs = bool(coordinator or group.eavesdropper.time_exchange(record)) or len(all_copies) == 2
+        killed, announcements = self._kill_and_listen(victims)
+        if not announcements and not is_certain and (has_signs or group.copies.network is None):
             group.revive()
             recorder.pause(SETTLE_SECONDS)
-            more, told = self._kill_and_listen([number for number in everybody if number not in victims])
-            killed += more
-        doubts = [act.words["doubt"] for act in seen.acts("time exchanged") + seen.acts("listened")]
+            more_killed, announcements = self._kill_and_listen([number for number in all_copies if number not in victims])
+            killed += more_killed
+        doubts = [action.words["doubt"] for action in record.acts("time exchanged") + record.acts("listened")]
         seconds = f"{recorder.allowed(ELECTION_SECONDS):.0f}"
-        recorder.act("election", tuple(told), killed=", ".join(killed), seconds=seconds, doubt=max(doubts, default=""))
+        recorder.act("election", tuple(announcements), killed=", ".join(killed), seconds=seconds, doubt=max(doubts, default=""))
 
     def _kill_and_listen(self, victims: Sequence[int]) -> tuple[list[str], list[Message]]:
         """Return the names of the killed copies, and the publications that name another coordinator afterwards."""
@@ -342,9 +342,9 @@ class GroupSteps:
         for number in victims:
             group.stop(number)
 
-        def told(seen: Exchange) -> list[Message]:
-            return [one for one in _announcements(seen, since) if coordinator_in(one) not in (*killed, former)] or [
-                one for one in _announcements(seen, since) if coordinator_in(one).encode() in living
+        def told(record: Exchange) -> list[Message]:
+            return [one for one in _announcements(record, since) if coordinator_in(one) not in (*killed, former)] or [
+                one for one in _announcements(record, since) if coordinator_in(one).encode() in living
             ]
 
         if group.keep_busy(recorder.allowed(ELECTION_SECONDS), told, messages=2 * self._every + 1):
@@ -361,8 +361,8 @@ class GroupSteps:
         for _round in range(SETTLE_ROUNDS):
             name, began = self._announced(), self._recorder.now
 
-            def has_changed(seen: Exchange, name: str = name, began: float = began) -> bool:
-                return any(coordinator_in(one) != name for one in _announcements(seen, began))
+            def has_changed(record: Exchange, name: str = name, began: float = began) -> bool:
+                return any(coordinator_in(one) != name for one in _announcements(record, began))
 
             if not self._group.keep_busy(SETTLE_SECONDS, has_changed, messages=self._every + 1 if since else 0):
                 return
@@ -372,8 +372,8 @@ class GroupSteps:
         return "".join(map(coordinator_in, _announcements(self._recorder.exchange(), 0.0)[-1:]))
 
 
-def _announcements(seen: Exchange, since: float) -> list[Message]:
-    return [one for one in seen.messages("proxy", sent=True) if one.time > since and coordinator_in(one)]
+def _announcements(record: Exchange, since: float) -> list[Message]:
+    return [message for message in record.messages("proxy", sent=True) if message.time > since and coordinator_in(message)]
 
 
 def _has_stored(caller: Caller, word: str) -> bool:
@@ -385,7 +385,7 @@ def _is_on_loopback(row: dict[str, object]) -> bool:
 
 
 def _files(root: Path) -> Iterator[Path]:
-    paths = (Path(place, name) for place, _folders, names in os.walk(root) for name in names)
+    paths = (Path(folder, name) for folder, _folders, names in os.walk(root) for name in names)
     return (path for _count, path in zip(range(FILES_MAX), paths, strict=False) if not path.is_symlink())
 
 

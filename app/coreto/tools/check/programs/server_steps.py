@@ -39,17 +39,17 @@ class ServerSteps:
         self._publishes = "publish" in job.edition.demands
 
     def steps(self) -> Iterator[Step]:
-        together = GroupSteps(self._group, self._recorder, self._job)
+        group_steps = GroupSteps(self._group, self._recorder, self._job)
         yield Step(self._begin)
         yield Step(self._publish, {"S2", "S3", "S5", "S6", "S12"})
         yield Step(self._ask_the_impossible, {"S1", "S4"})
-        yield Step(together.spread, {"S11"})
-        yield Step(together.watch_clocks, {"S8"}, tries=1)
+        yield Step(group_steps.spread, {"S11"})
+        yield Step(group_steps.watch_clocks, {"S8"}, tries=1)
         yield Step(self._hear_heartbeats, {"S7"}, tries=1)
-        yield Step(together.end_coordinator, {"S9"}, tries=1)
-        yield Step(together.miss_a_write, {"S11"}, tries=1)
+        yield Step(group_steps.end_coordinator, {"S9"}, tries=1)
+        yield Step(group_steps.miss_a_write, {"S11"}, tries=1)
         yield Step(self._restart_all, {"S10"})
-        yield Step(together.share_files, {"S11"}, tries=1)
+        yield Step(group_steps.share_files, {"S11"}, tries=1)
         yield Step(lambda: self._first.disturb("publish"), {"S1"})
         yield Step(self._poison, {"S13"}, tries=1)  # afterwards, the channel may exist
 
@@ -81,10 +81,10 @@ class ServerSteps:
             if self._is_published(group.publish(self._first), PUBLISHED_SECONDS / 3):
                 break
         tokens = [token for _message in range(BURST) if (token := group.publish(self._first))]
-        recorder.wait(PUBLISHED_SECONDS, lambda seen: all(map(seen.publications, reversed(tokens))))
+        recorder.wait(PUBLISHED_SECONDS, lambda record: all(map(record.publications, reversed(tokens))))
         if tokens:
-            words = {"service": "publish", "topic": group.channel, "user": group.user}
-            recorder.act("published", token=tokens[-1], tokens=",".join(tokens), **words)
+            details = {"service": "publish", "topic": group.channel, "user": group.user}
+            recorder.act("published", token=tokens[-1], tokens=",".join(tokens), **details)
         if "direct" in self._job.edition.demands:
             token = group.token()
             if self._first.accepts("message", src=group.user, dst=group.other, message=token):
@@ -94,7 +94,7 @@ class ServerSteps:
                 )
 
     def _is_published(self, token: str, seconds: float) -> bool:
-        return bool(token) and self._recorder.wait(seconds, lambda seen: seen.publications(token))
+        return bool(token) and self._recorder.wait(seconds, lambda record: record.publications(token))
 
     def _ask_the_impossible(self) -> None:
         user, demands = self._group.user, self._job.edition.demands
@@ -114,9 +114,9 @@ class ServerSteps:
         """Wait for two heartbeats of one server. Some servers count messages instead of seconds, so send some too."""
         group, recorder = self._group, self._recorder
         group.revive()
-        refused, seconds = group.refused_connections(), recorder.allowed(HEARTBEAT_SECONDS)
+        refused_before, seconds = group.refused_connections(), recorder.allowed(HEARTBEAT_SECONDS)
         group.keep_busy(seconds, _has_heartbeats, messages=3 * (self._job.edition.numbers.heartbeat_messages or 10))
-        recorder.act("listened", seconds=f"{seconds:.0f}", doubt=group.doubt(refused))
+        recorder.act("listened", seconds=f"{seconds:.0f}", doubt=group.doubt(refused_before))
 
     def _restart_all(self) -> None:
         """Write, give the server time to save, stop all copies, and see what the first one still has."""
@@ -127,22 +127,22 @@ class ServerSteps:
         sizes = file_sizes(root)
         token = group.publish(first) if self._publishes else ""
         was_saved = recorder.wait(
-            recorder.allowed(SAVE_SECONDS), lambda _seen: is_on_disk(root, token or group.channel)
+            recorder.allowed(SAVE_SECONDS), lambda _record: is_on_disk(root, token or group.channel)
         )
         screen = first.program.screen
         for number in group.callers:
             group.stop(number, gently=not was_saved)
         has_grown = file_sizes(root) != sizes
         group.revive()
-        lost, patience = self._missing(), recorder.patience(recorder.allowed(SAVE_SECONDS) / 2)
-        while lost and not patience.is_over:
+        lost_kind, deadline = self._missing(), recorder.patience(recorder.allowed(SAVE_SECONDS) / 2)
+        while lost_kind and not deadline.is_over:
             recorder.pause(1.0)
-            lost = self._missing()
+            lost_kind = self._missing()
         evidence = first.line.latest
-        if not lost and token and not is_on_disk(root, token) and (was_saved or not has_grown):
-            lost = "" if group.has_in_history(first, token) else "messages"
+        if not lost_kind and token and not is_on_disk(root, token) and (was_saved or not has_grown):
+            lost_kind = "" if group.has_in_history(first, token) else "messages"
         doubt = next((line for line in screen.splitlines() if is_lacking(line)), "") or _other_store(group)
-        recorder.act("restarted", evidence, lost=lost, user=group.user, channel=group.channel, doubt=last_error(doubt))
+        recorder.act("restarted", evidence, lost=lost_kind, user=group.user, channel=group.channel, doubt=last_error(doubt))
 
     def _missing(self) -> str:
         """Return the first list that lacks the name that was stored."""
@@ -163,13 +163,13 @@ class ServerSteps:
         self._recorder.act("poisoned")
 
 
-def _has_heartbeats(seen: Exchange) -> bool:
-    asked = map(body_of, seen.messages("reference", sent=True))
-    names = [server_name(content.data) for content in asked if content.service == "heartbeat"]
+def _has_heartbeats(record: Exchange) -> bool:
+    requests = map(body_of, record.messages("reference", sent=True))
+    names = [server_name(content.data) for content in requests if content.service == "heartbeat"]
     return len(set(names)) < len(names)
 
 
 def _other_store(group: Group) -> str:
     """Return the name of a database that the server has looked for, which its compose file would have started."""
-    asked = group.copies.network.asked if group.copies.network else ()
-    return next((name for name in asked if any(word in name for word in ("db", "redis", "sql", "postgres"))), "")
+    looked_up_names = group.copies.network.asked if group.copies.network else ()
+    return next((name for name in looked_up_names if any(word in name for word in ("db", "redis", "sql", "postgres"))), "")

@@ -43,18 +43,18 @@ def words_of(command: str | tuple[str, ...]) -> tuple[str, ...]:
     if line.count("'") % 2:
         line = _APOSTROPHE.sub('"\'"', line)
     try:
-        words = shlex.split(line.replace("\\", "\\\\") if ON_WINDOWS else line)
+        arguments = shlex.split(line.replace("\\", "\\\\") if ON_WINDOWS else line)
     except ValueError:
         raise CommandError(_("a quotation mark in this command is not closed: {command}", command=command)) from None
     if not _FOR_A_SHELL.search(_QUOTED.sub("", line)) and "$" not in line:
-        return tuple(words)
+        return tuple(arguments)
     return ("cmd", "/c", command) if ON_WINDOWS else ("bash" if shutil.which("bash") else "sh", "-c", line)
 
 
 def _from_windows(line: str) -> str:
-    def class_path(found: re.Match[str]) -> str:
-        paths = found[2].strip("\"'").replace(";", ":").replace("\\", "/")
-        return f'{found[1]}"{paths}"'  # Java expands `lib/*` itself
+    def class_path(match: re.Match[str]) -> str:
+        paths = match[2].strip("\"'").replace(";", ":").replace("\\", "/")
+        return f'{match[1]}"{paths}"'  # Java expands `lib/*` itself
 
     pieces = _QUOTED.split(_CLASS_PATH.sub(class_path, line))
     pieces[::2] = [_WINDOWS_SEPARATOR.sub("/", piece) for piece in pieces[::2]]
@@ -62,29 +62,29 @@ def _from_windows(line: str) -> str:
     return _PYTHON.sub(rf"\1\2{python}", "".join(pieces))
 
 
-def runnable(words: Sequence[str], folder: Path, environment: Mapping[str, str]) -> list[str]:
+def runnable(arguments: Sequence[str], folder: Path, environment: Mapping[str, str]) -> list[str]:
     """Return the arguments for a program in `folder`. Raise `CommandError` if there is no such program."""
-    first, *rest = words
-    if not ON_WINDOWS and first.lower().endswith(_WINDOWS_ONLY):
-        first = first.rpartition(".")[0]  # `gcc -o chat` makes chat.exe only on Windows; mvnw.cmd comes with mvnw
-        if not (folder / first).is_file() and not shutil.which(first, path=environment.get("PATH")):
+    program, *program_arguments = arguments
+    if not ON_WINDOWS and program.lower().endswith(_WINDOWS_ONLY):
+        program = program.rpartition(".")[0]  # `gcc -o chat` makes chat.exe only on Windows; mvnw.cmd comes with mvnw
+        if not (folder / program).is_file() and not shutil.which(program, path=environment.get("PATH")):
             raise CommandError(
-                _("{program} runs only on Windows. Write the commands that it runs into check.toml.", program=words[0])
+                _("{program} runs only on Windows. Write the commands that it runs into check.toml.", program=arguments[0])
             )
-    is_path = "/" in first or "\\" in first
-    if not is_path and (found := shutil.which(first, path=environment.get("PATH"))):
-        return [found if ON_WINDOWS else first, *rest]  # Windows does not find npm.cmd as `npm`
-    path = folder / first
-    if ON_WINDOWS and (found := shutil.which(str(path))):
-        return [found, *rest]
+    is_path = "/" in program or "\\" in program
+    if not is_path and (executable := shutil.which(program, path=environment.get("PATH"))):
+        return [executable if ON_WINDOWS else program, *program_arguments]  # Windows does not find npm.cmd as `npm`
+    path = folder / program
+    if ON_WINDOWS and (executable := shutil.which(str(path))):
+        return [executable, *program_arguments]
     if not path.is_file():
         if is_path:
             raise CommandError(_("There is no file {program}. If it must be compiled first, add a line `build` to "
-                                 "check.toml.", program=first))  # fmt: skip
-        raise CommandError(_("{program} is not installed on this computer, or is not in the PATH.", program=first))
+                                 "check.toml.", program=program))  # fmt: skip
+        raise CommandError(_("{program} is not installed on this computer, or is not in the PATH.", program=program))
     with path.open("rb") as file:
-        is_bare_script = first.endswith(".sh") and file.read(2) != b"#!"
-    return ["sh", first, *rest] if is_bare_script else [first if is_path else f"./{first}", *rest]
+        is_bare_script = program.endswith(".sh") and file.read(2) != b"#!"
+    return ["sh", program, *program_arguments] if is_bare_script else [program if is_path else f"./{program}", *program_arguments]
 
 
 def program_environment(temporary: str, libraries: str) -> dict[str, str]:

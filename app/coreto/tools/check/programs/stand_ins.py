@@ -92,10 +92,10 @@ class StandInReference(Worker):
 
     def turn(self, ready: set[Socket], now: float) -> None:
         for *route, raw in self.receive(self._socket, DRAIN_MAX):
-            asked = content_of(raw)
-            self._clock = max(self._clock, min(number_at(asked) or 0, 2**31)) + 1
+            request = content_of(raw)
+            self._clock = max(self._clock, min(number_at(request) or 0, 2**31)) + 1
             reply = write(
-                read(raw).shape, asked.service, self._serve(asked.service, asked.data), self._clock, time.time()
+                read(raw).shape, request.service, self._serve(request.service, request.data), self._clock, time.time()
             )
             for frame, sent in ((raw, True), (reply, False)):
                 message = Message(time=0.0, program="server", hop="reference", sent=sent, frames=(frame,),
@@ -113,15 +113,15 @@ class StandInReference(Worker):
         if service == "list":
             return {"list": [row for name, row in self.rows.items() if name not in self.dead]}
         if service in ("rank", "heartbeat") and name and (name in self.rows or len(self.rows) < SERVERS_MAX):
-            former = self.rows.get(name, {"rank": len(self.rows) + 1})
-            told = {key: value for key, value in data.items() if key not in ("timestamp", "clock", "user", "rank")}
+            old_row = self.rows.get(name, {"rank": len(self.rows) + 1})
+            reported_fields = {key: value for key, value in data.items() if key not in ("timestamp", "clock", "user", "rank")}
             if isinstance(address := data.get("address"), str):
-                told["addr"] = address if "://" in address else f"tcp://{address}"
-            self.rows = {**self.rows, name: {**former, **told, "name": name}}
+                reported_fields["addr"] = address if "://" in address else f"tcp://{address}"
+            self.rows = {**self.rows, name: {**old_row, **reported_fields, "name": name}}
             if service == "rank" or time.monotonic() > self._killed_at.pop(name, -LATE_SECONDS) + LATE_SECONDS:
                 self._killed_at.pop(name, None)
                 self.dead.discard(name)
-            return {"status": "OK", "rank": former["rank"]}
+            return {"status": "OK", "rank": old_row["rank"]}
         return {"status": "OK", "time": time.time()} | ({"election": "OK"} if service == "election" else {})
 
 
@@ -175,23 +175,23 @@ class Eavesdropper:
         if len(self._times) < PACKETS_MAX and _is_about_time(packet.payload) and not self._is_with_reference(packet):
             self._times.append(packet.payload)
 
-    def name_at(self, address: str, reference: Exchange) -> str:
+    def name_at(self, address: str, record: Exchange) -> str:
         """Return the name with which the host at `address` has last asked for a rank, or an empty string."""
-        sent = [packet.payload for packet in self._ranks if packet.source == address]
-        for message in reversed(reference.messages("reference", sent=True)):
-            if any(message.frames[-1] in payload for payload in sent):
+        payloads = [packet.payload for packet in self._ranks if packet.source == address]
+        for message in reversed(record.messages("reference", sent=True)):
+            if any(message.frames[-1] in payload for payload in payloads):
                 return server_name(content_of(message.frames[-1]).data)
         return ""
 
-    def time_exchange(self, seen: Exchange) -> str:
+    def time_exchange(self, record: Exchange) -> str:
         """Return `clock` if the copies exchange the time as the assignment says, `other` if they do in other words, and
         else an empty string."""
         payloads = list(self._times)
         if not payloads:
             return ""
-        theirs = [one.frames[-1] for one in seen.messages("broker", sent=True) if _is_about_time(one.frames[-1])]
-        among = [payload for payload in payloads if not any(frame in payload for frame in theirs)]
-        return "clock" if any(map(_CLOCK.search, among)) else "other" if among else ""
+        replies_to_broker = [message.frames[-1] for message in record.messages("broker", sent=True) if _is_about_time(message.frames[-1])]
+        between_copies = [payload for payload in payloads if not any(frame in payload for frame in replies_to_broker)]
+        return "clock" if any(map(_CLOCK.search, between_copies)) else "other" if between_copies else ""
 
 
 def _is_about_time(raw: bytes) -> bool:
@@ -217,13 +217,13 @@ class PortForwarder:
     def _accept(self) -> None:
         with contextlib.suppress(OSError):
             while True:
-                near, (source, _port) = self._listener.accept()
+                incoming, (source, _port) = self._listener.accept()
                 try:
-                    far = socket.create_connection((LOOPBACK, self._target(source)))
+                    outgoing = socket.create_connection((LOOPBACK, self._target(source)))
                 except OSError:
-                    near.close()
+                    incoming.close()
                     continue
-                for ends in ((near, far), (far, near)):
+                for ends in ((incoming, outgoing), (outgoing, incoming)):
                     ends[0].setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                     threading.Thread(target=_pump, args=ends, daemon=True).start()
 

@@ -44,7 +44,7 @@ def take_steps(job: Job, steps: Iterable[Step], recorder: Recorder) -> None:
             _take_until_certain(job, step, recorder)
         except (TooSlowError, _OurFaultError) as error:
             recorder.drop_step()
-            untried = {rule for one in (step, *remaining) for rule in one.rules}
+            untried = {rule for untaken_step in (step, *remaining) for rule in untaken_step.rules}
             recorder.act("untried", rules=",".join(sorted(untried)))
             raise StuckError(str(error)) from None
 
@@ -66,10 +66,10 @@ def _take_until_certain(job: Job, step: Step, recorder: Recorder) -> None:
 def _take(step: Step, recorder: Recorder) -> None:
     """Run a step. If the check's own limits or environment ended a program meanwhile, the step proves nothing."""
     recorder.begin_step()
-    began = recorder.now
+    started_at = recorder.now
     try:
         step.run()
     finally:
-        ours = next((ended for ended in recorder.exchange().ends(began) if ended.is_ours), None)
-        if ours is not None:
-            raise _OurFaultError(_("The program exited: {reason}", reason=ours.reason))
+        our_fault = next((ended for ended in recorder.exchange().ends(started_at) if ended.is_ours), None)
+        if our_fault is not None:
+            raise _OurFaultError(_("The program exited: {reason}", reason=our_fault.reason))

@@ -49,10 +49,10 @@ class Submission(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     tap: dict[str, Any] = {}
     """Corrections for `coreto tap`, which reads this table itself."""
 
-    def part(self, sort: Sort) -> Part | None:
+    def part(self, kind: Sort) -> Part | None:
         """Return the program of this kind, or None if the group has none."""
-        found: Part | None = getattr(self, sort)
-        return found
+        section: Part | None = getattr(self, kind)
+        return section
 
 
 def read_submission(folder: Path) -> Submission | None:
@@ -63,8 +63,8 @@ def read_submission(folder: Path) -> Submission | None:
     try:
         file = read_toml_file(path, BYTES_MAX)
         submission: Submission = file.convert(Submission)
-        parts = {sort: part for sort in get_args(Sort) if (part := submission.part(sort))}
-        file.refuse([((sort, key), text) for sort, part in parts.items() for key, text in _problems(part)])
+        parts = {kind: part for kind in get_args(Sort) if (part := submission.part(kind))}
+        file.refuse([((kind, key), text) for kind, part in parts.items() for key, text in _problems(part)])
     except TomlError as error:
         raise SubmissionError(str(error)) from None
     return submission

@@ -26,9 +26,9 @@ _PROMPT = re.compile(r"^.{0,100}[:?>$»]$")
 _OPEN_PROMPT = re.compile(r"[>$»]$")
 
 
-def fill(text: str, words: Mapping[str, str]) -> str:
+def fill(text: str, placeholders: Mapping[str, str]) -> str:
     """Replace the placeholders in a string, and leave other braces as they are."""
-    for name, value in words.items():
+    for name, value in placeholders.items():
         text = text.replace(f"{{{name}}}", value)
     return text
 
@@ -41,26 +41,26 @@ def open_question(screen: str) -> str:
 
 def _glued_options(lines: Sequence[str]) -> dict[str, str]:
     """Return the options that a numbered menu seems to lack, because another thread printed into their lines."""
-    matches = {place: found for place, line in enumerate(lines) if (found := _OPTION.match(line))}
-    numbered = {place: found for place, found in matches.items() if found[1].isdigit()}
+    matches = {index: match for index, line in enumerate(lines) if (match := _OPTION.match(line))}
+    numbered = {index: match for index, match in matches.items() if match[1].isdigit()}
     if len(numbered) < 2:
         return {}
-    numbers, model = {int(found[1]) for found in numbered.values()}, numbered[max(numbered)]
-    sign = re.escape(model.string[model.end(1) : model.start(2)])
-    near = [line for place, line in enumerate(lines) if place not in matches and {place - 1, place + 1} & set(numbered)]
+    numbers, last_option = {int(match[1]) for match in numbered.values()}, numbered[max(numbered)]
+    separator = re.escape(last_option.string[last_option.end(1) : last_option.start(2)])
+    neighbouring_lines = [line for index, line in enumerate(lines) if index not in matches and {index - 1, index + 1} & set(numbered)]
     missing = set(range(1, max(numbers) + 2)) - numbers
-    glued = (re.search(rf"({number}){sign}(\w.*)$", line) for number in missing for line in near)
-    return {found[2]: found[1] for found in glued if found}
+    glued = (re.search(rf"({number}){separator}(\w.*)$", line) for number in missing for line in neighbouring_lines)
+    return {match[2]: match[1] for match in glued if match}
 
 
 class Typist:
     """Answers the questions of one running program."""
 
-    def __init__(self, script: Sequence[Sequence[str]], words: Mapping[str, str]) -> None:
-        """`script` contains the questions, each with its answers in order. `words` contains the values of the
+    def __init__(self, script: Sequence[Sequence[str]], placeholders: Mapping[str, str]) -> None:
+        """`script` contains the questions, each with its answers in order. `placeholders` contains the values of the
         placeholders."""
         self._script = [(question, list(answers)) for question, *answers in script if answers]
-        self._words = words
+        self._words = placeholders
         self._menu: dict[str, str] = {}
         """What to type for each option that the program has shown, by its description. Some show their menu once."""
         self.has_chosen = False
@@ -71,9 +71,9 @@ class Typist:
 
         `text` is the message, or the name of a new channel.
         """
-        words = {**self._words, "text": text} | ({"channel": text} if goal == "create" else {})
+        placeholders = {**self._words, "text": text} | ({"channel": text} if goal == "create" else {})
         answer = self._scripted(screen) if self._script else self._guessed(screen, goal)
-        return None if answer is None else fill(answer, words)
+        return None if answer is None else fill(answer, placeholders)
 
     def offers(self, screen: str, goal: Goal) -> bool:
         """Whether the program has shown an option for this goal."""
@@ -81,9 +81,9 @@ class Typist:
         return not self._script and (self._option(goal) is not None or (goal == "direct" and not self._menu))
 
     def _scripted(self, screen: str) -> str | None:
-        places = [(screen.rfind(question), number) for number, (question, _answers) in enumerate(self._script)]
-        place, number = max(places)
-        if place < 0:
+        positions = [(screen.rfind(question), number) for number, (question, _answers) in enumerate(self._script)]
+        position, number = max(positions)
+        if position < 0:
             return None
         answers = self._script[number][1]
         return answers.pop(0) if len(answers) > 1 else answers[0]
@@ -95,8 +95,8 @@ class Typist:
             is_question = _PROMPT.match(line) or (line is lines[-1] and screen.endswith(" "))
             if _OPTION.match(line) or _COMMAND.match(line):
                 return self._choose(goal)
-            if is_question and (asked := self._asked_for(line, goal)):
-                return self._number_of(asked, lines) if _CHOICE.search(line) or "n\u00famero" in line.lower() else asked
+            if is_question and (placeholder := self._asked_for(line, goal)):
+                return self._number_of(placeholder, lines) if _CHOICE.search(line) or "n\u00famero" in line.lower() else placeholder
             if is_question and self._menu and (_CHOICE.search(line) or _OPEN_PROMPT.search(line)):
                 return self._choose(goal)
         if self._menu and not any(answer.isalnum() for answer in self._menu.values()):
@@ -117,36 +117,36 @@ class Typist:
 
     def _read_menu(self, screen: str) -> None:
         lines = [line.strip() for line in screen.splitlines()]
-        options = {found[2].strip(): found[1] for line in lines if (found := _OPTION.match(line))}
+        options = {match[2].strip(): match[1] for line in lines if (match := _OPTION.match(line))}
         options |= _glued_options([line for line in lines if line])
         for line in lines:
-            if found := _COMMAND.match(line):
-                arguments = re.findall(r"[<\[]([^>\]]+)", found[2])
+            if match := _COMMAND.match(line):
+                arguments = re.findall(r"[<\[]([^>\]]+)", match[2])
                 goal: Goal = "direct" if says("option direct", line) else "write"
                 names = [self._asked_for(argument, goal) or "{channel}" for argument in arguments]
                 if len(names) == 1 and says("room", line):
                     names = ["{text}" if names == ["{text}"] else "{channel}"]
-                options[line.lstrip("*•- ")] = " ".join([found[1], *names]) + ("" if names else " ")
+                options[line.lstrip("*•- ")] = " ".join([match[1], *names]) + ("" if names else " ")
         if len(options) > 1 and any(self._option(goal, options) for goal in get_args(Goal)):
             self._menu = options
 
     def _option(self, goal: Goal, menu: Mapping[str, str] | None = None) -> str | None:
-        wanted, unwanted = pattern(f"option {goal}"), pattern(f"not option {goal}")
+        goal_pattern, exclusion_pattern = pattern(f"option {goal}"), pattern(f"not option {goal}")
         options = (self._menu if menu is None else menu).items()
         return next(
-            (key.strip() for words, key in options if wanted.search(words) and not unwanted.search(words)), None
+            (key.strip() for description, key in options if goal_pattern.search(description) and not exclusion_pattern.search(description)), None
         )
 
     def _asked_for(self, question: str, goal: Goal) -> str:
-        found = {name: match.start() for name, words in _QUESTIONS.items() if (match := words.search(question))}
-        if len(found) > 1:
-            found.pop("{user}", None)
-        asked = min(found, key=found.__getitem__) if found else ""
-        if asked == "{user}" and goal in ("create", "join") and not says("asks for a person", question):
+        positions = {name: match.start() for name, question_pattern in _QUESTIONS.items() if (match := question_pattern.search(question))}
+        if len(positions) > 1:
+            positions.pop("{user}", None)
+        placeholder = min(positions, key=positions.__getitem__) if positions else ""
+        if placeholder == "{user}" and goal in ("create", "join") and not says("asks for a person", question):
             return "{channel}"
-        return "{other}" if asked == "{user}" and goal == "direct" and not _OWN.search(question) else asked
+        return "{other}" if placeholder == "{user}" and goal == "direct" and not _OWN.search(question) else placeholder
 
-    def _number_of(self, asked: str, lines: Sequence[str]) -> str:
+    def _number_of(self, placeholder: str, lines: Sequence[str]) -> str:
         """Return the number of the answer in a list on the screen, or the answer itself if there is no such list."""
-        options = (found for line in lines if (found := _OPTION.match(line)))
-        return next((found[1] for found in options if found[2].strip() == fill(asked, self._words)), asked)
+        options = (match for line in lines if (match := _OPTION.match(line)))
+        return next((match[1] for match in options if match[2].strip() == fill(placeholder, self._words)), placeholder)

@@ -58,28 +58,28 @@ def picture_of_verdict(verdict: AnyVerdict, report: Report) -> str:
     return draw_svg(events_of(report), DiagramFilter(window=window, max_events=EVENTS_MAX), verdict.rule)
 
 
-def with_pictures(report: SystemReport, events: Sequence[Event], began: float) -> SystemReport:
-    """Draw the moment of each verdict that is not `ok`. `events` are those of the replay, which starts at `began`."""
-    due = [one for one in report.verdicts if one.result not in ("ok", "not reached") and one.time is not None]
-    return replace(report, pictures={one.rule: svg for one in due if (svg := _draw_moment(one, events, began))})
+def with_pictures(report: SystemReport, events: Sequence[Event], start_time: float) -> SystemReport:
+    """Draw the moment of each verdict that is not `ok`. `events` are those of the replay, which starts at `start_time`."""
+    drawable = [verdict for verdict in report.verdicts if verdict.result not in ("ok", "not reached") and verdict.time is not None]
+    return replace(report, pictures={verdict.rule: svg for verdict in drawable if (svg := _draw_moment(verdict, events, start_time))})
 
 
-def _draw_moment(verdict: SystemVerdict, events: Sequence[Event], began: float) -> str:
-    time = began + (verdict.time or 0.0)
+def _draw_moment(verdict: SystemVerdict, events: Sequence[Event], start_time: float) -> str:
+    time = start_time + (verdict.time or 0.0)
     cited = [message.message for message in verdict.messages[:CITED_MAX]]
-    shown = _messages_around(cited, time, [event for event in events if isinstance(event, Sent)])
-    if not shown:
+    shown_messages = _messages_around(cited, time, [event for event in events if isinstance(event, Sent)])
+    if not shown_messages:
         return ""
-    times = [message.time for message in shown.values()] + ([] if cited else [time - ROUNDED_SECONDS])
+    times = [message.time for message in shown_messages.values()] + ([] if cited else [time - ROUNDED_SECONDS])
     window = Window(min(times), max(times) + AROUND_SECONDS)
-    kept: list[Event] = [
+    shown_events: list[Event] = [
         _labelled(event, is_cited=event.message in cited) if isinstance(event, Traced) else event
         for event in events
-        if (event.message in shown if isinstance(event, Traced) else isinstance(event, _STORY))
+        if (event.message in shown_messages if isinstance(event, Traced) else isinstance(event, _STORY))
     ]
-    kinds = tuple({event.kind for event in kept if isinstance(event, Traced)})
-    picture = picture_of(kept, DiagramFilter(window=window, kinds=kinds), verdict.rule)
-    subtitle = _("starting at {moment}; other messages are left out", moment=moment(window.since - began))
+    kinds = tuple({event.kind for event in shown_events if isinstance(event, Traced)})
+    picture = picture_of(shown_events, DiagramFilter(window=window, kinds=kinds), verdict.rule)
+    subtitle = _("starting at {moment}; other messages are left out", moment=moment(window.since - start_time))
     footer = (_("{mark} marks the messages that the verdict cites.", mark=MARK),) if cited else ()
     arrows = tuple(
         replace(arrow, category="other") if arrow.category == "heartbeats" else arrow for arrow in picture.arrows
@@ -96,28 +96,28 @@ def _labelled(event: Traced, *, is_cited: bool) -> Traced:
 def _messages_around(cited: Sequence[str], time: float, sent: Sequence[Sent]) -> dict[str, Sent]:
     """Return the cited messages, what they caused, and their neighbours between the same programs. If nothing is cited,
     the verdict is about something that did not happen: return what the servers did instead, each kind once."""
-    own = [message for message in sent if message.message in cited]
-    if own:
-        ways = {frozenset((message.lane, message.peer)) for message in own}
-        near = [one for one in sent if frozenset((one.lane, one.peer)) in ways and one.pattern != "subscription"]
-        near.sort(key=lambda one: min(abs(one.time - message.time) for message in own))
-        caused = [one for one in sent if one.cause in cited]
-        context = [one for one in (*caused, *near) if one.message not in cited]
-        return {message.message: message for message in (*own, *context[:NEIGHBOURS])}
-    kinds: dict[tuple[str, ...], Sent] = {}
-    for one in sent:
-        if time <= one.time <= time + AFTER_SECONDS and one.role == "server" and one.pattern != "subscription":
-            kinds.setdefault((one.lane, one.peer, one.kind), one)
-    return {message.message: message for message in list(kinds.values())[:KINDS_MAX]}
+    cited_messages = [message for message in sent if message.message in cited]
+    if cited_messages:
+        routes = {frozenset((message.lane, message.peer)) for message in cited_messages}
+        neighbours = [other for other in sent if frozenset((other.lane, other.peer)) in routes and other.pattern != "subscription"]
+        neighbours.sort(key=lambda other: min(abs(other.time - message.time) for message in cited_messages))
+        caused = [other for other in sent if other.cause in cited]
+        context = [other for other in (*caused, *neighbours) if other.message not in cited]
+        return {message.message: message for message in (*cited_messages, *context[:NEIGHBOURS])}
+    first_by_kind: dict[tuple[str, ...], Sent] = {}
+    for other in sent:
+        if time <= other.time <= time + AFTER_SECONDS and other.role == "server" and other.pattern != "subscription":
+            first_by_kind.setdefault((other.lane, other.peer, other.kind), other)
+    return {message.message: message for message in list(first_by_kind.values())[:KINDS_MAX]}
 
 
 def _events(report: CheckReport) -> Iterator[Event]:
-    for number, happening in enumerate(report.exchange.happenings):
-        time = report.began + happening.time
-        if isinstance(happening, Message):
-            yield from _ends(happening, number, time)
-        elif isinstance(happening, Ended) and happening.reason:
-            reason, name = happening.reason, happening.program
+    for number, entry in enumerate(report.exchange.happenings):
+        time = report.began + entry.time
+        if isinstance(entry, Message):
+            yield from _ends(entry, number, time)
+        elif isinstance(entry, Ended) and entry.reason:
+            reason, name = entry.reason, entry.program
             yield RoleEnded(role="cluster", lane="cluster", time=time, name=name, reason="crashed", detail=reason)
 
 
@@ -130,9 +130,9 @@ def _ends(message: Message, number: int, time: float) -> Iterator[Event]:
     program = CLIENTS if message.program == "client" else message.program  # the lane of all clients
     source, target = (program, checker) if message.sent else (checker, program)
     roles = {checker: checker, program: program if program in (CLIENTS, "reference") else "server"}
-    shared: dict[str, Any] = {"kind": kind, "message": f"m{number}", "stamp": stamp}
+    common_fields: dict[str, Any] = {"kind": kind, "message": f"m{number}", "stamp": stamp}
     name = f"{source}:1:{number}"
-    yield Sent(role=roles[source], lane=source, peer=target, time=time, id=name, clock=stamp, **shared)
+    yield Sent(role=roles[source], lane=source, peer=target, time=time, id=name, clock=stamp, **common_fields)
     if not message.withheld:
         name = f"{target}:1:{number}"
-        yield Received(role=roles[target], lane=target, peer=source, time=time + TRIP_SECONDS, id=name, **shared)
+        yield Received(role=roles[target], lane=target, peer=source, time=time + TRIP_SECONDS, id=name, **common_fields)

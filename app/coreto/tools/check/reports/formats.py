@@ -45,14 +45,14 @@ class FormatError(Exception):
     """Raised if a report cannot be written."""
 
 
-def write_file(path: Path, text: str, tell: Callable[[str], None] | None = None) -> None:
+def write_file(path: Path, text: str, report_progress: Callable[[str], None] | None = None) -> None:
     """Write a report to a file; raise `FormatError` if that fails."""
     try:
         path.write_text(text, "utf-8", "replace", newline="")
     except OSError as error:
         raise FormatError(_("{file} cannot be written: {reason}", file=path, reason=reason_of(error))) from None
-    if tell:
-        tell(_("Saved in {file}.", file=path))
+    if report_progress:
+        report_progress(_("Saved in {file}.", file=path))
 
 
 # JSON.
@@ -145,9 +145,9 @@ def junit(reports: Iterable[tuple[str, Report]]) -> str:
 
 def _case(verdict: AnyVerdict, report: Report, suite: str) -> str:
     tag = {"wrong": "failure", "no verdict": "error", "not reached": "skipped"}.get(verdict.result, "")
-    words = xml_text(_explanation(verdict, report))
-    inner = f'<{tag} message="{xml_text(verdict.cause)}">{words}</{tag}>' if tag else ""
-    inner = f"<system-out>{words}</system-out>" if not tag and words else inner
+    explanation = xml_text(_explanation(verdict, report))
+    inner = f'<{tag} message="{xml_text(verdict.cause)}">{explanation}</{tag}>' if tag else ""
+    inner = f"<system-out>{explanation}</system-out>" if not tag and explanation else inner
     return f'<testcase classname="{suite}" name="{xml_text(f"{verdict.rule} {verdict.title}")}">{inner}</testcase>'
 
 
@@ -167,18 +167,18 @@ def read_weights(path: str | None) -> dict[str, float]:
         return {f"P{number}": points for points, numbers in COURSE_POINTS for number in numbers}
     try:
         file = read_toml_file(Path(path), WEIGHTS_BYTES_MAX)
-        found: dict[str, float] = file.convert(dict[str, Annotated[float, msgspec.Meta(ge=0, le=POINTS_MAX)]])
-        numbers = [rule.upper() for rule in found]
-        unknown = [rule for rule in found if rule.upper() not in EVERY_RULE]
-        twice = [rule for rule in found if numbers.count(rule.upper()) > 1]
-        lacking = N_("There is no rule {rule}: see `coreto check list`.")
-        file.refuse([((rule,), _(lacking, rule=printable(rule))) for rule in unknown])
-        file.refuse([((rule,), _("this rule has points twice")) for rule in twice[1:]])
+        points_by_rule: dict[str, float] = file.convert(dict[str, Annotated[float, msgspec.Meta(ge=0, le=POINTS_MAX)]])
+        numbers = [rule.upper() for rule in points_by_rule]
+        unknown = [rule for rule in points_by_rule if rule.upper() not in EVERY_RULE]
+        repeated = [rule for rule in points_by_rule if numbers.count(rule.upper()) > 1]
+        unknown_rule_text = N_("There is no rule {rule}: see `coreto check list`.")
+        file.refuse([((rule,), _(unknown_rule_text, rule=printable(rule))) for rule in unknown])
+        file.refuse([((rule,), _("this rule has points twice")) for rule in repeated[1:]])
     except TomlError as error:
         raise FormatError(str(error)) from None
-    if not any(found.values()):
+    if not any(points_by_rule.values()):
         raise FormatError(_("{file} gives no rule any points. Write a line for each rule, such as: C6 = 2", file=path))
-    return dict(zip(numbers, found.values(), strict=True))
+    return dict(zip(numbers, points_by_rule.values(), strict=True))
 
 
 def gradescope(report: Report, weights: Mapping[str, float]) -> str:

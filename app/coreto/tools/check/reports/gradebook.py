@@ -45,11 +45,11 @@ class Outputs(msgspec.Struct, frozen=True, kw_only=True):
 class Gradebook:
     """The file is the only place of the decisions, so a teacher may edit it at any time."""
 
-    def __init__(self, checked: Sequence[Group], outputs: Outputs) -> None:
+    def __init__(self, checked_groups: Sequence[Group], outputs: Outputs) -> None:
         """Raise `DecisionsError` if the file of decisions cannot be used."""
         self.outputs = outputs
         self.path = outputs.folder / FILE
-        self._recorded = checked
+        self._recorded = checked_groups
         self._corrected: dict[str, tuple[Corrections, Group]] = {}
         self._written: dict[str, Group] = {}
         self.read()
@@ -66,9 +66,9 @@ class Gradebook:
         """Save a decision about the rules in `remarks`. Raise `KeyError` if there is no such group or rule, and
         `DecisionsError` if it cannot be saved."""
         group = {group.name: group for group in self._checked}[name]
-        checked = {verdict.rule: verdict.result for verdict in (*group.verdicts(), *group.untried)}
+        checked_results = {verdict.rule: verdict.result for verdict in (*group.verdicts(), *group.untried)}
         add_decisions(
-            self.path, [Decision(name, rule, result, remarks[rule], checked[rule], group.hand_in) for rule in remarks]
+            self.path, [Decision(name, rule, result, remarks[rule], checked_results[rule], group.hand_in) for rule in remarks]
         )
         self.read()
 
@@ -104,10 +104,10 @@ class Gradebook:
     def unused(self) -> Iterator[str]:
         """Yield a sentence if the file has decisions that belong to no verdict of this class, and one for each
         correction that belongs to no row."""
-        there = {(one_line(group.name), one.rule) for group in self.groups for one in group.verdicts()}
-        pairs = [(name, rule) for name, own in self._decisions.items() for rule in own if (name, rule) not in there]
-        if pairs:
-            names = listed([f"{name} {rule}" for name, rule in pairs])
+        judged_pairs = {(one_line(group.name), verdict.rule) for group in self.groups for verdict in group.verdicts()}
+        unused_pairs = [(name, rule) for name, group_decisions in self._decisions.items() for rule in group_decisions if (name, rule) not in judged_pairs]
+        if unused_pairs:
+            names = listed([f"{name} {rule}" for name, rule in unused_pairs])
             yield _("These decisions match no group and rule of this check, and stay in {file}: {names}.",
                     file=self.path, names=names)  # fmt: skip
         systems = {one_line(group.name): group.system for group in self.groups}
@@ -115,8 +115,8 @@ class Gradebook:
             if (system := systems.get(entry.group)) is None:
                 yield f"{self.path}:{line}: " + _("no group with this name has a system in this check.")
             elif {entry.row, f"{entry.row}/"}.intersection(system.unmatched):
-                what = _("the reading has no such row, or the row cannot have this meaning")
-                yield f"{self.path}:{line}: {what}."
+                problem = _("the reading has no such row, or the row cannot have this meaning")
+                yield f"{self.path}:{line}: {problem}."
 
     def csv(self) -> str:
         return tables.folder_csv(self.groups, self.outputs.weights, excel=self.outputs.excel, older=self.outputs.older)
@@ -128,7 +128,7 @@ class Gradebook:
                 write_file(self.outputs.folder / group.page, pages.group_page(group, self.outputs.weights))
                 self._written[group.name] = group
 
-    def write(self, tell: Callable[[str], None] | None = None) -> None:
+    def write(self, report_progress: Callable[[str], None] | None = None) -> None:
         """Write all files; raise `FormatError` if that fails. A table comes last: a spreadsheet may have locked it."""
         folder, weights = self.outputs.folder, self.outputs.weights
         self.write_pages()
@@ -140,5 +140,5 @@ class Gradebook:
         }
         for kind, make in makers.items():
             if kind in self.outputs.files:
-                write_file(self.outputs.files[kind], make(), tell)
+                write_file(self.outputs.files[kind], make(), report_progress)
         write_file(folder / TABLE, self.csv())

@@ -31,20 +31,20 @@ class Description(msgspec.Struct, frozen=True):
 
 def describe(for_programs: Edition, for_systems: Sequence[Edition], number: str = "") -> list[Description]:
     """Describe the rules that apply in these editions; or the one with this number, whether it applies or not."""
-    due: list[tuple[Edition, Sequence[AnyRule]]]
-    due = [(for_programs, applicable_rules(rules, for_programs)) for kind, rules in RULES.items() if kind != "pair"]
-    due += [(edition, applicable_rules(SYSTEM_RULES.values(), edition)) for edition in for_systems]
-    found = []
+    rules_by_edition: list[tuple[Edition, Sequence[AnyRule]]]
+    rules_by_edition = [(for_programs, applicable_rules(rules, for_programs)) for kind, rules in RULES.items() if kind != "pair"]
+    rules_by_edition += [(edition, applicable_rules(SYSTEM_RULES.values(), edition)) for edition in for_systems]
+    descriptions = []
     for rule in EVERY_RULE.values():
-        having = [edition for edition, rules in due if rule in rules]
-        if rule.number == number or (having and not number):
-            usual = for_systems[-1] if rule.number.startswith("P") else for_programs
-            found.append(_description(rule, having, having[-1] if having else usual))
-    return found
+        editions = [edition for edition, rules in rules_by_edition if rule in rules]
+        if rule.number == number or (editions and not number):
+            default_edition = for_systems[-1] if rule.number.startswith("P") else for_programs
+            descriptions.append(_description(rule, editions, editions[-1] if editions else default_edition))
+    return descriptions
 
 
-def _description(rule: AnyRule, having: Sequence[Edition], last: Edition) -> Description:
-    demands = [edition.cite(demand) for edition in having for demand in rule.demands if demand in edition.demands]
+def _description(rule: AnyRule, editions: Sequence[Edition], last: Edition) -> Description:
+    demands = [edition.cite(demand) for edition in editions for demand in rule.demands if demand in edition.demands]
     why, do = (_(text) if text else "" for text in (rule.why, rule.do))
     part = parts_of(rule.demands, last)
     return Description(rule.number, _(rule.title), part, why, do, rule.example, rule.result, demands)
@@ -52,7 +52,7 @@ def _description(rule: AnyRule, having: Sequence[Edition], last: Edition) -> Des
 
 def list_lines(rules: Sequence[Description]) -> Iterator[str]:
     for letter, heading in FAMILIES.items():
-        if lines := [f"  {one.rule:<4}{one.title}" for one in rules if one.rule.startswith(letter)]:
+        if lines := [f"  {description.rule:<4}{description.title}" for description in rules if description.rule.startswith(letter)]:
             yield from (_(heading), *lines, "")
     yield _("Why, how and an example: coreto check list C6")
 

@@ -86,20 +86,20 @@ def card(
     """Return a verdict with its cause, its evidence, its picture and its fix. `form` is HTML for its end, and `embed`
     turns an SVG document into HTML."""
     rule = EVERY_RULE[verdict.rule]
-    words = [
+    paragraphs = [
         tag("p", decided(verdict), "teacher"),
         tag("p", verdict.remark and f"“{verdict.remark}”", "teacher remark"),
     ]
-    needed = [one for one in report.verdicts if one.rule in verdict.needs] if report else []
-    words += [tag("p", verdict.cause), *(tag("p", f"{one.rule} ({one.title}): {one.cause}") for one in needed)]
-    words += [tag("p", verdict.demand, "soft")]
-    labelled = helps(verdict, report) if report else []
+    needed = [needed_verdict for needed_verdict in report.verdicts if needed_verdict.rule in verdict.needs] if report else []
+    paragraphs += [tag("p", verdict.cause), *(tag("p", f"{needed_verdict.rule} ({needed_verdict.title}): {needed_verdict.cause}") for needed_verdict in needed)]
+    paragraphs += [tag("p", verdict.demand, "soft")]
+    hints = helps(verdict, report) if report else []
     if verdict.result in SHOWN and rule.why:
-        labelled.insert(len(verdict.findings), (_("Why it matters:"), _(rule.why)))
-    words += [f"<p>{tag('b', label)} {escape(text)}</p>" for label, text in labelled]
-    words += [block(rule.example.splitlines()) if verdict.result in SHOWN else ""]
+        hints.insert(len(verdict.findings), (_("Why it matters:"), _(rule.why)))
+    paragraphs += [f"<p>{tag('b', label)} {escape(text)}</p>" for label, text in hints]
+    paragraphs += [block(rule.example.splitlines()) if verdict.result in SHOWN else ""]
     if evidence := block(evidence_lines(verdict)):
-        words += [tag("p", _("What the check saw:"), "soft"), evidence]
+        paragraphs += [tag("p", _("What the check saw:"), "soft"), evidence]
     picture = picture_of_verdict(verdict, report) if report else ""
     figure = f"<figure>{embed(picture)}</figure>" if picture else ""
     is_open = verdict.result != "ok" or verdict.checked
@@ -107,7 +107,7 @@ def card(
     return (
         f'<details class="{_class(verdict)}"{" open" if is_open else ""}{attributes}>'
         f"<summary>{number} {escape(headline(verdict))}{tag('span', verdict.part, 'soft')}</summary>"
-        f'<div class="sides"><div>{"".join(words)}</div>{figure}</div>{form}</details>'
+        f'<div class="sides"><div>{"".join(paragraphs)}</div>{figure}</div>{form}</details>'
     )
 
 
@@ -133,14 +133,14 @@ def grade_sentence(grade: Grade | None) -> str:
     )
 
 
-def group_body(group: Group, write: Card, *, with_untried: bool = False) -> str:
+def group_body(group: Group, write_card: Card, *, with_untried: bool = False) -> str:
     """`with_untried` also shows the rules that could not be tried, and that the teacher has not decided."""
     reports = group.every_report()
-    told = [text for report in reports for text in (report.trouble, *(one.cause for one in report.verdicts)) if text]
-    parts = [tag("p", note) for note in group.notes if not any(" ".join(text.split()) in note for text in told)]
+    reported_causes = [text for report in reports for text in (report.trouble, *(checked_verdict.cause for checked_verdict in report.verdicts)) if text]
+    parts = [tag("p", note) for note in group.notes if not any(" ".join(text.split()) in note for text in reported_causes)]
     for report in reports:
-        parts += [tag("h1", report.kind) if group.reports else "", *_report(report, write)]
-    parts += [write(verdict, None) for verdict in group.untried if with_untried or verdict.checked]
+        parts += [tag("h1", report.kind) if group.reports else "", *_report(report, write_card)]
+    parts += [write_card(verdict, None) for verdict in group.untried if with_untried or verdict.checked]
     return "".join(parts)
 
 
@@ -175,7 +175,7 @@ def own_corrections(report: SystemReport) -> str:
     return tag("p", lines and _("The group corrected the reading itself: {lines}", lines=lines), "notice")
 
 
-def _report(report: Report, write: Card) -> Iterator[str]:
+def _report(report: Report, write_card: Card) -> Iterator[str]:
     yield tag("p", summary(report))
     if report.trouble:
         yield block(trouble_lines(report))
@@ -184,7 +184,7 @@ def _report(report: Report, write: Card) -> Iterator[str]:
         yield from (tag("p", remark) for remark in report.remarks)
         yield tag("h2", _("What stopped, and when")) + stops(report) if report.stops else ""
     for heading, results in _SECTIONS:
-        if cards := [write(one, report) for result in results for one in report.verdicts if one.result == result]:
+        if cards := [write_card(verdict, report) for result in results for verdict in report.verdicts if verdict.result == result]:
             yield from (tag("h2", _(heading)), *cards)
     if isinstance(report, SystemReport):
         yield from _system_end(report)
@@ -207,7 +207,7 @@ def _system_end(report: SystemReport) -> Iterator[str]:
         yield tag("h2", _("Beyond the assignment, and in no grade"))
         yield from (tag("p", line) for line in report.fault_costs)
     yield tag("h2", _("What happened"))
-    yield block(f"{moment(time)}  {what}" for time, what in report.events)
+    yield block(f"{moment(time)}  {text}" for time, text in report.events)
     replay = _("To see every message, run this in the folder of this page. The times above count from its beginning.")
     yield tag("p", replay) + block([f"coreto open {REPLAY}"])
 

@@ -67,8 +67,8 @@ def meaning_text(row: ReadingRow, meaning: str) -> str:
 
 def offered_line(row: ReadingRow) -> str:
     """Return the line that sets a row, with its other values in a comment."""
-    others = ", ".join(printable(one, NAME_MAX) for one in row.choices if one not in ("", row.meaning))
-    return correction_line(row.key, row.meaning) + (f"  # {others}" if others else "") if row.choices else ""
+    other_choices = ", ".join(printable(choice, NAME_MAX) for choice in row.choices if choice not in ("", row.meaning))
+    return correction_line(row.key, row.meaning) + (f"  # {other_choices}" if other_choices else "") if row.choices else ""
 
 
 def how_to_correct() -> str:
@@ -86,8 +86,8 @@ def reading_lines(report: SystemReport) -> Iterator[str]:
     yield _("What Coreto understood")
     cells = [(name_of(row), meaning_text(row, row.meaning), _(BASES[row.basis])) for row in rows]
     widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
-    for row, own in zip(rows, cells, strict=True):
-        yield "  ".join(["", *map(str.ljust, own, widths), way_of(row)]).rstrip()
+    for row, row_cells in zip(rows, cells, strict=True):
+        yield "  ".join(["", *map(str.ljust, row_cells, widths), way_of(row)]).rstrip()
         if row.example and row.basis != "shown":
             yield f"      {printable(example_of(row), EXAMPLE_MAX)}"
     if lines := [offered_line(row) for row in rows if row.basis in ("guessed", "unknown")]:

@@ -81,27 +81,27 @@ def number_text(number: float) -> str:
 def subjects(groups: Sequence[Group]) -> list[tuple[str, int, int]]:
     """Return the rules that many groups broke, most frequent first: each with the number of groups that broke it, and
     of those that got a verdict on it."""
-    found, every = [], [group.results() for group in groups]
+    broken_rules, results_per_group = [], [group.results() for group in groups]
     for rule in rules_in(groups):
-        results = [result for own in every if (result := own.get(rule)) in PASSED]
+        results = [result for group_results in results_per_group if (result := group_results.get(rule)) in PASSED]
         if results.count("wrong") >= max(SUBJECT_GROUPS, SUBJECT_SHARE * len(results)):
-            found.append((rule, results.count("wrong"), len(results)))
-    return sorted(found, key=lambda row: -row[1])
+            broken_rules.append((rule, results.count("wrong"), len(results)))
+    return sorted(broken_rules, key=lambda row: -row[1])
 
 
 def folder_csv(groups: Sequence[Group], weights: Weights, *, excel: bool = False, older: bool = False) -> str:
     """Return the table as CSV. With `excel` it is for people, and its headings are in their language. `older` gives
     the columns and the numbers of the first release that had this table."""
-    rules, early = rules_in(groups), OLDER_FIRST_RULES if older else FIRST_RULES
+    rules, first_rules = rules_in(groups), OLDER_FIRST_RULES if older else FIRST_RULES
     name, *totals = _HEADS
-    columns = [name, *(rule for rule in rules if rule in early), *totals, *(one for one in rules if one not in early)]
+    columns = [name, *(rule for rule in rules if rule in first_rules), *totals, *(one for one in rules if one not in first_rules)]
     heads = [_(_HEADS[column]) if excel and column in _HEADS else column for column in columns]
     cells = [_cells(group, weights) | (_older_cells(group, weights) if older else {}) for group in groups]
     return table_csv([heads, *([row.get(column) for column in columns] for row in cells)], excel=excel)
 
 
 def _cells(group: Group, weights: Weights) -> dict[str, Cell]:
-    decisions = (f"{one.rule} {one.result}: {one.remark}" for one in group.verdicts() if one.checked)
+    decisions = (f"{verdict.rule} {verdict.result}: {verdict.remark}" for verdict in group.verdicts() if verdict.checked)
     cells: dict[str, Cell] = {
         "group": group.name,
         **group.results(),
@@ -119,8 +119,8 @@ def _cells(group: Group, weights: Weights) -> dict[str, Cell]:
 def _older_cells(group: Group, weights: Weights) -> dict[str, Cell]:
     """That release had a number in every row, and counted only the rules that it had."""
     results = {rule: result for rule, result in group.results().items() if rule != "C17"}
-    every = list(results.values())
-    return {"wrong": every.count("wrong"), "fragile": every.count("fragile"),
+    all_results = list(results.values())
+    return {"wrong": all_results.count("wrong"), "fragile": all_results.count("fragile"),
             "points": grade_of(results, weights).certain}  # fmt: skip
 
 
@@ -167,9 +167,9 @@ def legend(groups: Sequence[Group]) -> Iterator[str]:
 
 def remarks(group: Group) -> list[str]:
     """Return a group's notes, without those that explain a rule which the teacher has since decided."""
-    settled = tuple(f"{verdict.rule}: " for verdict in group.verdicts() if verdict.checked)
+    decided_prefixes = tuple(f"{verdict.rule}: " for verdict in group.verdicts() if verdict.checked)
     notes = list(group.notes) if group.is_judged() else [group.summary(), *group.notes[1:]]
-    notes = [note for note in notes if not note.startswith(settled)]
+    notes = [note for note in notes if not note.startswith(decided_prefixes)]
     if group.system and group.system.corrections:
         notes.append(_("The group corrected the reading itself: {lines}", lines="; ".join(group.system.corrections)))
     notes += group.warnings()
@@ -188,21 +188,21 @@ def subject_lines(groups: Sequence[Group]) -> Iterator[str]:
 
 
 def rules_in(groups: Sequence[Group]) -> list[str]:
-    there = {rule for group in groups for rule in group.results()}
-    return [rule for rule in EVERY_RULE if rule in there]
+    judged_rules = {rule for group in groups for rule in group.results()}
+    return [rule for rule in EVERY_RULE if rule in judged_rules]
 
 
 def _not_ok(group: Group) -> str:
     """List the rules by their result. One that is `ok` is listed only if the teacher says so."""
     lists = []
     for result in sorted(RESULTS, key=lambda result: result == "ok"):
-        own = (one for one in group.verdicts() if one.result == result and (result != "ok" or one.checked))
-        if rules := [one.rule + ("*" if one.checked else "") for one in own]:
+        verdicts = (verdict for verdict in group.verdicts() if verdict.result == result and (result != "ok" or verdict.checked))
+        if rules := [verdict.rule + ("*" if verdict.checked else "") for verdict in verdicts]:
             more = f" +{len(rules) - RULES_SHOWN}" if len(rules) > RULES_SHOWN else ""
             lists.append(f"{MARKS[result]} {' '.join(rules[:RULES_SHOWN])}{more}")
     return "  ".join(lists)
 
 
 def _shortened(name: str) -> str:
-    shown = visible(name)
-    return shown if len(shown) <= NAME_COLUMNS else shown[: NAME_COLUMNS - 1] + "…"
+    visible_name = visible(name)
+    return visible_name if len(visible_name) <= NAME_COLUMNS else visible_name[: NAME_COLUMNS - 1] + "…"

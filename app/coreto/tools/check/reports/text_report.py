@@ -61,12 +61,12 @@ def report_lines(report: Report, journal: str = "") -> Iterator[str]:
 def summary(report: Report) -> str:
     if report.trouble:
         return _("There is no verdict: {reason}", reason=report.trouble)
-    words = []
+    phrases = []
     for result in RESULTS:
-        if found := [verdict.rule for verdict in report.verdicts if verdict.result == result]:
-            numbers = f" ({', '.join(found)})" if result != "ok" else ""
-            words.append(_(_COUNTS[result], count=len(found)) + numbers)
-    counts = ", ".join(words) or _("No rule applies to this program in this part of the assignment")
+        if rules := [verdict.rule for verdict in report.verdicts if verdict.result == result]:
+            numbers = f" ({', '.join(rules)})" if result != "ok" else ""
+            phrases.append(_(_COUNTS[result], count=len(rules)) + numbers)
+    counts = ", ".join(phrases) or _("No rule applies to this program in this part of the assignment")
     if isinstance(report, SystemReport):
         counts = _("Assignment {edition}: {counts}", edition=report.edition, counts=counts)
     return f"{counts}. {report.seconds:g} s."
@@ -106,12 +106,12 @@ def decided(verdict: AnyVerdict) -> str:
 
 def helps(verdict: AnyVerdict, report: Report, journal: str = "") -> list[tuple[str, str]]:
     """Return what leads from a verdict to its fix, each with a label."""
-    found = [(_("Tap:"), finding) for finding in verdict.findings]
+    hints = [(_("Tap:"), finding) for finding in verdict.findings]
     if verdict.result in SHOWN:
-        found += [(_("Fix:"), verdict.fix or _(do))] if (do := EVERY_RULE[verdict.rule].do) else []
-        found += [(_("Retry:"), again(report, verdict.rule))] if isinstance(report, CheckReport) else []
-        found += [(_("See:"), f"coreto open {journal}")] if journal else []
-    return found
+        hints += [(_("Fix:"), verdict.fix or _(do))] if (do := EVERY_RULE[verdict.rule].do) else []
+        hints += [(_("Retry:"), again(report, verdict.rule))] if isinstance(report, CheckReport) else []
+        hints += [(_("See:"), f"coreto open {journal}")] if journal else []
+    return hints
 
 
 def evidence_lines(verdict: AnyVerdict) -> Iterator[str]:
@@ -122,8 +122,8 @@ def evidence_lines(verdict: AnyVerdict) -> Iterator[str]:
     for message in verdict.messages:
         if isinstance(message, EvidenceMessage):
             topic = f"[{message.topic}] " if message.topic else ""
-            way = f"{moment(message.time)}  {message.sender} → {message.receiver}"
-            yield f"{way}  {topic}{message.content or message.hex}"
+            route = f"{moment(message.time)}  {message.sender} → {message.receiver}"
+            yield f"{route}  {topic}{message.content or message.hex}"
             if message.content and "format" in EVERY_RULE[verdict.rule].demands:
                 yield f"        {message.hex}"
     yield from verdict.lines
@@ -152,17 +152,17 @@ def _stop_lines(report: SystemReport) -> Iterator[str]:
 def _open_lines(report: Report) -> Iterator[str]:
     """Rules that lack a verdict for the same reason share one line."""
     for result in ("no verdict", "not reached"):
-        alike: dict[str, list[AnyVerdict]] = {}
+        verdicts_by_cause: dict[str, list[AnyVerdict]] = {}
         for verdict in report.verdicts:
             if verdict.result == result:
-                alike.setdefault(verdict.cause, []).append(verdict)
-        for cause, verdicts in alike.items():
+                verdicts_by_cause.setdefault(verdict.cause, []).append(verdict)
+        for cause, verdicts in verdicts_by_cause.items():
             if len(verdicts) == 1:
                 yield from verdict_lines(verdicts[0], report)
             else:
                 yield f"{MARKS[result]} {', '.join(verdict.rule for verdict in verdicts)}: {cause}"
-                shown = (line for one in verdicts for line in (*evidence_lines(one), *_labelled(helps(one, report))))
-                yield from (f"{INDENT}{line}" for line in dict.fromkeys(shown))
+                lines = (line for open_verdict in verdicts for line in (*evidence_lines(open_verdict), *_labelled(helps(open_verdict, report))))
+                yield from (f"{INDENT}{line}" for line in dict.fromkeys(lines))
             yield ""
 
 
@@ -204,10 +204,10 @@ def _field_lines(verdict: ProgramVerdict) -> Iterator[str]:
     """Yield the messages that led to a verdict, each with the bytes and the value of the field in question."""
     rows = [(_way(message), _label(message), *_piece(message, verdict.key)) for message in verdict.messages]
     widths = [max(len(row[column]) for row in rows) for column in range(3)]
-    for place, (way, label, octets, letters, meaning) in enumerate(rows):
-        is_last = place == len(rows) - 1
+    for index, (direction, label, octets, letters, meaning) in enumerate(rows):
+        is_last = index == len(rows) - 1
         sign = "   <- " + _("here") if is_last and verdict.key else ""
-        yield f"{way:<{widths[0]}}  {label:<{widths[1]}}  {octets:<{widths[2]}}   {meaning}{sign}".rstrip()
+        yield f"{direction:<{widths[0]}}  {label:<{widths[1]}}  {octets:<{widths[2]}}   {meaning}{sign}".rstrip()
         if is_last and letters.strip():
             yield f"{'':<{widths[0]}}  {'':<{widths[1]}}  {letters}"
 
@@ -232,9 +232,9 @@ def _piece(message: Message, key: str) -> tuple[str, str, str]:
     value = content.data.get(key, content.fields.get(key))
     meaning = f'"{key}": {printable(value, 60)}' if key and value is not None else _whole(message)
     name = msgpack.packb(key) if key else b""
-    place = raw.find(name) if name and content.encoding == "msgpack" else -1
-    piece = raw[:BYTES_SHOWN] if place < 0 else raw[place : place + len(name) + _length(raw[place + len(name) :])]
-    before, after = "… " if place > 0 else "", " …" if len(piece) > BYTES_SHOWN or place < 0 else ""
+    offset = raw.find(name) if name and content.encoding == "msgpack" else -1
+    piece = raw[:BYTES_SHOWN] if offset < 0 else raw[offset : offset + len(name) + _length(raw[offset + len(name) :])]
+    before, after = "… " if offset > 0 else "", " …" if len(piece) > BYTES_SHOWN or offset < 0 else ""
     piece = piece[:BYTES_SHOWN]
     letters = "  ".join(chr(byte) if 32 < byte < 127 else " " for byte in piece)
     return f"{before}{piece.hex(' ')}{after}", f"{' ' * len(before)}{letters}".rstrip(), meaning
