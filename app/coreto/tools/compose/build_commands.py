@@ -23,27 +23,36 @@ from coreto.tools.compose.plan import IMAGE_LABEL, Model, Plan, given
 
 def build_options(traits: Traits) -> list[str]:
     """Return the options of every build. Podman's own format has no HEALTHCHECK and no SHELL."""
-    return {
-        "buildkit": ["--progress=plain"], "buildah": ["--force-rm", "--format=docker"], "classic": ["--force-rm"]
-    }[traits.builder]  # fmt: skip
+    options_by_builder = {
+        "buildkit": ["--progress=plain"],
+        "buildah": ["--force-rm", "--format=docker"],
+        "classic": ["--force-rm"],
+    }
+    return options_by_builder[traits.builder]
 
 
 def build_jobs(plan: Plan, traits: Traits, folder: Path) -> list[Job]:
     """Return a job for each image that the project builds; their files are written below `folder`."""
     first_service = {image: services[0] for image, services in plan.builds.items()}
-    dockerfiles = {image: read_dockerfile(name, plan.services[name]["build"], plan.copy) for image, name in first_service.items()}
-    # With `image: python:3.12` beside `FROM python:3.12`, the others still mean the public image.
-    built_images = {
-        name: image
-        for image, services in plan.builds.items()
-        for service in services
-        if (name := plain_name(plan.original_image(service))) not in images_in(dockerfiles[image][0])
+    dockerfiles = {
+        image: read_dockerfile(name, plan.services[name]["build"], plan.copy) for image, name in first_service.items()
     }
+    built_images = {}
+    for image, services in plan.builds.items():
+        text, _file = dockerfiles[image]
+        for service in services:
+            name = plain_name(plan.original_image(service))
+            # With `image: python:3.12` beside `FROM python:3.12`, the others still mean the public image.
+            if name not in images_in(text):
+                built_images[name] = image
     jobs = []
     for number, (image, service) in enumerate(first_service.items()):
-        (text, file), settings, job_folder = dockerfiles[image], plan.services[service], folder / str(number)
+        text, file = dockerfiles[image]
+        settings = plan.services[service]
+        job_folder = folder / str(number)
         contexts = settings["build"].get("additional_contexts", {})
-        bases = {name: built_images[name] for name in images_in(text) if name in built_images and name not in contexts} | {
+        bases = {name: built_images[name] for name in images_in(text) if name in built_images and name not in contexts}
+        bases |= {
             plain_name(name): plan.image_of(source.removeprefix("service:"))
             for name, source in contexts.items()
             if source.startswith("service:")
@@ -89,7 +98,9 @@ def _options(settings: Model, *, may_pull: bool) -> Iterator[str]:
         yield "--pull"
 
 
-def _newer_options(plan: Plan, service: str, traits: Traits, bases: Mapping[str, str], job_folder: Path) -> Iterator[str]:
+def _newer_options(
+    plan: Plan, service: str, traits: Traits, bases: Mapping[str, str], job_folder: Path
+) -> Iterator[str]:
     """Yield the options that the classic builder does not have."""
     build = plan.services[service]["build"]
     contexts = {

@@ -11,7 +11,9 @@ from collections import deque
 
 STEPS_MAX = 50
 """The steps that are remembered; BuildKit runs a few at a time."""
-LAST_LINES, ERROR_LINES, AFTER_ERROR = 15, 12, 2
+LAST_LINES = 15
+ERROR_LINES = 12
+AFTER_ERROR = 2
 
 _BUILDKIT = re.compile(r"#(\d+) (\d+\.\d+(?: |$))?(.*)")
 _CLASSIC = re.compile(r"(\[\d+/\d+\] )?step \d+/\d+ ?: ", re.IGNORECASE)
@@ -22,7 +24,8 @@ _ERROR = re.compile(r"\b(error|erro|fatal|undefined|exception)\b|\bERR!|^e: |^\S
 class _Step:
     def __init__(self, title: list[str]) -> None:
         self._title = title
-        self._count = self._wanted = 0
+        self._count = 0
+        self._wanted = 0
         self._errors: dict[int, str] = {}
         self._last: deque[tuple[int, str]] = deque(maxlen=LAST_LINES)
 
@@ -35,9 +38,12 @@ class _Step:
         self._last.append((self._count, line))
 
     def lines(self) -> list[str]:
-        lines, previous_number = list(self._title), 0
+        lines = list(self._title)
+        previous_number = 0
         for number, line in sorted((self._errors | dict(self._last)).items()):
-            lines += [line] if number == previous_number + 1 else ["…", line]
+            if number != previous_number + 1:
+                lines.append("…")
+            lines.append(line)
             previous_number = number
         return lines
 

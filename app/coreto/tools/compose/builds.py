@@ -40,7 +40,7 @@ class Job(msgspec.Struct, frozen=True):
 
 
 class Progress(msgspec.Struct, frozen=True):
-    """News about one image. `line` is its latest output, a stranger's text; `done` of `total` images are ready."""
+    """The state of one image. `line` is its latest output, which is untrusted; `done` of `total` images are ready."""
 
     services: tuple[str, ...]
     state: Literal["building", "built", "failed"]
@@ -58,11 +58,17 @@ class BuildError(ComposeError):
 
 
 def build(
-    engine: Engine, jobs: Sequence[Job], seconds: float, report: Callable[[Progress], None], stop_reason: Callable[[], str]
+    engine: Engine,
+    jobs: Sequence[Job],
+    seconds: float,
+    report: Callable[[Progress], None],
+    stop_reason: Callable[[], str],
 ) -> None:
     """Run all jobs within `seconds`, unless `stop_reason` returns a reason to stop. `report` is called in this thread.
     The first failure ends the other jobs."""
-    deadline, waiting, done = time.monotonic() + seconds, list(jobs), 0
+    deadline = time.monotonic() + seconds
+    waiting = list(jobs)
+    done = 0
     running: dict[Job, subprocess.Popen[bytes]] = {}
     outputs = {job: BuildOutput() for job in jobs}
     output_queue: queue.Queue[tuple[Job, str | None]] = queue.Queue(LINES_WAITING_MAX)
@@ -71,10 +77,13 @@ def build(
             if reason := stop_reason():
                 raise ComposeError(reason)
             unbuilt_images = {job.image for job in (*waiting, *running)}
-            for job in [job for job in waiting if not job.after & unbuilt_images][: AT_ONCE - len(running)]:
+            ready_jobs = [job for job in waiting if not job.after & unbuilt_images]
+            for job in ready_jobs[: AT_ONCE - len(running)]:
                 waiting.remove(job)
                 process = running[job] = engine.spawn(*job.arguments, folder=job.folder)
-                threading.Thread(target=_read, args=(job, process, output_queue), name="coreto-build", daemon=True).start()
+                threading.Thread(
+                    target=_read, args=(job, process, output_queue), name="coreto-build", daemon=True
+                ).start()
                 report(Progress(job.services, "building", "", done, len(jobs)))
             if time.monotonic() > deadline:
                 job = next(iter(running))

@@ -27,8 +27,9 @@ _OWN_SYNTAX = re.compile(r"(docker\.io/)?docker/dockerfile(-upstream)?(:[\w.-]+)
 
 
 def read_dockerfile(service: str, build: Mapping[str, Any], folder: Path) -> tuple[str, Path | None]:
-    """Return the text, and the file unless the text is in the compose file. Refuse what no builder keeps walled in."""
-    text, file = build.get("dockerfile_inline"), None
+    """Return the text, and the file unless the text is in the compose file. Refuse what could escape the builder."""
+    text = build.get("dockerfile_inline")
+    file = None
     if not text:
         file_name = build.get("dockerfile", NAMES[0])
         files = [Path(build["context"], name) for name in (NAMES if file_name == NAMES[0] else [file_name])]

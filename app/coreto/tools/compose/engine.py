@@ -39,7 +39,7 @@ _NO_REASON = re.compile(r"$|(Run|See) '.*--help'")
 
 
 class ComposeError(ExplainedError):
-    """Raised if a project cannot be run. `lines` are the last lines of output: a stranger's text."""
+    """Raised if a project cannot be run. `lines` are the last lines of output, which is untrusted."""
 
     def __init__(self, sentence: str, lines: Sequence[str] = ()) -> None:
         super().__init__(sentence)

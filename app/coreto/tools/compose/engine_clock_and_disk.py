@@ -20,9 +20,10 @@ from coreto.tools.compose.builds import read_line
 from coreto.tools.compose.engine import COMMAND_SECONDS, ComposeError, Engine, end
 
 READINGS_KEPT = 8
-RESERVE_BYTES, RESERVE_BYTES_MIN = 2 << 30, 100 << 20
-"""A project is stopped before less than the first is free. On a disk that was nearly full at the start, it may use
-three quarters of what was free, down to the second."""
+RESERVE_BYTES = 2 << 30
+"""A project is stopped before less than this is free."""
+RESERVE_BYTES_MIN = 100 << 20
+"""On a disk that was nearly full at the start, a project may use three quarters of what was free, down to this."""
 STOPPING_SECONDS = 4.0
 """Time to notice and kill, in which the project writes on."""
 _READINGS = "while echo $(date +%s.%N) $(stat -f -c '%a %S' /); do sleep 0.5; done"
@@ -39,6 +40,9 @@ class EngineClock:
         """`arrived`: the monotonic time at which the reading came."""
         self._offsets.append(unix - arrived)
         self._offset = max(self._offsets)
+
+    def unix_time(self) -> float:
+        return time.monotonic() + self._offset
 
     def now(self) -> tuple[float, float]:
         """Return the monotonic time of this computer, and the engine's Unix time."""
@@ -87,12 +91,14 @@ class Gauges:
 
     def close(self) -> None:
         if self._running is not None:
-            end(self._running[0])
-            self._running[1].join(COMMAND_SECONDS)
+            process, thread = self._running
+            end(process)
+            thread.join(COMMAND_SECONDS)
 
     def _read(self, process: subprocess.Popen[bytes], error_lines: deque[str]) -> None:
         assert process.stdout is not None
-        disks, is_full = (DiskWatch(), DiskWatch()), False
+        disks = DiskWatch(), DiskWatch()  # the engine's, and that of the workspace
+        is_full = False
         with process:
             while (line := read_line(process.stdout)) is not None:
                 arrived = time.monotonic()
@@ -109,8 +115,11 @@ class Gauges:
                     if not is_full and disk.is_nearly_full(free, arrived):
                         is_full = True
                         self._stop(
-                            _("The project was stopped, because the disk is filling up: {free} MiB are left. "
-                              "Look for a program that writes without end, or make room.", free=free >> 20)
-                        )  # fmt: skip
+                            _(
+                                "The project was stopped, because the disk is filling up: {free} MiB are left. "
+                                "Look for a program that writes without end, or make room.",
+                                free=free >> 20,
+                            )
+                        )
                 self._has_read.set()
         self._has_read.set()

@@ -15,7 +15,7 @@ _DETACHED_FROM = (29, 5)
 
 
 class Lack(NamedTuple):
-    """Something that an engine cannot do, and its cure."""
+    """Something that an engine cannot do, and how to fix that."""
 
     what: str
     advice: str
@@ -59,8 +59,12 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
             return None
         if self.is_podman:
             description = _("Through Docker's client, Podman builds without `secrets` and `additional_contexts`.")
-            return Lack(description, _("To have them, let the command `docker` be Podman's own (package podman-docker)."))
-        description = _("Docker builds without BuildKit, so `RUN --mount`, `secrets` and `additional_contexts` do not work.")
+            return Lack(
+                description, _("To have them, let the command `docker` be Podman's own (package podman-docker).")
+            )
+        description = _(
+            "Docker builds without BuildKit, so `RUN --mount`, `secrets` and `additional_contexts` do not work."
+        )
         return Lack(description, _("Install the plugin buildx, and do not set DOCKER_BUILDKIT=0."))
 
 
@@ -84,7 +88,9 @@ def read_traits(version: Mapping[str, Any], info: Mapping[str, Any], *, wants_bu
     is_rootless = "name=rootless" in (info.get("SecurityOptions") or ())
     has_systemd = info.get("CgroupDriver") == "systemd"
     has_cgroups = not is_rootless or (has_systemd and info.get("CgroupVersion") == "2")
-    plugins = {plugin.get("Name") for plugin in (info.get("ClientInfo") or {}).get("Plugins") or () if not plugin.get("Err")}
+    plugins = {
+        plugin.get("Name") for plugin in (info.get("ClientInfo") or {}).get("Plugins") or () if not plugin.get("Err")
+    }
     # Clients before 23 have BuildKit inside.
     has_buildkit = "buildx" in plugins or bool(re.match(r"(19|20)\.", version.get("Client", {}).get("Version", "")))
     return Traits(

@@ -12,9 +12,11 @@ import msgspec
 
 from coreto.tools.compose.engine import Engine, end
 
-FILES_MAX, SECONDS_MAX = 10_000, 60.0
+FILES_MAX = 10_000
+SECONDS_MAX = 60.0
 """Reading stops at these limits."""
-BYTES_MAX, FILE_BYTES_MAX = 64 << 20, 32 << 20
+BYTES_MAX = 64 << 20
+FILE_BYTES_MAX = 32 << 20
 """Maximum bytes that are kept of all files, and of one. The largest files are cut first."""
 END_BYTES = 1 << 20
 """A file that is cut keeps this much of its beginning, and of its end."""
@@ -40,7 +42,9 @@ def read_files(engine: Engine, container: str, path: str) -> Files:
 
 def read_archive(stream: IO[bytes], folder: str) -> Files:
     """Read a tar stream whose names start from `folder`."""
-    files, size, deadline = Files(), 0, time.monotonic() + SECONDS_MAX
+    files = Files()
+    size = 0
+    deadline = time.monotonic() + SECONDS_MAX
     has_begun = False
     try:
         with tarfile.open(fileobj=stream, mode="r|") as archive:
@@ -69,7 +73,8 @@ def changed_files(engine: Engine, container: str) -> list[str]:
 
 
 def _ends(content: IO[bytes], deadline: float) -> bytes:
-    first, last = content.read(END_BYTES), b""
+    first = content.read(END_BYTES)
+    last = b""
     while piece := content.read(END_BYTES):
         if time.monotonic() > deadline:
             raise TimeoutError

@@ -1,4 +1,4 @@
-"""Finds the files of a project in a stranger's folder, and copies it. The tap and all checks use this, so they run the
+"""Finds the files of a project in an untrusted folder, and copies it. The tap and all checks use this, so they run the
 same compose file."""
 
 from __future__ import annotations
@@ -21,9 +21,11 @@ NAMES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.ya
 """In Compose's order of preference."""
 RESULTS_MARKER = ".coreto-results"
 """A file in each folder with the results of a check, so that it is not taken for a project."""
-DEPTH_MAX, FOLDERS_MAX = 6, 20_000
+DEPTH_MAX = 6
+FOLDERS_MAX = 20_000
 """How many folders down a file is looked for, and in how many folders."""
-FILES_MAX, BYTES_MAX = 200_000, 2 << 30
+FILES_MAX = 200_000
+BYTES_MAX = 2 << 30
 """Maximum size of a project; `node_modules` of a few services is far below."""
 NOT_COPIED = frozenset({".git", ".cache", "__pycache__", "__MACOSX"})
 NAMES_SHOWN = 5
@@ -76,7 +78,11 @@ def files_in(folder: Path, depth: int = DEPTH_MAX) -> Iterator[Path]:
             name for name in folders if may_descend and not (name[0] == "." or is_litter(name) or name in _LIBRARIES)
         )
         if belongs_to_project:
-            yield from (relative_folder / name for name in sorted(files) if not is_litter(name) and _is_file_in(relative_folder / name, folder))
+            yield from (
+                relative_folder / name
+                for name in sorted(files)
+                if not is_litter(name) and _is_file_in(relative_folder / name, folder)
+            )
 
 
 def choose(files: Sequence[Path], folder: Path, part: int | None) -> Choice:
@@ -84,7 +90,9 @@ def choose(files: Sequence[Path], folder: Path, part: int | None) -> Choice:
     services, then the last. A folder with the teacher's skeleton has fewer services than the project."""
 
     def order(file: Path) -> tuple[object, ...]:
-        is_for_part = part is not None and re.search(rf"(parte?|pt|entrega)[-_ ]?0?{part}(?!\d)", file.as_posix().lower())
+        is_for_part = part is not None and re.search(
+            rf"(parte?|pt|entrega)[-_ ]?0?{part}(?!\d)", file.as_posix().lower()
+        )
         preference = -NAMES.index(file.name) if file.name in NAMES else 0
         services = _services(folder / file) if compose_files([file]) else 0
         return bool(is_for_part), -len(file.parts), services, natural(file.parent.as_posix()), preference
@@ -133,11 +141,13 @@ def _services(file: Path) -> int:
 def copy_tree(folder: Path, copy: Path, handles_entry: Callable[[Path, Path], bool], bytes_max: int) -> list[Path]:
     """Copy folders and regular files; return the copies of the files. Raise `TooLargeError` or `OSError`.
 
-    `handles_entry` gets each entry and the place of its copy, and returns True if it has dealt with the entry itself. It
-    decides what becomes of a link. Times are not copied: BuildKit takes a file of another project for the same one if
-    name, size and time agree.
+    `handles_entry` gets each entry and the place of its copy, and returns True if it has dealt with the entry itself.
+    It decides what becomes of a link. Times are not copied: BuildKit takes a file of another project for the same one
+    if name, size and time agree.
     """
-    copied, count, size = [], 0, 0
+    copied = []
+    count = 0
+    size = 0
     waiting = [folder]
     while waiting:
         source = waiting.pop()
@@ -145,7 +155,8 @@ def copy_tree(folder: Path, copy: Path, handles_entry: Callable[[Path, Path], bo
         if source != folder and handles_entry(source, target):
             continue
         status = source.stat()
-        count, size = count + 1, size + status.st_size
+        count += 1
+        size += status.st_size
         if count > FILES_MAX or size > bytes_max:
             raise TooLargeError
         if stat.S_ISDIR(status.st_mode):
@@ -170,8 +181,11 @@ def copy_project(folder: Path, copy: Path) -> None:
     try:
         copy_tree(folder, copy, handles_entry, BYTES_MAX)
     except TooLargeError:
-        sentence = _("The folder is too large to be copied: it may have {files} files and {size} GiB.",
-                     files=FILES_MAX, size=BYTES_MAX >> 30)  # fmt: skip
+        sentence = _(
+            "The folder is too large to be copied: it may have {files} files and {size} GiB.",
+            files=FILES_MAX,
+            size=BYTES_MAX >> 30,
+        )
         raise ComposeError(sentence) from None
     except OSError as error:
         raise _unreadable(error) from None

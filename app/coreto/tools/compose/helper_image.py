@@ -25,7 +25,15 @@ def helper_arguments(run: str, network: str, *capabilities: str) -> list[str]:
     capability_options = [f"--cap-add={capability}" for capability in capabilities]
     run_options = [f"--label={RUN_LABEL}={run}", f"--network={network}"]
     security_options = ["--security-opt=no-new-privileges", "--cap-drop=ALL"]
-    return ["run", "--rm", "--stop-timeout=0", "--log-driver=none", *security_options, *capability_options, *run_options]
+    return [
+        "run",
+        "--rm",
+        "--stop-timeout=0",
+        "--log-driver=none",
+        *security_options,
+        *capability_options,
+        *run_options,
+    ]
 
 
 def tcpdump_arguments(traits: Traits, run: str, bridge: str) -> list[str]:
@@ -33,7 +41,8 @@ def tcpdump_arguments(traits: Traits, run: str, bridge: str) -> list[str]:
 
     A rootless engine keeps its bridges in a namespace of its own. The rights to enter it count only inside that engine.
     """
-    capabilities, command = ("NET_RAW", "SETUID", "SETGID"), ("tcpdump", "-i", bridge)
+    capabilities = ("NET_RAW", "SETUID", "SETGID")
+    command = ("tcpdump", "-i", bridge)
     if not traits.is_rootless:
         return [*helper_arguments(run, "host", *capabilities), IMAGE, *command]
     start = helper_arguments(run, "host", *capabilities, "SYS_ADMIN", "SYS_PTRACE")

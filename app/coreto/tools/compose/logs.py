@@ -11,9 +11,11 @@ from coreto.texts import _
 from coreto.tools.compose.builds import read_line
 from coreto.tools.compose.engine import Engine
 
-FIRST_LINES, LAST_LINES = 200, 50
+FIRST_LINES = 200
+LAST_LINES = 50
 """The lines that are kept of each second. The last ones explain a crash."""
-ERROR_LINES, ERROR_SECONDS = 9, 10
+ERROR_LINES = 9
+ERROR_SECONDS = 10
 """The last lines on the error stream, in the last seconds of a container, are taken for the reason of its crash."""
 LEFT_OUT = re.compile(r"\[Coreto\] \D*\d+ ")
 """Begins the line that stands for those that were left out, in either language."""
@@ -27,7 +29,9 @@ class Throttle:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._second = self._count = self._held = 0
+        self._second = 0
+        self._count = 0
+        self._held = 0
         self._last: deque[Line] = deque(maxlen=LAST_LINES)
 
     def take(self, text: str, moment: float) -> list[Line]:
@@ -35,7 +39,9 @@ class Throttle:
         with self._lock:
             released_lines = []
             if int(moment) > self._second:
-                released_lines, self._second, self._count = self._release(), int(moment), 0
+                released_lines = self._release()
+                self._second = int(moment)
+                self._count = 0
             self._count += 1
             if self._count <= FIRST_LINES:
                 return [*released_lines, (text, moment)]
@@ -49,12 +55,14 @@ class Throttle:
             return self._release() if now >= self._second + 1 else []
 
     def _release(self) -> list[Line]:
-        lines, left_out = list(self._last), self._held - len(self._last)
+        lines = list(self._last)
+        left_out = self._held - len(lines)
         self._held = 0
         self._last.clear()
         if left_out:
             note = _("[Coreto] {count} more lines of this second were left out.", count=left_out)
-            lines.insert(0, (note, lines[0][1]))
+            _text, first_moment = lines[0]
+            lines.insert(0, (note, first_moment))
         return lines
 
 

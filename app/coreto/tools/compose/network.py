@@ -1,7 +1,7 @@
 """The networks of a run, and our own container in them: the visitor.
 
 The networks are `internal`, and their bridges have no address, so the project reaches neither the internet nor this
-machine; with Podman, a wall does that. The way in is a port on loopback, whose connections are carried through
+machine; with Podman, a firewall does that. The way in is a port on loopback, whose connections are relayed through
 `docker exec` to the visitor.
 The visitor is also every container's name server. Docker asks it for the names that no running container has, so these
 questions and their answers cross the bridge, where they are captured.
@@ -69,7 +69,8 @@ class Networks:
     def create(self) -> None:
         engine_options = () if self._engine.traits.is_podman else ("inhibit_ipv4=true",)
         for number, (network, pools) in enumerate(self._plan.networks().items()):
-            name, bridge = self._plan.docker_name(network), f"co{self._run[-8:]}-{number}"
+            name = self._plan.docker_name(network)
+            bridge = f"co{self._run[-8:]}-{number}"
             options = [f"--opt=com.docker.network.bridge.{option}" for option in (*engine_options, f"name={bridge}")]
             options += [f"--{key.replace('_', '-')}={value}" for pool in pools for key, value in pool.items()]
             label = f"--label={RUN_LABEL}={self._run}"
@@ -83,7 +84,14 @@ class Networks:
                 container_options = ["--detach", f"--name={self.visitor}", *address]
                 known_hosts = sorted(host.partition(".")[0] for host in self._plan.host_names())
                 self._engine.run(
-                    *start, *container_options, helper_image.IMAGE, "perl", "-e", " ".join(NAME_SERVER.split()), "--", *known_hosts
+                    *start,
+                    *container_options,
+                    helper_image.IMAGE,
+                    "perl",
+                    "-e",
+                    " ".join(NAME_SERVER.split()),
+                    "--",
+                    *known_hosts,
                 )
         joined = self._engine.inspect(self.visitor)[0]["NetworkSettings"]["Networks"]
         self.visitor_addresses = {
@@ -117,7 +125,8 @@ class Networks:
 
     def _build_wall(self) -> None:
         """Podman gives each bridge an address of the machine; a rootless one has its bridges apart from the machine."""
-        table, name = self._run.replace("-", "_"), f"{self._run}.wall"
+        table = self._run.replace("-", "_")
+        name = f"{self._run}.wall"
         start = [
             *helper_image.helper_arguments(self._run, "host", "NET_ADMIN"),
             "--detach",

@@ -1,4 +1,4 @@
-"""Turns a project that `refusals` has accepted into the compose file that really runs.
+"""Turns a project that `safety_checks` has accepted into the compose file that really runs.
 
 Theory of operation. Every replica becomes a service of its own, so that one name means one container. Containers,
 volumes and networks get the name of the run in front, and the names that the programs know live on as network aliases.
@@ -27,7 +27,8 @@ CONTAINERS_MAX = 25
 """Maximum containers that a project starts with; the page has room for no more."""
 JOINED_MAX = 10
 """Maximum replicas that are added while it runs."""
-RUN_LABEL, IMAGE_LABEL = "coreto.run", "coreto.tap"
+RUN_LABEL = "coreto.run"
+IMAGE_LABEL = "coreto.tap"
 VISITOR = "coreto"
 """The name of our own container in the project's networks."""
 LOG_SIZE = "20m"
@@ -109,7 +110,8 @@ class Plan:
             raise ComposeError(_("The project has no service {name}.", name=service))
         if len(self.containers) >= CONTAINERS_MAX + JOINED_MAX:
             raise ComposeError(_("No more containers can be added."))
-        settings, number = self.services[service], len(self._names_of(service)) + 1
+        settings = self.services[service]
+        number = len(self._names_of(service)) + 1
         is_alone = number == 1 and _replicas(settings) == 1
         name = settings.get("container_name", service) if is_alone else f"{service}-{number}"
         while name in self.containers or name == VISITOR:
@@ -178,7 +180,9 @@ class Plan:
         volumes = self._model.get("volumes", {})
         return _written(
             {
-                "services": {name: self._service(container, resolvers, held) for name, container in self.containers.items()},
+                "services": {
+                    name: self._service(container, resolvers, held) for name, container in self.containers.items()
+                },
                 "networks": {name: {"name": self.docker_name(name), "external": True} for name in self.networks()},
                 "volumes": {name: {"labels": {RUN_LABEL: self._run}} for name in volumes},
                 "secrets": self._files("secrets"),
@@ -196,7 +200,9 @@ class Plan:
                 images[service] = f"coreto-tap:{digest[:16]}"
                 self.builds.setdefault(images[service], []).append(service)
         renamed = {self.services[service].get("image"): image for service, image in images.items()}
-        pulled_images = {name: service_settings["image"] for name, service_settings in self.services.items() if name not in images}
+        pulled_images = {
+            name: service_settings["image"] for name, service_settings in self.services.items() if name not in images
+        }
         return images | {name: renamed.get(image, image) for name, image in pulled_images.items()}
 
     def _service(self, container: Container, resolvers: Mapping[str, str], held: Collection[str]) -> Model:
@@ -249,7 +255,9 @@ class Plan:
         links = [link.partition(":") for other in self.services.values() for link in other.get("links", ())]
         declared_aliases = (self.services[service]["networks"][network] or {}).get("aliases", ())
         linked = [alias for target, _colon, alias in links if target == service and alias]
-        return sorted({service, container.name, f"{self._model['name']}-{service}-{container.number}", *declared_aliases, *linked})
+        return sorted(
+            {service, container.name, f"{self._model['name']}-{service}-{container.number}", *declared_aliases, *linked}
+        )
 
     def _volumes(self, settings: Model) -> list[Model]:
         mounts = [
@@ -316,7 +324,8 @@ def _replicas(settings: Model) -> int:
 
 def _port(port: Model) -> tuple[int, int]:
     published = str(port.get("published", ""))
-    return int(published) if published.isdecimal() else 0, int(port["target"])
+    host_port = int(published) if published.isdecimal() else 0
+    return host_port, int(port["target"])
 
 
 def given(variables: Mapping[str, str | None] | None) -> dict[str, str]:

@@ -13,8 +13,15 @@ from coreto.tools.capture.wire.dns import read_lookup
 STAMPS_KEPT = 1_000
 
 _STAMP = re.compile(r"(?<!^)\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}(Z|[+-]\d\d:\d\d) ")
-_FILE_HEADER, _PACKET_HEADER, _ETHERNET, _IP_MIN, _UDP_HEADER = 24, 16, 14, 20, 8
-_IPV4, _UDP = b"\x08\x00", 17
+# Sizes in bytes.
+_FILE_HEADER = 24
+_PACKET_HEADER = 16
+_ETHERNET = 14
+_IP_MIN = 20
+_UDP_HEADER = 8
+
+_IPV4 = b"\x08\x00"
+_UDP = 17
 
 
 def without_inner_stamps(text: str) -> str:
@@ -38,7 +45,10 @@ class FollowedLines:
 
     def since(self) -> int | None:
         """Return the Unix time from which to read again, or None if no line was followed."""
-        return int(datetime.fromisoformat(next(iter(self._counts))).timestamp()) - 1 if self._counts else None
+        if not self._counts:
+            return None
+        oldest_stamp = next(iter(self._counts))
+        return int(datetime.fromisoformat(oldest_stamp).timestamp()) - 1
 
     def is_new(self, stamp: str) -> bool:
         """Whether the next line of the second reading was not followed."""
@@ -70,9 +80,12 @@ class OwnNamesFilter:
 
     def feed(self, data: bytes) -> bytes:
         """Return the whole packets that have arrived and stay."""
-        data, offset, kept_packets = self._rest + data, 0, []
+        data = self._rest + data
+        offset = 0
+        kept_packets = []
         if self._order is None and len(data) >= _FILE_HEADER:
-            self._order, offset = "big" if data[0] == 0xA1 else "little", _FILE_HEADER
+            self._order = "big" if data[0] == 0xA1 else "little"
+            offset = _FILE_HEADER
             kept_packets.append(data[:offset])
         while self._order and offset + _PACKET_HEADER <= len(data):
             end = offset + _PACKET_HEADER + int.from_bytes(data[offset + 8 : offset + 12], self._order)
@@ -87,5 +100,6 @@ class OwnNamesFilter:
     def _is_own_lookup(self, frame: bytes) -> bool:
         if len(frame) < _ETHERNET + _IP_MIN or frame[12:14] != _IPV4 or frame[_ETHERNET + 9] != _UDP:
             return False
-        lookup = read_lookup(frame[_ETHERNET + 4 * (frame[_ETHERNET] & 15) + _UDP_HEADER :])
+        ip_header_bytes = 4 * (frame[_ETHERNET] & 15)
+        lookup = read_lookup(frame[_ETHERNET + ip_header_bytes + _UDP_HEADER :])
         return lookup is not None and lookup.name.partition(".")[0].lower() in self._labels

@@ -50,7 +50,11 @@ def read_project(engine: Engine, copy: Path, file: Path, profiles: Sequence[str]
 
     # Compose finds no name in a folder such as `课程`, and its name is of no importance to us.
     options = [] if re.search("[a-zA-Z0-9]", file.parent.name) else ["--project-name=project"]
-    options += [f"--env-file={variables}", *(f"--file={compose_file}" for compose_file in files), *(f"--profile={profile}" for profile in profiles)]
+    options += [
+        f"--env-file={variables}",
+        *(f"--file={compose_file}" for compose_file in files),
+        *(f"--profile={profile}" for profile in profiles),
+    ]
     with checked_references(files, copy, fill):
         model = _config(engine, options, file.parent, copy)
     if not model.get("services"):

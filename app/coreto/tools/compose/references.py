@@ -32,7 +32,8 @@ _NAMING_NO_FILE = frozenset({"service", "required", "format"})
 _NOT_LOCAL = re.compile(r"^~|^[\w@.+-]{2,}:|^[\w-]+\.com/")
 """A home folder, or an address."""
 _ANCHOR_AND_TAG = re.compile(r"([&!]\S*\s+)*")
-_INNER_QUESTION_MARK, _STAND_IN = re.compile(r"(?<=[^\s\[{,])\?"), "\ue000"
+_INNER_QUESTION_MARK = re.compile(r"(?<=[^\s\[{,])\?")
+_STAND_IN = "\ue000"
 _PLAIN_TAG = re.compile(r"!reset|!override|tag:yaml\.org,2002:(?!binary)\w+")
 _INDENTATION = re.compile("^[ \u00a0]+(-[ \u00a0]+)?|(?<=:)\u00a0", re.MULTILINE)
 
@@ -41,18 +42,25 @@ _INDENTATION = re.compile("^[ \u00a0]+(-[ \u00a0]+)?|(?<=:)\u00a0", re.MULTILINE
 def checked_references(files: Sequence[Path], folder: Path, fill: Callable[[str], str]) -> Iterator[None]:
     """Let these compose files, and those that they name, have only checked paths. Raise `RefusedError` if one names a
     file outside `folder`. `fill` replaces the variables in a text."""
-    waiting, seen, sentences = list(files), set(files), []
+    waiting = list(files)
+    seen = set(files)
+    sentences = []
     texts: dict[Path, tuple[str, str]] = {}
     while waiting:
         file = waiting.pop()
-        text, paths = clean_text(file, folder), {}
+        text = clean_text(file, folder)
+        paths = {}
         for key, node in _references(text, file, folder):
             written_path = node.value.replace(_STAND_IN, "?")
             path = fill(written_path) if "$" in written_path else written_path
             paths[node] = target = Path(os.path.normpath(file.parent / path.replace("\\", "/")))
             if _NOT_LOCAL.search(path) or not is_inside(target, folder):
-                sentence = _("{file}: {setting} must name a file in the project's folder, not {path}.",
-                             file=file.name, setting=key, path=written_path)  # fmt: skip
+                sentence = _(
+                    "{file}: {setting} must name a file in the project's folder, not {path}.",
+                    file=file.name,
+                    setting=key,
+                    path=written_path,
+                )
                 sentences.append(sentence)
             elif key in ("include", "extends") and os.path.isfile(target) and target not in seen:  # noqa: PTH113 -- it raises no error
                 seen.add(target)
@@ -86,7 +94,8 @@ def clean_text(file: Path, folder: Path) -> str:
 
 def _with_paths(text: str, paths: dict[yaml.Node, Path]) -> str:
     for node in sorted(paths, key=lambda path_node: -path_node.start_mark.index):
-        start, end = node.start_mark.index, node.end_mark.index
+        start = node.start_mark.index
+        end = node.end_mark.index
         prefix = _ANCHOR_AND_TAG.match(text, start, end)
         assert prefix is not None
         path = json.dumps(str(paths[node]).replace("$", "$$"), ensure_ascii=False)
@@ -102,7 +111,10 @@ def _references(text: str, file: Path, folder: Path) -> list[tuple[str, yaml.Nod
         documents = list(yaml.compose_all(text, yaml.SafeLoader))
         for document in documents:
             _check_plain(document)
-        return [reference for document in documents for key, node in _settings(document) for reference in _paths(key, node)]
+        references: list[tuple[str, yaml.Node]] = []
+        for document in documents:
+            for key, node in _settings(document):
+                references += _paths(key, node)
     except yaml.MarkedYAMLError as error:
         line = error.problem_mark.line + 1 if error.problem_mark else 1
         raise _invalid(file, folder, _("line {line}: {reason}", line=line, reason=error.problem)) from None
@@ -110,6 +122,7 @@ def _references(text: str, file: Path, folder: Path) -> list[tuple[str, yaml.Nod
         raise _invalid(file, folder, str(error).partition("\n")[0]) from None
     except RecursionError:
         raise _invalid(file, folder, _("brackets are nested too deeply")) from None
+    return references
 
 
 def _settings(document: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
@@ -117,7 +130,9 @@ def _settings(document: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
     for key, value in _pairs(document):
         if key == "include":
             yield key, value
-        for _name, service in _pairs(value) if key == "services" else ():
+        if key != "services":
+            continue
+        for _name, service in _pairs(value):
             for setting, node in _pairs(service):
                 if setting in _NAMING_FILES and not (setting == "extends" and isinstance(node, yaml.ScalarNode)):
                     yield setting, node
@@ -125,9 +140,12 @@ def _settings(document: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
 
 def _pairs(node: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
     """Yield the entries of a mapping, with those that it merges in from anchors."""
-    for key, value in node.value if isinstance(node, yaml.MappingNode) else ():
+    if not isinstance(node, yaml.MappingNode):
+        return
+    for key, value in node.value:
         if key.value == "<<" or key.tag.endswith(":merge"):
-            for merged in value.value if isinstance(value, yaml.SequenceNode) else [value]:
+            merged_nodes = value.value if isinstance(value, yaml.SequenceNode) else [value]
+            for merged in merged_nodes:
                 yield from _pairs(merged)
         else:
             yield _word(key), value

@@ -109,16 +109,21 @@ class Run:
     ) -> None:
         """Create the networks, then build or pull every image; raise `BuildError` for the first that fails.
         Before that, `warn` gets a sentence for each thing that this engine cannot do."""
-        traits, seconds = self._engine.traits, self._limits.build_seconds
+        traits = self._engine.traits
+        seconds = self._limits.build_seconds
         limitations = list(traits.lacks())
-        for sentence in dict.fromkeys([*(limitation.what for limitation in limitations), *(limitation.advice for limitation in limitations)]):
+        for sentence in dict.fromkeys(
+            [*(limitation.what for limitation in limitations), *(limitation.advice for limitation in limitations)]
+        ):
             warn(sentence)
         jobs = build_jobs(self._plan, traits, self._space.path / "build")
         if not self._engine.has_image(helper.IMAGE):
             context = self._space.path / "helper"
             context.mkdir(exist_ok=True)
             (context / "Dockerfile").write_bytes(helper.DOCKERFILE.encode())
-            helper_job = Job((VISITOR,), ("build", *build_options(traits), f"--tag={helper.IMAGE}", context), helper.IMAGE)
+            helper_job = Job(
+                (VISITOR,), ("build", *build_options(traits), f"--tag={helper.IMAGE}", context), helper.IMAGE
+            )
             build(self._engine, [helper_job], seconds, report, str)
         self._networks.create()
         self._gauges.begin(self._networks.visitor)
@@ -138,7 +143,8 @@ class Run:
         self._started = Watch(self._engine, self._plan, self.observer, self.lock, self._end, self._gauges.clock)
         self._started.begin(self._space.name, self._networks.bridges)
         timer = threading.Timer(self._limits.run_seconds, self._time_is_up)
-        timer.name, timer.daemon = "coreto-time-limit", True
+        timer.name = "coreto-time-limit"
+        timer.daemon = True
         self._exits.callback(timer.cancel)
         try:
             self._create_and_start(list(self.containers), hold)
@@ -158,7 +164,7 @@ class Run:
 
     def now(self) -> float:
         """Return the Unix time on the engine's clock."""
-        return self._gauges.clock.now()[1]
+        return self._gauges.clock.unix_time()
 
     def state(self, name: str) -> State:
         """`killed`: on purpose; `down`: by itself."""
@@ -175,7 +181,11 @@ class Run:
     def addresses(self) -> dict[str, str]:
         """Return the name at each address that is in use."""
         with self.lock:
-            return {address: name for name, container_addresses in self._watch.addresses.items() for address in container_addresses}
+            return {
+                address: name
+                for name, container_addresses in self._watch.addresses.items()
+                for address in container_addresses
+            }
 
     def log(self, name: str) -> list[str]:
         """Return the last lines of a container's output."""
@@ -240,7 +250,7 @@ class Run:
             return name
 
     def inject(self, faults: Iterable[AnyLinkFault]) -> None:
-        """Begin cuts and loss. Each replaces the fault of its class on its way; a share of 0 ends that one."""
+        """Begin cuts and loss. Each replaces the fault of its class on its link; a share of 0 ends that one."""
         with self._acting:
             links = dict(self._links)
             for fault in faults:
@@ -258,11 +268,12 @@ class Run:
             self._firewalls.overwrite(name, changes)
 
     def heal(self, routes: Collection[tuple[str, str]] = ()) -> None:
-        """End the faults on these ways, or all."""
+        """End the faults on these routes, each a source and a target; or all faults."""
         with self._acting:
-            for name in (name for way in routes for name in way):
-                self.state(name)
-            self._apply({way: fault for way, fault in self._links.items() if routes and way[:2] not in routes})
+            for source, target in routes:
+                self.state(source)
+                self.state(target)
+            self._apply({link: fault for link, fault in self._links.items() if routes and link[:2] not in routes})
 
     # Private.
 
@@ -290,7 +301,8 @@ class Run:
 
     def _try_engine(self, warn: Callable[[str], None]) -> None:
         """Try each thing that depends on the engine's machine, before minutes go into a build."""
-        run, bridge = self._space.name, self._networks.bridges[0]
+        run = self._space.name
+        bridge = self._networks.bridges[0]
         try:
             self._engine.run(*helper.tcpdump_arguments(self._engine.traits, run, bridge), "--list-data-link-types")
         except ComposeError as error:
@@ -304,9 +316,11 @@ class Run:
                 ]
                 self._engine.run(*start, helper.IMAGE, "test", "-d", f"/copy/{self.folder.name}")
         except ComposeError as error:
-            sentence = _("The engine cannot read {folder}, so the project's folders cannot be mounted. Share that "
-                         "folder with it, and use an engine on this computer.",
-                         folder=self._space.path.parent)  # fmt: skip
+            sentence = _(
+                "The engine cannot read {folder}, so the project's folders cannot be mounted. Share that "
+                "folder with it, and use an engine on this computer.",
+                folder=self._space.path.parent,
+            )
             raise ComposeError(sentence, error.lines) from None
         try:
             self._firewalls.try_out()
@@ -346,8 +360,9 @@ class Run:
                 for name in names:
                     self._admit(name)
                 self._watch.doomed.update(names)
-                for name in names if is_noted else ():
-                    self._note(Kill(name).event())
+                if is_noted:
+                    for name in names:
+                        self._note(Kill(name).event())
             try:
                 self._engine.run(*command, *map(self._plan.docker_name, names))
             except ComposeError:
@@ -376,9 +391,12 @@ class Run:
         try:
             self._firewalls.apply(list(links.values()), addresses)
         except ComposeError:
-            alive = {name: container_addresses for name, container_addresses in addresses.items() if self._is_alive(name)}
+            alive = {
+                name: container_addresses for name, container_addresses in addresses.items() if self._is_alive(name)
+            }
             self._firewalls.apply(list(links.values()), alive)
-        old_links, self._links = self._links, links
+        old_links = self._links
+        self._links = links
         for link, fault in old_links.items():
             if link not in links:
                 self._note(fault.event(on=False))

@@ -1,4 +1,4 @@
-"""Decides whether a stranger's project may run on this machine.
+"""Decides whether an untrusted project may run on this machine.
 
 Theory of operation. Compose gains settings with every release, and some of them run programs on the host. So a setting
 is refused unless it is known to stay inside the container (`KEPT`), or is left out or replaced by `plan` (`REPLACED`).
@@ -127,7 +127,9 @@ def _forbidden_settings(service: dict[str, Any]) -> Iterator[str]:
             yield f"cap_add: {capability}"
     if is_file_image(service.get("image", "")):
         yield f"image: {service['image']}"
-    yield from (f"security_opt: {value}" for value in service.get("security_opt", ()) if value not in _HARMLESS_SECURITY)
+    yield from (
+        f"security_opt: {value}" for value in service.get("security_opt", ()) if value not in _HARMLESS_SECURITY
+    )
     yield from (f"volumes_from: {value}" for value in service.get("volumes_from", ()) if value.startswith("container:"))
     for mount in service.get("volumes", ()):
         if mount["type"] not in ("bind", "volume", "tmpfs"):
@@ -164,5 +166,8 @@ def _outside(name: str, setting: str, path: Path, folder: Path) -> str:
     is_near = path.is_absolute() and path.is_relative_to(folder.parent)
     shown_path = Path(os.path.relpath(path, folder) if is_near else path).as_posix()
     return _(
-        "{name}: `{setting}` leads outside the project's folder, to {path}.", name=name, setting=setting, path=shown_path
+        "{name}: `{setting}` leads outside the project's folder, to {path}.",
+        name=name,
+        setting=setting,
+        path=shown_path,
     )

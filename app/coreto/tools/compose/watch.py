@@ -1,9 +1,9 @@
 """Reports what happens in a running project: packets, lines of the logs, starts and exits.
 
 Theory of operation. One thread reads each `tcpdump`, and one follows the log of each container until it exits. They put
-their news into one queue, and one thread delivers it. A container gets its address when it starts, and sends at once.
-So while any container is starting, the engine is asked for the addresses *after* news was taken from the queue and
-*before* it is delivered: the observer knows the name of every sender.
+their events into one queue, and one thread delivers them. A container gets its address when it starts, and sends at
+once. So while any container is starting, the engine is asked for the addresses *after* events were taken from the queue
+and *before* they are delivered: the observer knows the name of every sender.
 """
 
 from __future__ import annotations
@@ -73,8 +73,8 @@ class Watch:
         on_lost: Callable[[str], None],
         clock: EngineClock,
     ) -> None:
-        """`lock` guards the observer and the fields below, and is notified of every change. `on_lost` gets the reason if
-        nothing more can be seen."""
+        """`lock` guards the observer and the fields below, and is notified of every change. `on_lost` gets the reason
+        if nothing more can be seen."""
         self._engine = engine
         self._plan = plan
         self._observer = observer
@@ -92,8 +92,12 @@ class Watch:
         self._lives: dict[str, str] = {}
         self._ends: dict[str, str] = {}
         """When each container last started and ended, as the engine writes it."""
-        self._starts = self._starts_seen = self._starting = 0
-        """How many starts are over, how many of them before the last look at the engine, and how many go on."""
+        self._starts = 0
+        """How many starts are over."""
+        self._starts_seen = 0
+        """How many of them were over before the engine was last asked."""
+        self._starting = 0
+        """How many starts go on."""
         self._news: queue.Queue[Callable[[], None]] = queue.Queue(NEWS_MAX)
         self._readers: dict[subprocess.Popen[bytes], threading.Thread] = {}
         self._finished = threading.Event()
@@ -144,7 +148,8 @@ class Watch:
         if self._thread.is_alive() and self._thread is not threading.current_thread():
             self._thread.join(COMMAND_SECONDS)
         with self._lock:
-            readers, self._readers = self._readers, {}
+            readers = self._readers
+            self._readers = {}
         for process in readers:
             end(process)
         for thread in readers.values():
@@ -169,7 +174,8 @@ class Watch:
             batch.append(self._news.get(timeout=SLICE_SECONDS))
             batch += [self._news.get_nowait() for _waiting in range(self._news.qsize())]
         with self._lock:
-            starts, must_inspect = self._starts, self._starting or self._starts > self._starts_seen
+            starts = self._starts
+            must_inspect = self._starting or self._starts > self._starts_seen
             names = list(self.states)
         inspections = self._engine.inspect(*map(self._plan.docker_name, names)) if must_inspect else []
         with self._lock:
@@ -179,7 +185,7 @@ class Watch:
             for deliver in batch:
                 deliver()
             if self._news.empty():  # else a reply that waits in the queue would count as missing
-                now = self._clock.now()[1]
+                now = self._clock.unix_time()
                 for name in self._throttles:
                     self._note_held_lines(name, now)
                 self._observer.tick(now)
@@ -190,7 +196,8 @@ class Watch:
         if started_at.startswith("0001") or started_at == self._lives.get(name):
             return
         since = f"--since={self._ends.get(name, 1)}"
-        self._lives[name], self.states[name] = started_at, "running"
+        self._lives[name] = started_at
+        self.states[name] = "running"
         networks = details["NetworkSettings"]["Networks"] or {}
         self.addresses[name] = [network["IPAddress"] for network in networks.values() if network["IPAddress"]]
         for address in self.addresses[name]:
@@ -210,7 +217,8 @@ class Watch:
 
     def _note_exit(self, name: str, state: dict[str, Any], errors: list[str]) -> None:
         self._note_held_lines(name, math.inf)
-        is_killed, moment = name in self.doomed, self._unix_time(state["FinishedAt"])
+        is_killed = name in self.doomed
+        moment = self._unix_time(state["FinishedAt"])
         self.doomed.discard(name)
         self.states[name] = "killed" if is_killed else "down"
         self._ends[name] = state["FinishedAt"]
@@ -259,7 +267,7 @@ class Watch:
         raise ComposeError(_("The capture has ended, probably because Docker was stopped."))
 
     def _follow(self, process: subprocess.Popen[bytes], name: str, since_option: str) -> None:
-        """`since_option`: the option that leaves out the container's earlier lives."""
+        """`since_option` leaves out the container's earlier runs."""
         assert process.stdout is not None
         followed = FollowedLines()
         self._take_lines(process.stdout, name, followed.note)
@@ -268,7 +276,9 @@ class Watch:
             if not state["Running"]:
                 if self._engine.traits.is_podman:
                     since = f"--since={followed.since()}" if followed.since() else since_option
-                    with self._engine.spawn("logs", "--timestamps", since, self._plan.docker_name(name)) as second_reading:
+                    with self._engine.spawn(
+                        "logs", "--timestamps", since, self._plan.docker_name(name)
+                    ) as second_reading:
                         assert second_reading.stdout is not None
                         self._take_lines(second_reading.stdout, name, followed.is_new)
                 has_crashed = state["ExitCode"] and name not in self.doomed
@@ -283,11 +293,12 @@ class Watch:
         while (line := read_line(log)) is not None:
             stamp, _space, text = line.partition(" ")
             text = without_inner_stamps(text) if self._engine.traits.is_podman else text
-            for shown in throttle.take(text, self._unix_time(stamp)) if is_new(stamp) else ():
-                self._put(partial(self._note_line, name, *shown))
+            if is_new(stamp):
+                for released_text, moment in throttle.take(text, self._unix_time(stamp)):
+                    self._put(partial(self._note_line, name, released_text, moment))
 
     def _unix_time(self, stamp: str) -> float:
         try:
             return datetime.fromisoformat(stamp).timestamp()
         except ValueError:
-            return self._clock.now()[1]
+            return self._clock.unix_time()

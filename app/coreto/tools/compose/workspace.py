@@ -25,8 +25,10 @@ from coreto.tools.compose.engine import ComposeError, Engine
 from coreto.tools.compose.plan import RUN_LABEL
 
 PREFIX = "coreto-"
-REMOVAL_TRIES, REMOVAL_PAUSE = 20, 0.5
-"""A container that is just being created or removed cannot be removed; seconds between two tries."""
+REMOVAL_TRIES = 20
+"""A container that is just being created or removed cannot be removed."""
+REMOVAL_PAUSE = 0.5
+"""Seconds between two tries."""
 _LISTS = {"container": ("--all",), "network": (), "volume": ()}
 _REMOVALS = {"container": ("--force", "--volumes"), "network": (), "volume": ("--force",)}
 

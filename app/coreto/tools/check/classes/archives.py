@@ -1,4 +1,4 @@
-"""Unpacks a stranger's archive, within limits. No entry leads outside the folder, and none becomes a link."""
+"""Unpacks an untrusted archive, within limits. No entry leads outside the folder, and none becomes a link."""
 
 from __future__ import annotations
 
@@ -22,11 +22,13 @@ from coreto.wire.names import printable
 
 READABLE = (".zip", ".tar", ".tar.gz", ".tgz", ".tar.xz", ".tar.bz2")
 UNREADABLE = (".rar", ".7z")
-ENTRIES_MAX, BYTES_MAX = 100_000, 1 << 30
+ENTRIES_MAX = 100_000
+BYTES_MAX = 1 << 30
 """Maximum size of what one archive contains. A project with its `node_modules` has about a third of each."""
 CHUNK_BYTES = 1 << 20
 
-_ZIP_ENCRYPTED, _ZIP_UTF_8 = 0x1, 0x800
+_ZIP_ENCRYPTED = 0x1
+_ZIP_UTF_8 = 0x800
 
 
 class ArchiveError(Exception):
@@ -74,7 +76,8 @@ def _entries_of(archive: Path) -> Iterator[Iterator[_Entry]]:
 
 
 def _write(entries: Iterator[_Entry], folder: Path, archive: str) -> list[str]:
-    skipped_names, bytes_left = [], BYTES_MAX
+    skipped_names = []
+    bytes_left = BYTES_MAX
     for count, entry in enumerate(entries):
         if count >= ENTRIES_MAX:
             raise ArchiveError(_too_large(archive))
@@ -90,7 +93,8 @@ def _write(entries: Iterator[_Entry], folder: Path, archive: str) -> list[str]:
             target.parent.mkdir(parents=True, exist_ok=True)
             with source, target.open("wb") as file:
                 while chunk := source.read(CHUNK_BYTES):  # the size that an entry claims may be false
-                    if (bytes_left := bytes_left - len(chunk)) < 0:
+                    bytes_left -= len(chunk)
+                    if bytes_left < 0:
                         raise ArchiveError(_too_large(archive))
                     file.write(chunk)
             target.chmod(0o755 if entry.mode & 0o111 else 0o644)
@@ -98,8 +102,12 @@ def _write(entries: Iterator[_Entry], folder: Path, archive: str) -> list[str]:
 
 
 def _too_large(archive: str) -> str:
-    return _("{file} is too large: it may hold {files} files and {size} GiB.", file=archive, files=ENTRIES_MAX,
-             size=BYTES_MAX >> 30)  # fmt: skip
+    return _(
+        "{file} is too large: it may hold {files} files and {size} GiB.",
+        file=archive,
+        files=ENTRIES_MAX,
+        size=BYTES_MAX >> 30,
+    )
 
 
 def _parts(name: str, archive: str) -> list[str]:
@@ -138,5 +146,8 @@ def _tar_entries(path: Path) -> Generator[_Entry]:
         for member in archive:
             if member.offset + member.size > 2 * BYTES_MAX:  # to pass over an entry, it has to be decompressed
                 raise ArchiveError(_too_large(printable(path.name, 100)))
-            kind = stat.S_IFDIR if member.isdir() else stat.S_IFREG if member.isfile() else stat.S_IFLNK
+            if member.isdir():
+                kind = stat.S_IFDIR
+            else:
+                kind = stat.S_IFREG if member.isfile() else stat.S_IFLNK
             yield _Entry(member.name, kind | stat.S_IMODE(member.mode), partial(archive.extractfile, member))

@@ -52,7 +52,9 @@ JOBS_MAX = 4
 """Default maximum of groups at a time. A system has up to 25 containers."""
 STOP_SECONDS = 60.0
 """Time for the running checks to remove their containers after an interruption."""
-SAVED, SAVED_CLASS, PAGE = "results.json", "class.json", "report.html"
+SAVED = "results.json"
+SAVED_CLASS = "class.json"
+PAGE = "report.html"
 SAVED_FORMAT = 2
 """Results with another number are not used: the check is repeated."""
 
@@ -110,7 +112,9 @@ class ClassCheck:
             prepare_results(self._out)
             if ignored_names:
                 self._tell(_("Not a group's folder or archive, and left out: {names}.", names=listed(ignored_names)))
-            if absent_groups := sorted(self._plan.members.named.keys() - {one_line(hand_in.name) for hand_in in hand_ins}):
+            if absent_groups := sorted(
+                self._plan.members.named.keys() - {one_line(hand_in.name) for hand_in in hand_ins}
+            ):
                 self._tell(_("--members names groups that are not in the class: {names}.", names=listed(absent_groups)))
             groups = self._check_all(hand_ins, stamp, jobs or min(os.cpu_count() or 1, JOBS_MAX))
         self._date_decisions(groups)
@@ -119,15 +123,16 @@ class ClassCheck:
 
     def _date_decisions(self, groups: Sequence[Group]) -> None:
         """A decision that was written by hand names no hand-in. When other files come, note the earlier ones."""
-        path, current_digests = self._out / decisions.FILE, {group.name: group.hand_in for group in groups}
+        path = self._out / decisions.FILE
+        current_digests = {group.name: group.hand_in for group in groups}
         with suppress(SubmissionError):
-            replaced_groups = [old_group for old_group in read_class(self._out) if old_group.hand_in not in ("", current_digests.get(old_group.name, old_group.hand_in))]
-            dated_decisions = [
-                msgspec.structs.replace(decision, hand_in=old_group.hand_in)
-                for old_group in replaced_groups
-                for decision in decisions.read_decisions(path).get(one_line(old_group.name), {}).values()
-                if not decision.hand_in
-            ]
+            dated_decisions = []
+            for old_group in read_class(self._out):
+                if old_group.hand_in in ("", current_digests.get(old_group.name, old_group.hand_in)):
+                    continue
+                for decision in decisions.read_decisions(path).get(one_line(old_group.name), {}).values():
+                    if not decision.hand_in:
+                        dated_decisions.append(msgspec.structs.replace(decision, hand_in=old_group.hand_in))
             if dated_decisions:
                 decisions.add_decisions(path, dated_decisions)
 
@@ -206,11 +211,12 @@ class ClassCheck:
         )
 
     def _untried(self, name: str, reports: Sequence[CheckReport], system: SystemReport | None) -> Iterator[AnyVerdict]:
-        """Of the rules that depend on the kind of client, those for a person's client stand in."""
-        for report in (one for one in reports if one.trouble):
-            edition = self._plan.job.edition
-            rules = [rule for rule in applicable_rules(RULES[report.kind], edition) if rule.only != "bot"]
-            yield from _without_verdict(rules, edition, report.trouble)
+        """Yield an open verdict for each rule of what could not be run. A client counts as a person's, not as a bot."""
+        for report in reports:
+            if report.trouble:
+                edition = self._plan.job.edition
+                rules = [rule for rule in applicable_rules(RULES[report.kind], edition) if rule.only != "bot"]
+                yield from _without_verdict(rules, edition, report.trouble)
         if system and system.trouble:
             edition = self._plan.for_group(name).setup.edition
             yield from _without_verdict(rules_of(edition), edition, system.trouble)
@@ -232,8 +238,12 @@ class ClassCheck:
         if project.compose is None:
             return None
         setup = msgspec.structs.replace(self._plan.for_group(name).setup, file=str(project.compose))
-        teacher_corrections = decisions.read_row_corrections(self._out / decisions.FILE).get(one_line(name), Corrections())
-        record = record_system(project.root, setup, lambda step: self._tell(f"{name}: {step}"), self._stop, teacher_corrections)
+        teacher_corrections = decisions.read_row_corrections(self._out / decisions.FILE).get(
+            one_line(name), Corrections()
+        )
+        record = record_system(
+            project.root, setup, lambda step: self._tell(f"{name}: {step}"), self._stop, teacher_corrections
+        )
         record.name = name
         return self._keep(record, group_folder)
 
@@ -296,12 +306,15 @@ def _reasons(reports: Sequence[CheckReport], system: SystemReport | None) -> lis
     """Return the first reason for which each program, and the system, lacks verdicts."""
     notes = []
     for report in reports:
-        reasons = {verdict.cause for verdict in report.verdicts if verdict.result == "no verdict"}
-        notes += [
-            f"{report.kind}: {reason}" for reason in ([report.trouble] if report.trouble else sorted(reasons)[:1])
-        ]
+        causes = [verdict.cause for verdict in report.verdicts if verdict.result == "no verdict"]
+        if report.trouble:
+            notes.append(f"{report.kind}: {report.trouble}")
+        elif causes:
+            notes.append(f"{report.kind}: {min(causes)}")
     if system is not None and system.trouble:
         notes.append(" ".join([system.trouble, *system.trouble_lines[-1:]]))
     elif system is not None:
-        notes += [f"{one.rule}: {one.cause}" for one in system.verdicts if one.result == "no verdict"][:1]
+        notes += [f"{verdict.rule}: {verdict.cause}" for verdict in system.verdicts if verdict.result == "no verdict"][
+            :1
+        ]
     return [" ".join(note.split()) for note in notes]

@@ -75,7 +75,11 @@ Decisions = dict[str, dict[str, Decision]]
 
 def one_line(text: str) -> str:
     """Return a name or a remark as it comes back from the file, whichever editor has saved that."""
-    letters = (character for character in as_typed(text) if character.isspace() or unicodedata.category(character) not in ("Cc", "Cs"))
+    letters = (
+        character
+        for character in as_typed(text)
+        if character.isspace() or unicodedata.category(character) not in ("Cc", "Cs")
+    )
     return unicodedata.normalize("NFC", " ".join("".join(letters).split()))
 
 
@@ -83,7 +87,8 @@ def read_decisions(path: Path) -> Decisions:
     """Raise `DecisionsError` if the file exists and cannot be used."""
     decisions: Decisions = {}
     for entry in _parsed(_text_of(path), path).decision:
-        group_decisions, rule = decisions.setdefault(one_line(entry.group), {}), entry.rule.strip().upper()
+        group_decisions = decisions.setdefault(one_line(entry.group), {})
+        rule = entry.rule.strip().upper()
         group_decisions[rule] = entry
         if entry.result == "open":
             del group_decisions[rule]
@@ -101,7 +106,8 @@ def read_row_corrections(path: Path) -> dict[str, Corrections]:
 def corrections_with_lines(path: Path) -> list[tuple[int, RowCorrection]]:
     """Return the corrections in force, with `one_line` of each group's name. Errors as in `read_decisions`."""
     text = _text_of(path)
-    entries, file = _parsed(text, path).correction, TomlFile(text, path)
+    entries = _parsed(text, path).correction
+    file = TomlFile(text, path)
     latest = {(one_line(entry.group), entry.row): (index, entry.meaning) for index, entry in enumerate(entries)}
     return [
         (file.line_of(("correction", index)), RowCorrection(group, row, meaning))

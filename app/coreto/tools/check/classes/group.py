@@ -54,10 +54,10 @@ class Group(msgspec.Struct, frozen=True):
 
         def with_decisions(verdicts: Sequence[AnyVerdict]) -> tuple[AnyVerdict, ...]:
             return tuple(
-                replace(one, result=decision.result, checked=one.result, remark=one_line(decision.remark))
-                if (decision := decisions.get(one.rule))
-                else one
-                for one in verdicts
+                replace(verdict, result=decision.result, checked=verdict.result, remark=one_line(decision.remark))
+                if (decision := decisions.get(verdict.rule))
+                else verdict
+                for verdict in verdicts
             )
 
         return replace(
@@ -65,11 +65,13 @@ class Group(msgspec.Struct, frozen=True):
             reports=tuple(replace(report, verdicts=with_decisions(report.verdicts)) for report in self.reports),
             system=self.system and replace(self.system, verdicts=with_decisions(self.system.verdicts)),
             untried=with_decisions(self.untried),
-            resubmitted=tuple(rule for rule, one in decisions.items() if one.hand_in not in ("", self.hand_in)),
+            resubmitted=tuple(
+                rule for rule, decision in decisions.items() if decision.hand_in not in ("", self.hand_in)
+            ),
             outdated=tuple(
-                one.rule
-                for one in (*self.verdicts(), *self.untried)
-                if one.rule in decisions and decisions[one.rule].checked not in (None, one.result)
+                verdict.rule
+                for verdict in (*self.verdicts(), *self.untried)
+                if verdict.rule in decisions and decisions[verdict.rule].checked not in (None, verdict.result)
             ),
         )
 
@@ -80,12 +82,17 @@ class Group(msgspec.Struct, frozen=True):
             N_("You decided for an earlier hand-in. Look again at {rules}."): self.resubmitted,
         }
         return [
-            _(text, rules=only_rule or ", ".join(rules)) for text, rules in reasons.items() if rules and only_rule in ("", *rules)
+            _(text, rules=only_rule or ", ".join(rules))
+            for text, rules in reasons.items()
+            if rules and only_rule in ("", *rules)
         ]
 
     def is_judged(self) -> bool:
         """Whether any rule has a verdict. That containers start and speak ZeroMQ says nothing about what they do."""
-        return any(verdict.result in PASSED and (verdict.checked or verdict.rule not in ("P1", "P2")) for verdict in self.verdicts())
+        return any(
+            verdict.result in PASSED and (verdict.checked or verdict.rule not in ("P1", "P2"))
+            for verdict in self.verdicts()
+        )
 
     def has_run(self) -> bool:
         """Whether everything that was handed in could be run."""
@@ -103,8 +110,12 @@ class Group(msgspec.Struct, frozen=True):
     def summary(self) -> str:
         if not self.is_judged():
             return _("not judged. {reason}", reason=" ".join(self.notes[:1]))
-        return _("{wrong} wrong, {fragile} fragile, {unknown} without a verdict", wrong=self.count("wrong"),
-                 fragile=self.count("fragile"), unknown=self.count("no verdict"))  # fmt: skip
+        return _(
+            "{wrong} wrong, {fragile} fragile, {unknown} without a verdict",
+            wrong=self.count("wrong"),
+            fragile=self.count("fragile"),
+            unknown=self.count("no verdict"),
+        )
 
 
 def class_status(groups: Sequence[Group]) -> int:

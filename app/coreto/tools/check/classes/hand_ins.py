@@ -56,20 +56,25 @@ def open_class(path: Path, scratch: Path, report_progress: Callable[[str], None]
     folders; those are unpacked into `scratch`. Raise `SubmissionError` if that fails."""
     folder = path
     if path.is_file() and archive_ending(path):
+        folder = scratch / "class"
         try:
-            unpack(path, folder := scratch / "class")
+            unpack(path, folder)
         except ArchiveError as error:
             raise SubmissionError(str(error)) from None
     names: list[str] = []
-    inner, archive_count = folder, 0
+    inner = folder
+    archive_count = 0
     while len(names) < DEPTH_MAX and len(hand_ins := _hand_ins_or_none(inner)) == 1 and not _is_project(inner, names):
         names.append(hand_ins[0].name)
         inner = hand_ins[0].path
         if not inner.is_dir():
-            if (archive_count := archive_count + 1) > NESTING_MAX:
+            archive_count += 1
+            if archive_count > NESTING_MAX:
                 return folder
+            archive = inner
+            inner = scratch / f"inner-{archive_count}"
             try:
-                unpack(inner, inner := scratch / f"inner-{archive_count}")
+                unpack(archive, inner)
             except ArchiveError:
                 return folder  # it is one group's archive, and that group gets the reason
         if folder != path and names == [path.name[: -len(archive_ending(path))]]:
@@ -105,7 +110,9 @@ def _promise(path: Path) -> int:
         files = list(files_in(path)) if path.is_dir() else names_in(path)
     except ArchiveError:
         return 1
-    return 2 if _has_project(files) else int(any(map(archive_ending, files)))
+    if _has_project(files):
+        return 2
+    return 1 if any(map(archive_ending, files)) else 0
 
 
 def _has_project(files: Iterable[Path]) -> bool:
@@ -117,9 +124,11 @@ def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
     try:
         paths = sorted(folder.iterdir(), key=lambda path: natural(path.name))
     except OSError:
-        raise SubmissionError(_("{folder} is not a folder. Choose the one that has a subfolder for each group.",
-                                folder=folder)) from None  # fmt: skip
-    hand_ins, ignored_names = [], []
+        raise SubmissionError(
+            _("{folder} is not a folder. Choose the one that has a subfolder for each group.", folder=folder)
+        ) from None
+    hand_ins = []
+    ignored_names = []
     for path in paths:
         if is_litter(path.name) or path.name in (".git", RESULTS_MARKER):
             continue
@@ -132,7 +141,10 @@ def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
     if not hand_ins:
         raise SubmissionError(_("{folder} has no subfolder for a group.", folder=folder))
     counts = Counter(hand_in.name for hand_in in hand_ins)
-    return [hand_in if counts[hand_in.name] == 1 else HandIn(_text(hand_in.path.name), hand_in.path) for hand_in in hand_ins], ignored_names
+    with_unique_names = [
+        hand_in if counts[hand_in.name] == 1 else HandIn(_text(hand_in.path.name), hand_in.path) for hand_in in hand_ins
+    ]
+    return with_unique_names, ignored_names
 
 
 def open_project(path: Path, scratch: Path, part: int | None = None) -> Project:
@@ -150,8 +162,9 @@ def open_project(path: Path, scratch: Path, part: int | None = None) -> Project:
         archives = [file for file in files if archive_ending(file)]
         if composes or settings or not archives or level == NESTING_MAX:
             break
-        promises = {file: _promise(path / file) for file in archives[:ARCHIVES_MAX]}
-        path = path / _choose([one for one in promises if promises[one] == max(promises.values())], path, part, notes)
+        scores = {file: _promise(path / file) for file in archives[:ARCHIVES_MAX]}
+        likeliest = [file for file, score in scores.items() if score == max(scores.values())]
+        path = path / _choose(likeliest, path, part, notes)
     compose = _choose(composes, path, part, notes) if composes else None
     programs = path / _choose(settings, path, part, notes).parent if settings else None
     return Project(path, compose, programs, notes)
@@ -160,7 +173,8 @@ def open_project(path: Path, scratch: Path, part: int | None = None) -> Project:
 def fingerprint(path: Path) -> str:
     """Return a text that changes if a file of a hand-in does."""
     digest = hashlib.sha256()
-    for file in [path / name for name in files_in(path, depth=100)] if path.is_dir() else [path]:
+    files = [path / name for name in files_in(path, depth=100)] if path.is_dir() else [path]
+    for file in files:
         with suppress(OSError):
             status = file.lstat()
             digest.update(os.fsencode(f"{file.relative_to(path)} {status.st_size} {status.st_mtime_ns}\n"))
@@ -178,7 +192,8 @@ def content_digest(folder: Path) -> str:
 
 def _choose(files: list[Path], folder: Path, part: int | None, notes: list[str]) -> Path:
     file, note = choose(files, folder, part)
-    notes += [note] if note else []
+    if note:
+        notes.append(note)
     return file
 
 

@@ -18,8 +18,8 @@ MEMBERS_MAX = 20
 class Members(msgspec.Struct, frozen=True):
     """One number for all groups, or a number for each of some groups."""
 
-    every: int | None = None
-    named: dict[str, int] = {}
+    every: int | None = msgspec.field(default=None, name="every")
+    named: dict[str, int] = msgspec.field(default_factory=dict, name="named")
 
     def of(self, group: str) -> int | None:
         return self.named.get(one_line(group), self.every)

@@ -58,11 +58,14 @@ def check_pairs(folder: Path, job: Job, report_progress: Tell) -> Pairs:
         built_servers = dict(zip(servers, workers.map(build, servers.values()), strict=True))
 
         def check(names: tuple[str, str]) -> Pair:
-            (client, problem), (server, other_problem) = built_clients[names[0]], built_servers[names[1]]
+            client_group, server_group = names
+            client, client_problem = built_clients[client_group]
+            server, server_problem = built_servers[server_group]
             pair_job = msgspec.structs.replace(job, kind="pair", program=client, server=server, only=PAIR_RULES)
-            problem = problem or other_problem
+            problem = client_problem or server_problem
             pair = Pair("no verdict", problem) if problem else _try_pair(pair_job)
-            report_progress(f"{names[0]} → {names[1]}: " + (pair.problem or _("the client and the server work together")))
+            outcome = pair.problem or _("the client and the server work together")
+            report_progress(f"{client_group} → {server_group}: {outcome}")
             return pair
 
         name_pairs = [(client, server) for client in clients for server in servers]
@@ -79,9 +82,11 @@ def _try_pair(job: Job) -> Pair:
 def _recipes(folder: Path, report_progress: Tell) -> tuple[dict[str, Recipe], dict[str, Recipe]]:
     """Return the clients and the servers of all groups."""
     if not folder.is_dir():
-        raise SubmissionError(_("{folder} is not a folder. Choose the one that has a subfolder for each group.",
-                                folder=folder))  # fmt: skip
-    clients, servers = dict[str, Recipe](), dict[str, Recipe]()
+        raise SubmissionError(
+            _("{folder} is not a folder. Choose the one that has a subfolder for each group.", folder=folder)
+        )
+    clients: dict[str, Recipe] = {}
+    servers: dict[str, Recipe] = {}
     for group_folder in sorted(path for path in folder.iterdir() if path.is_dir() and not path.name.startswith(".")):
         try:
             submission = read_submission(group_folder)
@@ -95,8 +100,13 @@ def _recipes(folder: Path, report_progress: Tell) -> tuple[dict[str, Recipe], di
             if part is not None:
                 recipes[group_folder.name] = part.recipe(group_folder)
     if not clients or not servers:
-        raise SubmissionError(_("There is nothing to check: at least one {file} needs a [client] section, and at "
-                                "least one needs [server].", file=FILE))  # fmt: skip
+        raise SubmissionError(
+            _(
+                "There is nothing to check: at least one {file} needs a [client] section, and at "
+                "least one needs [server].",
+                file=FILE,
+            )
+        )
     return clients, servers
 
 
@@ -109,9 +119,9 @@ def pair_of(report: CheckReport) -> Pair:
         if service in ("login", "publish", "message") and call.answer and outcome_of(body_of(call.answer)) is False:
             reply = printable(body_of(call.answer).data or body_of(call.answer).fields, 120)
             return Pair("wrong", _("The reply to '{service}' was {status}.", service=service, status=reply))
-    for results in (("wrong",), ("no verdict",)):
+    for result in ("wrong", "no verdict"):
         for verdict in report.verdicts:
-            if verdict.result in results:
+            if verdict.result == result:
                 return Pair(verdict.result, f"{verdict.rule}: {verdict.cause}")
     return Pair("ok")
 

@@ -85,11 +85,13 @@ def run_check(job: Job, folder: Path, make_operator: MakeOperator = None) -> Che
 
     `make_operator` creates the object that operates the client under test; by default, a `TypingOperator`.
     """
-    started_at, meter = time.monotonic(), make_meter(enclosed=job.enclosed)
+    started_at = time.monotonic()
+    meter = make_meter(enclosed=job.enclosed)
     report = CheckReport(job.kind, job.seed, began=time.time())
     meter.start()
     recorder = Recorder(meter, job.patience, keeps_output=job.kind in ("client", "pair"))
-    error_text, restrictions = "", list[str]()
+    error_text = ""
+    restrictions: list[str] = []
     try:
         restrictions = restrict_process() if job.enclosed else [_("the network and the files of this machine")]
         server = job.server and built(job.server, job, folder / "built-server", meter)
@@ -103,8 +105,13 @@ def run_check(job: Job, folder: Path, make_operator: MakeOperator = None) -> Che
         error_text = str(error)
     finally:
         meter.stop()
-    limits, exchange = job.limits, recorder.exchange()
-    restrictions += [f"{limits.memory_mib} MiB", _("{count} processes", count=limits.processes), f"{limits.seconds:g} s"]
+    limits = job.limits
+    exchange = recorder.exchange()
+    restrictions += [
+        f"{limits.memory_mib} MiB",
+        _("{count} processes", count=limits.processes),
+        f"{limits.seconds:g} s",
+    ]
     return msgspec.structs.replace(
         report,
         verdicts=() if error_text else judge(RULES[job.kind], exchange, job.edition, job.only),
@@ -123,9 +130,9 @@ def _room(job: Job, folder: Path, recorder: Recorder) -> Iterator[Room]:
     context = make_context()
     with ExitStack() as exits:
         exits.callback(end_context, context)
-        yield Room(
-            job, context, recorder, exits, _base_port(), Launcher(job, folder, recorder, exits, network), network
-        )
+        base_port = _base_port()
+        launcher = Launcher(job, folder, recorder, exits, network)
+        yield Room(job, context, recorder, exits, base_port, launcher, network)
 
 
 def _base_port() -> int:
@@ -152,9 +159,10 @@ def _placeholders(resources: Room, number: int, offsets: Mapping[str, int]) -> d
 
 def _answer_any_port(resources: Room, role: Role, target: Callable[[str], int]) -> None:
     """Forward each port at which a program looks for a role by name. The program's socket tries again by itself."""
-    network, opened_ports = resources.network, set[int]()
+    network = resources.network
     if network is None:
         return
+    opened_ports: set[int] = set()
 
     def on_packet(packet: Packet) -> None:
         is_wanted = packet.is_opening and packet.target == network.address(role)
@@ -178,17 +186,28 @@ def _check_client(resources: Room, make_operator: MakeOperator) -> None:
     host, _colon, port = xpub.rpartition(":")
     xsub = f"{host}:{int(port) - ports.XPUB + ports.XSUB}"
     interference = Interference(resources.job.dialect)
-    _run(resources, PublicationTap(resources.context, resources.binds(ports.XPUB), xpub, resources.recorder, interference))
+    _run(
+        resources,
+        PublicationTap(resources.context, resources.binds(ports.XPUB), xpub, resources.recorder, interference),
+    )
     _answer_any_port(resources, "broker", lambda _source: resources.base + ports.BROKER)
     _lead_client(resources, RealCluster(str(info["broker"]), xsub), interference, make_operator)
 
 
-def _lead_client(resources: Room, cluster: RealCluster, interference: Interference, make_operator: MakeOperator) -> None:
-    job, recorder, placeholders = resources.job, resources.recorder, _placeholders(resources, 1, _FOR_CLIENTS)
-    _run(resources, RequestTap(resources.context, resources.binds(ports.BROKER), cluster.broker, recorder, interference))
+def _lead_client(
+    resources: Room, cluster: RealCluster, interference: Interference, make_operator: MakeOperator
+) -> None:
+    job = resources.job
+    recorder = resources.recorder
+    placeholders = _placeholders(resources, 1, _FOR_CLIENTS)
+    _run(
+        resources, RequestTap(resources.context, resources.binds(ports.BROKER), cluster.broker, recorder, interference)
+    )
 
     def start() -> tuple[Program, Typist]:
-        return resources.launcher.start(job.program, "client", "client", placeholders), Typist(job.program.type, placeholders)
+        return resources.launcher.start(job.program, "client", "client", placeholders), Typist(
+            job.program.type, placeholders
+        )
 
     operator = make_operator(recorder) if make_operator else TypingOperator(start, recorder)
     client_steps = ClientSteps(resources.context, cluster, recorder, interference, operator, job)
@@ -208,20 +227,31 @@ _FOR_SERVERS = {
 
 def _serve_others(resources: Room, xpub: int) -> StandInReference:
     """Run a reference and a proxy for the servers under test. `xpub` is the offset where the proxy publishes."""
-    reference = StandInReference(resources.context, resources.binds(ports.REFERENCE_OTHER, ports.REFERENCE), resources.recorder)
+    reference = StandInReference(
+        resources.context, resources.binds(ports.REFERENCE_OTHER, ports.REFERENCE), resources.recorder
+    )
     _run(resources, reference)
     _answer_any_port(resources, "reference", lambda _source: resources.base + ports.REFERENCE)
-    _run(resources, StandInProxy(resources.context, resources.binds(ports.XSUB), resources.binds(xpub), resources.recorder))
+    _run(
+        resources,
+        StandInProxy(resources.context, resources.binds(ports.XSUB), resources.binds(xpub), resources.recorder),
+    )
     return reference
 
 
-def _server_copies(resources: Room, recipe: Recipe, count: int, broker_ports: Mapping[int, int], wiring: Wiring) -> ServerCopies:
-    """Return the copies of a server. `broker_ports` has the port to which each copy's connection to the broker leads."""
+def _server_copies(
+    resources: Room, recipe: Recipe, count: int, broker_ports: Mapping[int, int], wiring: Wiring
+) -> ServerCopies:
+    """Return the copies of a server. `broker_ports` has the port to which each copy's connection to the broker
+    leads."""
     if resources.network is not None:
         has_addresses = any(name in word for word in (*recipe.run, *recipe.env.values()) for name in ADDRESS_NAMES)
-        resources.network.copies, resources.network.are_apart = count, resources.network.has_hosts and not has_addresses
+        resources.network.copies = count
+        resources.network.are_apart = resources.network.has_hosts and not has_addresses
     copies = ServerCopies(wiring, resources.recorder, resources.network)
-    forwarder = PortForwarder(resources.host, resources.base + ports.FOREIGN_BACKEND, lambda ip: broker_ports[copies.number_at(ip)])
+    forwarder = PortForwarder(
+        resources.host, resources.base + ports.FOREIGN_BACKEND, lambda ip: broker_ports[copies.number_at(ip)]
+    )
     resources.exits.callback(forwarder.close)
     _answer_any_port(resources, "broker", lambda ip: broker_ports[copies.number_at(ip)])
     return copies
@@ -229,8 +259,11 @@ def _server_copies(resources: Room, recipe: Recipe, count: int, broker_ports: Ma
 
 def _wiring(resources: Room, recipe: Recipe, broker: StandInBroker, offsets: Mapping[str, int]) -> Wiring:
     def launch(number: int, disk: int) -> Program:
-        name, placeholders = _("copy {number}", number=number), _placeholders(resources, number, offsets)
-        return resources.launcher.start(recipe, name, f"server-{number}", placeholders, copy=number, disk=f"server-{disk}")
+        name = _("copy {number}", number=number)
+        placeholders = _placeholders(resources, number, offsets)
+        return resources.launcher.start(
+            recipe, name, f"server-{number}", placeholders, copy=number, disk=f"server-{disk}"
+        )
 
     return Wiring(launch, broker.is_connected, lambda number, address: broker.lines[number].socket.connect(address))
 
@@ -240,14 +273,18 @@ def _manner(job: Job) -> Manner:
 
 
 def _check_server(resources: Room, _make_operator: MakeOperator) -> None:
-    job, recorder = resources.job, resources.recorder
+    job = resources.job
+    recorder = resources.recorder
     count = job.copies if "rank" in job.edition.demands else 1
     reference = _serve_others(resources, ports.XPUB)
     broker = StandInBroker(resources.context, resources.binds(ports.BROKER)[0], count, recorder)
     resources.exits.callback(broker.close)
     for sender in broker.lines.values():
-        sender.manner, sender.words = _manner(job), job.dialect.requests
-    copies = _server_copies(resources, job.program, count, broker.ports, _wiring(resources, job.program, broker, _FOR_SERVERS))
+        sender.manner = _manner(job)
+        sender.words = job.dialect.requests
+    copies = _server_copies(
+        resources, job.program, count, broker.ports, _wiring(resources, job.program, broker, _FOR_SERVERS)
+    )
     group = Group(resources.context, copies, broker, reference, recorder, job.seed)
     take_steps(job, ServerSteps(group, recorder, job).steps(), recorder)
 
@@ -257,12 +294,17 @@ _BESIDE_CLIENTS = {**_FOR_SERVERS, "proxy_sub": ports.VIEWS["msgpack"]}
 
 
 def _check_pair(resources: Room, _make_operator: MakeOperator) -> None:
-    server, recorder, xpub = resources.job.server, resources.recorder, _BESIDE_CLIENTS["proxy_sub"]
+    server = resources.job.server
+    recorder = resources.recorder
+    xpub = _BESIDE_CLIENTS["proxy_sub"]
     assert server is not None
     recorder.act("pair")
     _serve_others(resources, xpub)
     interference = Interference(translates=False)
-    _run(resources, PublicationTap(resources.context, resources.binds(ports.XPUB), resources.address(xpub), recorder, interference))
+    _run(
+        resources,
+        PublicationTap(resources.context, resources.binds(ports.XPUB), resources.address(xpub), recorder, interference),
+    )
     front = resources.address(ports.BACKEND)
     broker = StandInBroker(resources.context, front, 1, recorder)
     resources.exits.callback(broker.close)
@@ -275,8 +317,11 @@ def _check_pair(resources: Room, _make_operator: MakeOperator) -> None:
 
 
 def _check_reference(resources: Room, _make_operator: MakeOperator) -> None:
-    job, recorder = resources.job, resources.recorder
-    usual_ports = [resources.base + offset for offset in (ports.FIRST_SERVER + 1, ports.REFERENCE, ports.REFERENCE_OTHER)]
+    job = resources.job
+    recorder = resources.recorder
+    usual_ports = [
+        resources.base + offset for offset in (ports.FIRST_SERVER + 1, ports.REFERENCE, ports.REFERENCE_OTHER)
+    ]
     sender = Asker(resources.context.socket(zmq.DEALER), "server", "reference", recorder)
     sender.manner = _manner(job)
     resources.exits.callback(lambda: sender.socket.close())  # noqa: PLW0108 -- each start replaces the socket

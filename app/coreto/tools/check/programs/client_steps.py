@@ -4,8 +4,8 @@ Theory of operation. The client is connected to a real cluster through taps, whi
 An `Operator` types into it. Each step ends as soon as the expected messages are in the record. The rules judge the
 client afterwards.
 
-If a client does not get on, the cause may be the words of our replies or publications. The checker then starts it again
-and uses other words. If that helps, the cause is proven, and the check goes on in the client's dialect.
+If a client gets stuck, the cause may be the dialect of our replies or publications. The checker then starts it again
+with another dialect. If that helps, the cause is proven, and the check goes on in the client's dialect.
 """
 
 from __future__ import annotations
@@ -69,7 +69,8 @@ PEOPLE = (("ana", "anabela"), ("lia", "liane"), ("mari", "marilia"), ("rafa", "r
 """The client's user, and another user whose name begins with the same letters."""
 OTHERS = ("bia", "caio", "davi", "nina")
 CHANNELS = ("geral", "provas", "praia", "futebol", "cinema", "musica", "viagem", "xadrez")
-GREETINGS, QUESTIONS = ("olá", "atenção", "é já"), ("até amanhã", "não é mesmo")
+GREETINGS = ("olá", "atenção", "é já")
+QUESTIONS = ("até amanhã", "não é mesmo")
 FRUITS = ("abacaxi", "banana", "caju", "goiaba", "jaca", "limao", "manga", "pitanga", "uva")
 
 
@@ -125,7 +126,8 @@ class ClientSteps:
         self._count = 0
         self._may_retry = operator.is_tireless and interference.translates
         self._publishes = "publish" in job.edition.demands
-        self._is_bot = self._has_subscribed = False
+        self._is_bot = False
+        self._has_subscribed = False
 
     def close(self) -> None:
         """Close the connection over which the checker sends messages as other users."""
@@ -153,13 +155,14 @@ class ClientSteps:
 
     def _begin(self) -> None:
         """Make the client log in, join a channel if it can, and send a message."""
-        if self._others.ask("login", user=self._world.other, jump=JUMP) is None or not all(
-            self._others.ask("channel", channel=channel) for channel in CHANNELS
-        ):
+        has_logged_in = self._others.ask("login", user=self._world.other, jump=JUMP) is not None
+        if not has_logged_in or not all(self._others.ask("channel", channel=channel) for channel in CHANNELS):
             raise StuckError(_("The server does not answer the requests of the assignment."))
         is_working = self._enter()
         if not (is_working and self._is_subscribed()) and self._may_retry and (answered_calls := self._answered()):
-            evidence, reason = answered_calls[0 if self._operator.is_alive else -1].evidence, self._operator.excuse()
+            suspect_call = answered_calls[0] if self._operator.is_alive else answered_calls[-1]
+            evidence = suspect_call.evidence
+            reason = self._operator.excuse()
             if not is_working and not self._operator.is_alive:
                 self._recorder.act("exited on reply", evidence, why=reason)
             is_working = self._try_other_replies(evidence) or (is_working and self._enter())
@@ -174,7 +177,8 @@ class ClientSteps:
 
     def _enter(self) -> bool:
         """Start the client and make it send its first message; return whether it does."""
-        recorder, operator = self._recorder, self._operator
+        recorder = self._recorder
+        operator = self._operator
         self._start()
         if not operator.pursue("login", "", self._has_begun, recorder.at_least(START_SECONDS)):
             return False
@@ -182,15 +186,22 @@ class ClientSteps:
             operator.settle()
             return operator.is_alive and len(self._answered("login")) == 1
         if operator.offers("join"):
-            since, channel = recorder.now, self._world.channel
-            operator.pursue("join", "", lambda record: set(record.topics()) - {self._user(), "servers"}, SHOWN_SECONDS * 2)
+            since = recorder.now
+            channel = self._world.channel
+            operator.pursue(
+                "join", "", lambda record: set(record.topics()) - {self._user(), "servers"}, SHOWN_SECONDS * 2
+            )
             operator.settle()
             record = recorder.exchange()
             if not operator.is_tireless or channel in " ".join(record.typed()[-2:]):
                 recorder.act("joined", channel=channel, printed=record.printed(since)[:1000])
         has_written = self._writes_after(recorder.exchange().started)
-        operator.pursue("write", self._text(), lambda record: has_written(record) or self._repeats_login(),
-                    recorder.at_least(BOT_SECONDS))  # fmt: skip
+        operator.pursue(
+            "write",
+            self._text(),
+            lambda record: has_written(record) or self._repeats_login(),
+            recorder.at_least(BOT_SECONDS),
+        )
         record = recorder.exchange()
         writes = self._answered(*WRITES)
         self._is_bot = operator.is_tireless and bool(writes) and not any(_is_typed(call, record) for call in writes)
@@ -213,9 +224,13 @@ class ClientSteps:
         if self._is_bot or "subscribe" not in self._job.edition.demands:
             return True
         record = self._recorder.exchange()
-        needed_topics = [self._user(), *(action.words["channel"] for action in record.acts("joined") if action.time > record.started)]
+        needed_topics = [
+            self._user(),
+            *(action.words["channel"] for action in record.acts("joined") if action.time > record.started),
+        ]
         has_all = self._recorder.wait(
-            GOAL_SECONDS / 2, lambda latest_record: all(is_covered(topic, latest_record.topics()) for topic in needed_topics)
+            GOAL_SECONDS / 2,
+            lambda latest_record: all(is_covered(topic, latest_record.topics()) for topic in needed_topics),
         )
         self._has_subscribed |= has_all
         return has_all
@@ -227,12 +242,16 @@ class ClientSteps:
 
     def _try_other_replies(self, evidence: tuple[Message, ...]) -> bool:
         """Start the client with replies in other words until it works; return whether it does."""
-        original_dialect, channel_calls = self._interference.dialect, self._answered("channel")
+        original_dialect = self._interference.dialect
+        channel_calls = self._answered("channel")
         is_refused = any(call.answer and outcome_of(body_of(call.answer)) is False for call in channel_calls)
         has_complained = (
             not self._operator.is_alive or not self._answered(*WRITES) or self._complains(self._answered()[0])
         )
-        for values in ([JOINING_DIALECT] if is_refused else []) + list(REPLY_DIALECTS if has_complained else ()):
+        candidates = [JOINING_DIALECT] if is_refused else []
+        if has_complained:
+            candidates += REPLY_DIALECTS
+        for values in candidates:
             self._speak(values, JOINING_DIALECT if is_refused else {})
             if self._enter() and self._is_subscribed():
                 name = "joins by creating" if values is JOINING_DIALECT else "other replies"
@@ -261,7 +280,8 @@ class ClientSteps:
     def _use_everything(self) -> None:
         """Make the client send every request that it offers."""
         goals: dict[Goal, tuple[str, ...]] = {"users": ("users",), "channels": ("channels",), "create": ("channel",)}
-        goals |= {"direct": WRITES, "write": WRITES} if self._publishes else {}
+        if self._publishes:
+            goals |= {"direct": WRITES, "write": WRITES}
         for goal, services in goals.items():
             self._revive()
             if goal == "write" or self._operator.offers(goal):
@@ -282,7 +302,8 @@ class ClientSteps:
 
         if not self._may_retry or not self._publishes or not complains() or not self._answered("publish"):
             return
-        original_dialect, evidence = self._interference.dialect, self._answered("publish")[-1].evidence
+        original_dialect = self._interference.dialect
+        evidence = self._answered("publish")[-1].evidence
         for values in REPLY_DIALECTS:
             self._speak(values)
             is_satisfied = not complains()
@@ -311,8 +332,8 @@ class ClientSteps:
             ):
                 break
         record = self._recorder.exchange()
-        self._recorder.act("bot watched", tuple(record.messages("broker", sent=False)[-1:]), ended=self._why_ended(),
-                           since=str(record.started))  # fmt: skip
+        last_reply = tuple(record.messages("broker", sent=False)[-1:])
+        self._recorder.act("bot watched", last_reply, ended=self._why_ended(), since=str(record.started))
 
     def _await_bot(self) -> bool:
         """Wait for the next message of a bot; return whether there is one."""
@@ -365,7 +386,9 @@ class ClientSteps:
             if self._operator.look(action, SHOWN_SECONDS / 2):
                 self._operator.settle()
                 working_dialect = name_keys(dialect, sample, self._recorder.exchange().printed(action.time))
-                self._recorder.act("understood", dialect=json.dumps(working_dialect), format=working_dialect["publications"]["format"])
+                self._recorder.act(
+                    "understood", dialect=json.dumps(working_dialect), format=working_dialect["publications"]["format"]
+                )
                 self._speak(working_dialect)
                 return
 
@@ -386,7 +409,9 @@ class ClientSteps:
 
     def _publish(self, name: str) -> Act:
         self._revive()
-        other, token, topic = self._world.other, self._token(), self._topic()
+        other = self._world.other
+        token = self._token()
+        topic = self._topic()
         text = f"{self._chance.choice(GREETINGS)}, {token} 🎉\n{self._chance.choice(QUESTIONS)}"
         action = self._recorder.act(name, user=other, token=token, text=text)
         if topic == self._user():
@@ -398,11 +423,17 @@ class ClientSteps:
     def _hears(self) -> bool:
         """Whether the client has shown a message, so that it makes sense to disturb its publications."""
         record = self._recorder.exchange()
-        return bool(record.acts("understood")) or any(action.words["token"] in record.printed() for action in record.acts("said"))
+        return bool(record.acts("understood")) or any(
+            action.words["token"] in record.printed() for action in record.acts("said")
+        )
 
     def _lead_clock(self) -> None:
         """Publish a Lamport value that is ahead of all replies. Once the client has shown it, make the client write."""
-        if not (self._operator.is_alive and self._recorder.exchange().topics() if self._is_bot else self._hears()):
+        if self._is_bot:
+            is_listening = self._operator.is_alive and bool(self._recorder.exchange().topics())
+        else:
+            is_listening = self._hears()
+        if not is_listening:
             return
         self._interference.lead = self._peek().encode()
         action = self._publish("lead")
@@ -422,7 +453,8 @@ class ClientSteps:
         """
         if not self._hears():
             return
-        user, token = self._user(), self._token()
+        user = self._user()
+        token = self._token()
         namesake = self._world.namesake if self._world.namesake.startswith(user) else f"{user}bela"
         self._others.ask("login", user=namesake)
         self._recorder.act("said aside", token=token, other=namesake, topic=user)
@@ -463,7 +495,8 @@ class ClientSteps:
     def _refuse(self) -> None:
         self._revive()
         self._operator.settle()
-        reason, text = _("The channel is closed for today."), self._text()
+        reason = _("The channel is closed for today.")
+        text = self._text()
         self._interference.refuse_next = reason
         since = self._recorder.now
         is_refused = self._operator.pursue("write", text, self._writes_after(since), GOAL_SECONDS)
@@ -479,7 +512,8 @@ class ClientSteps:
             return
         self._revive()
         self._interference.keep_next = True
-        if self._await_bot() if self._is_bot else self._write():
+        has_written = self._await_bot() if self._is_bot else self._write()
+        if has_written:
             self._recorder.wait(REPLY_WAIT_SECONDS, lambda record: _sends_again(record) or not self._operator.is_alive)
             record = self._recorder.exchange()
             if not self._is_bot and self._operator.is_alive and not _sends_again(record):
@@ -492,7 +526,11 @@ class ClientSteps:
     def _answered(self, *services: str) -> list[Call]:
         """Return the answered requests of the running client; only those for `services`, if there are any."""
         connection_prefix = f"{self._interference.life}:"
-        calls = (call for call in self._recorder.exchange().calls("broker") if call.asked.connection.startswith(connection_prefix))
+        calls = (
+            call
+            for call in self._recorder.exchange().calls("broker")
+            if call.asked.connection.startswith(connection_prefix)
+        )
         return [call for call in calls if call.answer and (not services or meaning_of(call.asked).service in services)]
 
     def _writes_after(self, moment: float, services: tuple[str, ...] = WRITES) -> Callable[[Exchange], bool]:
@@ -503,7 +541,10 @@ class ClientSteps:
 
         def reached(record: Exchange) -> bool:
             calls = [call for call in record.calls("broker") if call.asked.time >= moment]
-            return any((sent_call.answer or sent_call.asked.withheld) and meaning_of(sent_call.asked).service in services for sent_call in calls)
+            return any(
+                (sent_call.answer or sent_call.asked.withheld) and meaning_of(sent_call.asked).service in services
+                for sent_call in calls
+            )
 
         return reached
 
@@ -526,9 +567,12 @@ class ClientSteps:
 
 def _is_typed(call: Call, record: Exchange) -> bool:
     """Whether the text of a message comes from a line that the checker has typed."""
-    text, lines = str(meaning_of(call.asked).data.get("message")), record.typed()
+    text = str(meaning_of(call.asked).data.get("message"))
+    lines = record.typed()
     request_text = str(body_of(call.asked).fields)
-    return text in lines or any(fruit in line and line.split()[-1] in request_text for line in lines for fruit in FRUITS)
+    return text in lines or any(
+        fruit in line and line.split()[-1] in request_text for line in lines for fruit in FRUITS
+    )
 
 
 def _sends_again(record: Exchange) -> bool:

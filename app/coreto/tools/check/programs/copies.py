@@ -12,8 +12,9 @@ from coreto.tools.compose.folders import TooLargeError, copy_tree, is_link
 
 HEAVY = frozenset({"node_modules", ".venv", "venv", "env", ".git", "target", "__pycache__", ".gradle", ".m2", "vendor"})
 """Folders of libraries and of version control, which a running program only reads."""
-BYTES_MAX, BUILD_BYTES_MAX = 200_000_000, 2_000_000_000
-"""Maximum size of the files that are copied for a program, and for a build."""
+BYTES_MAX = 200_000_000
+"""Maximum size of the files that are copied for a program."""
+BUILD_BYTES_MAX = 2_000_000_000
 SCRIPT_BYTES_MAX = 1_000_000
 
 
@@ -37,8 +38,13 @@ def copy_folder(source: Path, target: Path, *, for_build: bool = False) -> Path:
     try:
         copies = copy_tree(source, target, links_or_skips, limit)
     except TooLargeError:
-        raise TooLargeError(_("{folder} has more than {limit} MB of files: run the check in a folder that contains "
-                              "only the program.", folder=source, limit=limit // 1_000_000)) from None  # fmt: skip
+        raise TooLargeError(
+            _(
+                "{folder} has more than {limit} MB of files: run the check in a folder that contains only the program.",
+                folder=source,
+                limit=limit // 1_000_000,
+            )
+        ) from None
     for copy in copies:
         _prepare(copy, source / copy.relative_to(target))
     return target
@@ -59,7 +65,8 @@ def _prepare(copy: Path, path: Path) -> None:
     with path.open("rb") as file:
         first_bytes = file.read(4)
     is_script = first_bytes.startswith(b"#!") or path.suffix == ".sh"
-    copy.chmod(copy.stat().st_mode | stat.S_IWUSR | (stat.S_IXUSR if is_script or first_bytes == b"\x7fELF" else 0))
+    is_executable = is_script or first_bytes == b"\x7fELF"
+    copy.chmod(copy.stat().st_mode | stat.S_IWUSR | (stat.S_IXUSR if is_executable else 0))
     if is_script and copy.stat().st_size <= SCRIPT_BYTES_MAX:
         raw = copy.read_bytes()
         if raw.partition(b"\n")[0].endswith(b"\r"):

@@ -48,7 +48,9 @@ class QueueMeter(StallMeter):
         previous_waits = dict(_waits())
         while not self._ended.wait(LOOK_SECONDS):
             current_waits = dict(_waits())
-            self.seconds += max((waited - previous_waits.get(thread, 0.0) for thread, waited in current_waits.items()), default=0.0)
+            self.seconds += max(
+                (waited - previous_waits.get(thread, 0.0) for thread, waited in current_waits.items()), default=0.0
+            )
             previous_waits = current_waits
 
 

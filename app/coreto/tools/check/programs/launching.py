@@ -82,7 +82,8 @@ class Launcher:
             if self._network is not None and not os.path.lexists(root / APP / "data"):
                 (root / APP / "data").mkdir()  # where compose files mount a volume
         libraries = Path(recipe.built, LIBRARIES) if recipe.built else None
-        cell, network = None, self._network
+        cell = None
+        network = self._network
         if network is not None:
             network_namespace = network.host(copy) if copy and network.are_apart else None
             files = network.files(host, network.address_of_copy(copy) if copy else LOOPBACK)

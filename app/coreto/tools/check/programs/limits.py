@@ -26,8 +26,10 @@ LOOK_SECONDS = 0.2
 """Seconds between two checks of the processes on Linux."""
 LOOK_SECONDS_PS = 0.5
 """Seconds between two checks on systems where `ps` lists the processes."""
-KILL_SECONDS, KILL_PAUSE = 10.0, 0.01
-"""Maximum time for killing all processes, and the pause between two attempts."""
+KILL_SECONDS = 10.0
+"""Maximum time for killing all processes."""
+KILL_PAUSE = 0.01
+"""Seconds between two attempts."""
 MIB = 1024 * 1024
 
 
@@ -72,7 +74,8 @@ class ProcessTree:
 
     def follow(self, process: subprocess.Popen[bytes]) -> None:
         """Watch this process from now on."""
-        self._process, self._known = process, {process.pid}
+        self._process = process
+        self._known = {process.pid}
         if sys.platform == "win32":
             self._job = _Job(process, self._limits)
         self._begun.set()
@@ -86,7 +89,9 @@ class ProcessTree:
 
     def terminate(self) -> None:
         """Ask all processes of the tree to exit, on systems that have a signal for that."""
-        for process in self.members() if sys.platform != "win32" else ():
+        if sys.platform == "win32":
+            return
+        for process in self.members():
             _signal(process.pid, signal.SIGTERM)
 
     def kill(self) -> None:
@@ -95,7 +100,8 @@ class ProcessTree:
             if self._job is not None:
                 self._job.kill()
             return
-        deadline, killed_pids = time.monotonic() + KILL_SECONDS, set[int]()
+        deadline = time.monotonic() + KILL_SECONDS
+        killed_pids: set[int] = set()
         while (members := self.members()) and time.monotonic() < deadline:
             for number in (signal.SIGSTOP, signal.SIGKILL):
                 for process in members:
@@ -137,7 +143,8 @@ class ProcessTree:
         table = {process.pid: process for process in process_table()}
         session = self._process.pid if self._process else -1
         with self._lock:
-            pids, previous_count = self._known & set(table), -1
+            pids = self._known & set(table)
+            previous_count = -1
             while previous_count != len(pids):
                 previous_count = len(pids)
                 pids |= {row.pid for row in table.values() if row.parent in pids or row.session == session}
@@ -164,12 +171,18 @@ def process_files(folder: str, name: str) -> Iterator[tuple[str, bytes]]:
 def process_table() -> Iterator[Process]:
     """Yield the processes that the checker can see."""
     if sys.platform == "linux":
-        page, ticks = os.sysconf("SC_PAGE_SIZE"), os.sysconf("SC_CLK_TCK")
+        page_bytes = os.sysconf("SC_PAGE_SIZE")
+        ticks_per_second = os.sysconf("SC_CLK_TCK")
         for pid, stat in process_files("/proc", "stat"):
-            fields = stat.rpartition(b")")[2].split()
+            fields = stat.rpartition(b")")[2].split()  # those of proc_pid_stat(5), from `state` on
             if len(fields) > 21 and fields[0] != b"Z":
-                seconds = (int(fields[11]) + int(fields[12])) / ticks
-                yield Process(int(pid), int(fields[1]), int(fields[3]), int(fields[21]) * page, seconds)
+                yield Process(
+                    int(pid),
+                    parent=int(fields[1]),
+                    session=int(fields[3]),
+                    memory=int(fields[21]) * page_bytes,
+                    seconds=(int(fields[11]) + int(fields[12])) / ticks_per_second,
+                )
         return
     if sys.platform == "win32":
         return  # a job object limits the processes there
@@ -194,11 +207,21 @@ class _Job:
         word = ctypes.c_size_t
         flags = 0x2000 | 0x200 | 0x8  # KILL_ON_JOB_CLOSE, JOB_MEMORY, ACTIVE_PROCESS
         fields: list[tuple[str, Any]] = [
-            ("process_time", ctypes.c_int64), ("job_time", ctypes.c_int64), ("flags", ctypes.c_uint32),
-            ("least", word), ("most", word), ("processes", ctypes.c_uint32), ("affinity", word),
-            ("priority", ctypes.c_uint32), ("scheduling", ctypes.c_uint32), ("counters", ctypes.c_uint64 * 6),
-            ("process_memory", word), ("job_memory", word), ("peak_process", word), ("peak_job", word),
-        ]  # fmt: skip
+            ("process_time", ctypes.c_int64),
+            ("job_time", ctypes.c_int64),
+            ("flags", ctypes.c_uint32),
+            ("least", word),
+            ("most", word),
+            ("processes", ctypes.c_uint32),
+            ("affinity", word),
+            ("priority", ctypes.c_uint32),
+            ("scheduling", ctypes.c_uint32),
+            ("counters", ctypes.c_uint64 * 6),
+            ("process_memory", word),
+            ("job_memory", word),
+            ("peak_process", word),
+            ("peak_job", word),
+        ]
         structure: Any = type("ExtendedLimits", (ctypes.Structure,), {"_fields_": fields})
         job_limits = structure(flags=flags, processes=limits.processes, job_memory=limits.memory_mib * MIB)
         self._kernel.SetInformationJobObject(self._handle, 9, ctypes.byref(job_limits), ctypes.sizeof(job_limits))

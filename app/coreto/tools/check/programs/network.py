@@ -44,10 +44,13 @@ _ROLES: dict[Role, tuple[int, re.Pattern[str]]] = {
 }
 """The last number of each role's address, and the names that programs give the role."""
 _COPY = re.compile(rf"(?:{WORDS['server host']})[a-z]*[-_.]?0*(\d)$")
-_SET_FLAGS, _UP = 0x8914, 0x41
-"""SIOCSIFFLAGS, and the flags of a network interface that is up and running."""
-_ALL_PROTOCOLS, _IPV4, _OUTGOING = 3, 0x0800, 4
-_BUFFER_BYTES, _FORCE_BUFFER = 4_000_000, 33
+_SET_FLAGS = 0x8914  # SIOCSIFFLAGS
+_UP = 0x41  # IFF_UP | IFF_RUNNING
+_ALL_PROTOCOLS = 3  # ETH_P_ALL
+_IPV4 = 0x0800  # ETH_P_IP
+_OUTGOING = 4  # PACKET_OUTGOING
+_FORCE_BUFFER = 33  # SO_RCVBUFFORCE
+_BUFFER_BYTES = 4_000_000
 _LISTENING = "0A"
 
 
@@ -99,7 +102,10 @@ class Network:
         of its own may listen at these ports too."""
         checker_addresses = LOOPBACK, f"{self._prefix}1", self.address("broker")
         endpoints = (packet.source, packet.source_port), (packet.target, packet.port)
-        return any(host == self.address("reference") or (host in checker_addresses and port in ports) for host, port in endpoints)
+        return any(
+            host == self.address("reference") or (host in checker_addresses and port in ports)
+            for host, port in endpoints
+        )
 
     def files(self, host: str, address: str) -> dict[str, str]:
         """Return the files with which a program on this host finds other hosts."""

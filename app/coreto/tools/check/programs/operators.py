@@ -84,7 +84,9 @@ class TypingOperator:
             self._program.kill()
 
     def pursue(self, goal: Goal, text: str, is_reached: Callable[[Exchange], object], seconds: float) -> bool:
-        program, typed_lines, self._typist.has_chosen = self._program, 0, False
+        program = self._program
+        self._typist.has_chosen = False
+        typed_lines = 0
         question_deadline = None
 
         def is_done(record: Exchange) -> bool:
@@ -111,13 +113,18 @@ class TypingOperator:
         if exit_reason := self._program.why_ended():
             return _("The program exited: {reason}", reason=exit_reason)
         if question := open_question(screen):
-            return _("The program asked a question that Coreto cannot answer ({question}). Answer it yourself with "
-                     "--by-hand, or add the question and its answer to 'type' in check.toml.",
-                     question=question)  # fmt: skip
+            return _(
+                "The program asked a question that Coreto cannot answer ({question}). Answer it yourself with "
+                "--by-hand, or add the question and its answer to 'type' in check.toml.",
+                question=question,
+            )
         if not screen.strip():
             return _("The program sent no messages and no requests.")
-        return _("The program did not send the next request in time. If it is slow to start, use --patience 3. Its "
-                 "last line was: {line}", line=last_error(screen)[:200])  # fmt: skip
+        return _(
+            "The program did not send the next request in time. If it is slow to start, use --patience 3. Its "
+            "last line was: {line}",
+            line=last_error(screen)[:200],
+        )
 
     def offers(self, goal: Goal) -> bool:
         self.settle()
@@ -133,7 +140,9 @@ class TypingOperator:
 
     def settle(self) -> None:
         self._recorder.pause(QUIET_SECONDS)
-        self._recorder.wait(DUMB_SECONDS, lambda _record: not self.is_alive or self._waits_for_input(prints_nothing=False))
+        self._recorder.wait(
+            DUMB_SECONDS, lambda _record: not self.is_alive or self._waits_for_input(prints_nothing=False)
+        )
 
     def read_complaint(self, reason: str) -> None:
         program = self._program

@@ -31,7 +31,8 @@ from coreto.tools.check.programs.shell import ON_WINDOWS, CommandError
 READ_BYTES = 65536
 END_SECONDS = 2.0
 """Maximum wait until a killed process has exited."""
-ROWS, COLUMNS = 50, 200
+ROWS = 50
+COLUMNS = 200
 """Size of the terminal."""
 
 _ERROR = re.compile(r"(Exception in thread \S+ |Uncaught )?[\w.]*(Error|Exception|panic)\b.*:|.*\berror( \w+)?: ")
@@ -52,7 +53,7 @@ class Launch(NamedTuple):
     environment: Mapping[str, str]
     cell: Cell | None = None
     mentioned: Sequence[str] = ()
-    """See `enclosure.enter`."""
+    """See `sandbox.enter`."""
 
 
 class Program:
@@ -209,7 +210,7 @@ def _start(launch: Launch, *, has_terminal: bool) -> tuple[subprocess.Popen[byte
 
     controller, terminal = os.openpty()
     mode = termios.tcgetattr(terminal)
-    mode[3] &= ~termios.ECHO
+    mode[3] &= ~termios.ECHO  # the local modes
     termios.tcsetattr(terminal, termios.TCSANOW, mode)
     termios.tcsetwinsize(terminal, (ROWS, COLUMNS))
     try:

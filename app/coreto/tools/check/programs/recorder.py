@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable
+from typing import NamedTuple
 
 import msgspec
 
@@ -13,8 +14,9 @@ from coreto.texts import _
 from coreto.tools.check.program_record import Act, AnyHappening, Ended, Exchange, Message, Printed
 from coreto.tools.check.programs.cpu_deadlines import Patience
 
-LOOK_SECONDS, LOOK_SECONDS_MAX = 0.03, 0.2
-"""Seconds between two checks of the record, at the beginning of a wait and later."""
+LOOK_SECONDS = 0.03
+"""Seconds between two polls of the record at the beginning of a wait. They grow to `LOOK_SECONDS_MAX`."""
+LOOK_SECONDS_MAX = 0.2
 BUSY_SHARE = 0.1
 """The computer counts as busy if programs waited for a CPU during more than this share of the time."""
 PRINTED_MAX = 2_000_000
@@ -22,9 +24,15 @@ PRINTED_MAX = 2_000_000
 HAPPENINGS_MAX = 50_000
 """Maximum entries of a record."""
 WAIT_MIN = 4.0
-"""However small the patience is, a wait is not shortened below this many seconds."""
+"""However small `--patience` is, a wait is not shortened below this many seconds."""
 LASTING = ("started", "copy")
-"""Acts that stay true if their step is repeated."""
+"""Actions that stay true if their step is repeated."""
+
+
+class _StepStart(NamedTuple):
+    entry_count: int = 0
+    time: float = 0.0
+    stalled_seconds: float = 0.0
 
 
 class StuckError(Exception):
@@ -45,9 +53,7 @@ class Recorder:
         self._happenings: list[AnyHappening] = []
         self._printed = 0
         self._lock = threading.Lock()
-        self._step = 0, 0.0, 0.0
-        """When the current step began: the number of entries in the record, the time, and the seconds lost in
-        stalls."""
+        self._step_start = _StepStart()
 
     @property
     def now(self) -> float:
@@ -59,7 +65,8 @@ class Recorder:
         if isinstance(entry, Printed) and not self._keeps_output:
             return
         with self._lock:
-            self._printed += len(entry.text) if isinstance(entry, Printed) else 0
+            if isinstance(entry, Printed):
+                self._printed += len(entry.text)
             if not self._is_full or isinstance(entry, Act | Ended):
                 self._happenings.append(msgspec.structs.replace(entry, time=self.now))
 
@@ -87,19 +94,21 @@ class Recorder:
 
     def begin_step(self) -> None:
         """Mark the beginning of a step, for `drop_step` and `was_busy`."""
-        self._step = len(self._happenings), self.now, self._meter.seconds
+        self._step_start = _StepStart(len(self._happenings), self.now, self._meter.seconds)
 
     def drop_step(self) -> None:
         """Remove what the checker has concluded in the current step. The messages stay: they were really sent."""
         with self._lock:
-            step_entries = self._happenings[self._step[0] :]
-            self._happenings[self._step[0] :] = [entry for entry in step_entries if not isinstance(entry, Act) or entry.name in LASTING]
+            first = self._step_start.entry_count
+            self._happenings[first:] = [
+                entry for entry in self._happenings[first:] if not isinstance(entry, Act) or entry.name in LASTING
+            ]
 
     @property
     def was_busy(self) -> bool:
         """Whether the computer has been busy during the current step (see `BUSY_SHARE`)."""
-        _place, began, stalled = self._step
-        return self._meter.seconds - stalled > BUSY_SHARE * (self.now - began)
+        stalled_seconds = self._meter.seconds - self._step_start.stalled_seconds
+        return stalled_seconds > BUSY_SHARE * (self.now - self._step_start.time)
 
     @property
     def machine_time(self) -> float:
@@ -109,7 +118,8 @@ class Recorder:
     def wait(self, seconds: float, condition: Callable[[Exchange], object]) -> bool:
         """Wait until `condition` returns a true value; return False if that takes too long. Raise `TooSlowError` if the
         computer is too busy."""
-        deadline, started_at = self.patience(seconds), self.now
+        deadline = self.patience(seconds)
+        started_at = self.now
         while True:
             is_over = deadline.is_over
             self.meanwhile()
@@ -126,7 +136,7 @@ class Recorder:
         return max(min(seconds, WAIT_MIN), seconds * self._factor)
 
     def at_least(self, seconds: float) -> float:
-        """Return the length of a wait for a start or a reply, which a small patience does not shorten."""
+        """Return the length of a wait for a start or a reply, which a small `--patience` does not shorten."""
         return max(seconds, seconds * self._factor)
 
     def patience(self, seconds: float) -> Patience:

@@ -15,7 +15,8 @@ EXPIRY_SECONDS = 100.0
 BEAT_SECONDS = 0.5
 LOOKS = 3
 """A live server counts as missing if it is not in this many lists, each right after its heartbeat."""
-ONE, OTHER = "servidor-a", "servidor-b"
+ONE = "servidor-a"
+OTHER = "servidor-b"
 
 
 class ReferenceSteps:
@@ -71,4 +72,5 @@ class ReferenceSteps:
 
     def _names(self) -> list[object]:
         reply = self._reference.ask("list")
-        return [value for row in (rows_of(reply) if reply else None) or () for value in row]
+        rows = rows_of(reply) if reply else None
+        return [value for row in rows or () for value in row]

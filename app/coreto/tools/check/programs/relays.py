@@ -88,7 +88,9 @@ class RequestTap(Worker):
             self._from_program(frames)
             time.sleep(REQUEST_SECONDS)
         for frames in self.receive(self._back, DRAIN_MAX):
-            self._reply(frames[:-1], self._ahead(frames[-1]) if frames[0] == self._creator else frames[-1])
+            route = frames[:-1]
+            reply = self._ahead(frames[-1]) if frames[0] == self._creator else frames[-1]
+            self._reply(route, reply)
 
     def _ahead(self, reply: bytes) -> bytes:
         """Raise the Lamport value of a reply. A bot gets this reply once, so its next request must show whether it
@@ -101,7 +103,8 @@ class RequestTap(Worker):
 
     def _from_program(self, frames: Frames) -> None:
         interference = self._interference
-        route = frames[: 2 if frames[1:2] == [DELIMITER] and len(frames) > 2 else 1]
+        has_delimiter = len(frames) > 2 and frames[1] == DELIMITER
+        route = frames[:2] if has_delimiter else frames[:1]
         payload_frames = frames[len(route) :]
         raw = max(payload_frames, key=len)
         if interference.translates:
@@ -110,11 +113,18 @@ class RequestTap(Worker):
         service = content_of(translated).service
         is_withheld = service in WRITES and interference.keep_next
         self._lives[frames[0]] = interference.life
-        self._note(frames[0], payload_frames, sent=True, withheld=is_withheld, translated=b"" if translated == payload_frames[-1] else translated)
+        self._note(
+            frames[0],
+            payload_frames,
+            sent=True,
+            withheld=is_withheld,
+            translated=b"" if translated == payload_frames[-1] else translated,
+        )
         if interference.hides_channels and service == "channel":
             interference.hides_channels = False
             if interference.translates:  # the server is ours
-                self._creator, self._shape = frames[0], read(translated).shape
+                self._creator = frames[0]
+                self._shape = read(translated).shape
         if is_withheld:
             interference.keep_next = False
         elif (data := self._own_answer(service)) is not None:
@@ -126,7 +136,8 @@ class RequestTap(Worker):
     def _own_answer(self, service: str) -> dict[str, object] | None:
         interference = self._interference
         if service in WRITES and interference.refuse_next:
-            reason, interference.refuse_next = interference.refuse_next, ""
+            reason = interference.refuse_next
+            interference.refuse_next = ""
             return {"status": "erro", "message": reason, "description": reason, "code": "refused"}
         if service == "channels" and interference.hides_channels:
             return {"channels": [], "users": []}
@@ -139,10 +150,20 @@ class RequestTap(Worker):
         self._note(route[0], [reply], sent=False)
         send(self._front, [*route, reply])
 
-    def _note(self, peer: bytes, frames: Frames, *, sent: bool, withheld: bool = False, translated: bytes = b"") -> None:
+    def _note(
+        self, peer: bytes, frames: Frames, *, sent: bool, withheld: bool = False, translated: bytes = b""
+    ) -> None:
         connection = f"{self._lives.get(peer, 0)}:{peer.hex()}"
-        message = Message(time=0.0, hop="broker", sent=sent, frames=tuple(frames), connection=connection)
-        self._recorder.note(msgspec.structs.replace(message, withheld=withheld, meant=translated))
+        message = Message(
+            time=0.0,
+            hop="broker",
+            sent=sent,
+            frames=tuple(frames),
+            connection=connection,
+            withheld=withheld,
+            meant=translated,
+        )
+        self._recorder.note(message)
 
 
 class PublicationTap(Worker):
@@ -180,7 +201,8 @@ class PublicationTap(Worker):
         self._recorder.note(Subscribed(time=0.0, topic=topic, on=on))
 
     def _publish(self, frames: Frames) -> None:
-        interference, body = self._interference, frames[-1]
+        interference = self._interference
+        body = frames[-1]
         publication = Message(time=0.0, hop="proxy", sent=False, frames=self._reshaped(frames))
         if interference.only not in body or not is_covered(topic_of(publication), self._followed):
             return
@@ -188,7 +210,8 @@ class PublicationTap(Worker):
             interference.drop = b""
             self._recorder.note(msgspec.structs.replace(publication, withheld=True))
             return
-        for _time in range(2 if interference.repeat and interference.repeat in body else 1):
+        copies = 2 if interference.repeat and interference.repeat in body else 1
+        for _copy in range(copies):
             self._recorder.note(publication)
             send(self._front, publication.frames)
 
@@ -201,4 +224,8 @@ class PublicationTap(Worker):
             publication = read_publication(frames[0], frames[-1])
         except UndecodableError:
             return tuple(frames)
-        return write_in(interference.dialect.publications, msgspec.structs.replace(publication, clock=publication.clock + lead), None)
+        return write_in(
+            interference.dialect.publications,
+            msgspec.structs.replace(publication, clock=publication.clock + lead),
+            None,
+        )

@@ -64,12 +64,12 @@ class Job(msgspec.Struct, frozen=True):
     language: str = "en"
     limits: Limits = Limits()
     enclosed: bool = False
-    """Whether the checker runs in its own namespaces (see `enclosure`)."""
+    """Whether the checker runs in its own namespaces (see `sandbox`)."""
     edition: Edition = msgspec.field(default_factory=lambda: read_edition(DEFAULT_EDITION))
     dialect: Dialect = PLAIN
     """The dialect in which the checker talks to the program."""
-    patience: float = 1.0
-    """The factor for all waits whose length the assignment leaves open."""
+    patience: float = msgspec.field(default=1.0, name="patience")
+    """`--patience`: the factor for all waits whose length the assignment leaves open."""
 
 
 class CheckReport(msgspec.Struct, frozen=True):
@@ -78,15 +78,15 @@ class CheckReport(msgspec.Struct, frozen=True):
     kind: Kind
     seed: int
     verdicts: tuple[ProgramVerdict, ...] = ()
-    exchange: Exchange = Exchange()
-    trouble: str = ""
+    exchange: Exchange = msgspec.field(default=Exchange(), name="exchange")
+    trouble: str = msgspec.field(default="", name="trouble")
     """Why there is no verdict at all."""
-    in_force: tuple[str, ...] = ()
+    in_force: tuple[str, ...] = msgspec.field(default=(), name="in_force")
     """The restrictions that applied to the program."""
     seconds: float = 0.0
-    stalled: float = 0.0
+    stalled: float = msgspec.field(default=0.0, name="stalled")
     """Seconds for which the computer was too busy."""
-    began: float = 0.0
+    began: float = msgspec.field(default=0.0, name="began")
     """Start in Unix seconds."""
     command: str = ""
     """The command that repeats this check."""

@@ -1,4 +1,4 @@
-"""Sends the checker's own requests, in a manner that the program under test understands."""
+"""Sends the checker's own requests, in a style that the program under test understands."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class Manner(NamedTuple):
     """Whether each field is also sent under the names that other programs use."""
 
     def others(self) -> Iterator[Manner]:
-        """Yield the manners to try if a request in this one fails."""
+        """Yield the styles to try if a request in this one fails."""
         if not self.synonyms:
             yield self._replace(synonyms=True)
         kinds: tuple[TimestampKind, ...] = ("int", "iso")
@@ -69,14 +69,19 @@ class Asker:
         """Send a request whose Lamport timestamp is `jump` higher than required; return the reply, or None if none
         arrives in time."""
         self.clock += 1 + jump
-        seconds, self.is_fresh = REPLY_SECONDS * (2 if self.is_fresh else 1), False
+        seconds = 2 * REPLY_SECONDS if self.is_fresh else REPLY_SECONDS
+        self.is_fresh = False
         return self.ask_raw(self.written(service, data, self.clock), self._recorder.at_least(seconds))
 
     def written(self, service: str, data: Mapping[str, object], clock: int) -> bytes:
         fields = with_synonyms(data) if self.manner.synonyms else dict(data)
-        fields |= {program_name: data[our_name] for program_name, our_name in self.words.keys.items() if our_name in data}
+        fields |= {
+            program_name: data[our_name] for program_name, our_name in self.words.keys.items() if our_name in data
+        }
         fields |= {"timestamp": write_timestamp(time.time(), self.manner.timestamp), "clock": clock}
-        name = next((program_name for program_name, our_name in self.words.services.items() if our_name == service), service)
+        name = next(
+            (program_name for program_name, our_name in self.words.services.items() if our_name == service), service
+        )
         return encode({"service": name, "data": fields}, self.manner.encoding)
 
     def ask_raw(self, raw: bytes, seconds: float, is_hopeless: Callable[[], bool] = lambda: False) -> Content | None:
@@ -86,7 +91,8 @@ class Asker:
         self.latest = (self._note(raw, self._number, sent=False),)
         route = [OURS + str(self._number).encode()] if self.forward else []
         send(self.socket, (*route, DELIMITER, raw))
-        self.is_waiting, deadline = True, self._recorder.patience(seconds)
+        self.is_waiting = True
+        deadline = self._recorder.patience(seconds)
         while len(self.latest) == 1:
             is_over = deadline.is_over or not self.is_alive() or is_hopeless()
             self.socket.poll(int(LOOK_SECONDS * 1000))
@@ -100,7 +106,8 @@ class Asker:
         self.is_fresh = False
         reply = content_of(self.latest[1].frames[-1])
         clock = number_at(reply)
-        self.clock = max(self.clock, clock if clock is not None and clock < 2**31 else 0)
+        if clock is not None and clock < 2**31:
+            self.clock = max(self.clock, clock)
         return reply
 
     def collect(self) -> None:
@@ -113,8 +120,14 @@ class Asker:
                 self.latest += (self._note(frames[-1], self._number, sent=True),)
 
     def _note(self, raw: bytes, number: int, *, sent: bool) -> Message:
-        now, name = self._recorder.now, self._program
-        message = Message(time=now, program=name, hop=self._hop, sent=sent, frames=(raw,), connection=str(number))
+        message = Message(
+            time=self._recorder.now,
+            program=self._program,
+            hop=self._hop,
+            sent=sent,
+            frames=(raw,),
+            connection=str(number),
+        )
         if self._program:
             self._recorder.note(message)
         return message

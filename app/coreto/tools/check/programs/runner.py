@@ -14,7 +14,8 @@ from coreto.tools.check.programs.checker import run_check
 from coreto.tools.check.programs.report import CheckReport, Job
 from coreto.tools.check.programs.sandbox import enclosing_command
 
-JOB, REPORT = "job.json", "report.json"
+JOB = "job.json"
+REPORT = "report.json"
 LONGER = 6.0
 """Maximum duration of a check, as a multiple of the program's time limit."""
 

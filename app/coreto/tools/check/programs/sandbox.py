@@ -31,12 +31,16 @@ from coreto.texts import _
 TASKS_MAX = 2000
 """Maximum number of threads in the whole check, as a protection against fork bombs."""
 TRY_SECONDS = 30.0
-APP, LIBRARIES = "app", ".libraries"
-"""Folders in a program's root: its own files, and the libraries that its build has installed."""
+APP = "app"
+"""The folder in a program's root with its own files."""
+LIBRARIES = ".libraries"
+"""The folder in a program's root with the libraries that its build has installed."""
 WRITABLE = ("data", "tmp", "var/tmp", "var/log", "var/data", "usr/src/app")
 """Folders that are the program's own even if this computer has them too."""
-MOUNTS, HOST_NAME, NETWORK = 0x20000, 0x4000000, 0x40000000
-"""The flags of unshare(2) for these namespaces."""
+# The flags of unshare(2).
+MOUNTS = 0x20000  # CLONE_NEWNS
+HOST_NAME = 0x4000000  # CLONE_NEWUTS
+NETWORK = 0x40000000  # CLONE_NEWNET
 
 _FLAGS = ("--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc")
 _READ_ONLY_FROM = (5, 12)
@@ -45,10 +49,16 @@ _USER_LIMIT_FROM = (5, 14)
 """The first Linux version that counts a user's processes separately in each user namespace."""
 _PID_LIMIT_FROM = (6, 14)
 """The first Linux version with a separate `pid_max` for each namespace."""
-_BIND, _WITH_SUBMOUNTS, _PRIVATE = 0x1000, 0x4000, 0x40000
-_MOUNT_SETATTR, _HERE, _RECURSIVE, _READ_ONLY = 442, -100, 0x8000, 1
-"""Number of the system call `mount_setattr`, the same on every architecture, and its arguments."""
-_DROP_CAPABILITY, _CAPABILITIES_MAX = 24, 64
+_BIND = 0x1000  # MS_BIND
+_WITH_SUBMOUNTS = 0x4000  # MS_REC
+_PRIVATE = 0x40000  # MS_PRIVATE
+_MOUNT_SETATTR = 442
+"""Number of the system call `mount_setattr`, the same on every architecture."""
+_HERE = -100  # AT_FDCWD
+_RECURSIVE = 0x8000  # AT_RECURSIVE
+_READ_ONLY = 1  # MOUNT_ATTR_RDONLY
+_DROP_CAPABILITY = 24  # PR_CAPBSET_DROP
+_CAPABILITIES_MAX = 64
 _KEPT_CAPABILITIES = frozenset({0, 1, 3, 4, 5, 6, 7, 10})
 """What root can still do: own, read and signal anything that it sees, change its user, and bind low ports. It cannot
 mount, and it cannot set the clock, which a student's Berkeley algorithm may try."""
@@ -61,7 +71,7 @@ class EnclosureError(Exception):
 
 
 class Cell(NamedTuple):
-    """The place of one program in the enclosure."""
+    """What one program sees of the computer: its root folder, its host name and its network."""
 
     root: Path
     """The folder that the program sees as `/`."""
@@ -118,10 +128,10 @@ def leave_namespaces(flags: int) -> None:
 
 
 def enter(cell: Cell, texts_with_paths: Iterable[str]) -> None:
-    """Move this thread into a cell. Raise `EnclosureError` or `OSError` if that fails.
+    """Move this thread into a program's sandbox. Raise `EnclosureError` or `OSError` if that fails.
 
-    `texts_with_paths` are the texts in which the program gets paths. If such a path is in a folder of `WRITABLE`, for example
-    an interpreter in `/tmp`, it stays visible.
+    `texts_with_paths` are the texts in which the program gets paths. If such a path is in a folder of `WRITABLE`, for
+    example an interpreter in `/tmp`, it stays visible.
     """
     leave_namespaces(MOUNTS | HOST_NAME)
     if cell.network is not None:
@@ -135,7 +145,11 @@ def enter(cell: Cell, texts_with_paths: Iterable[str]) -> None:
     for entry in Path("/").iterdir():
         if entry.name not in (APP, *WRITABLE):
             _show(entry, root / entry.name)
-    for name, folder in {**writable_folders, "dev/shm": root / ".shm", LIBRARIES: cell.libraries or root / LIBRARIES}.items():
+    for name, folder in {
+        **writable_folders,
+        "dev/shm": root / ".shm",
+        LIBRARIES: cell.libraries or root / LIBRARIES,
+    }.items():
         if (root / name).is_dir() and not (root / name).is_symlink() and folder != root / name:
             _bind(folder, root / name)
     for path in _hidden_paths(texts_with_paths):
@@ -162,7 +176,9 @@ def _require_enclosure() -> None:
 
 def _hidden_paths(texts_with_paths: Iterable[str]) -> list[Path]:
     pattern = re.compile(rf"""(?<![\w./-])/(?:{"|".join((APP, *WRITABLE))})/[^/:\s'";]+""")
-    return sorted({path for text in texts_with_paths for match in pattern.findall(text) if (path := Path(match)).exists()})
+    return sorted(
+        {path for text in texts_with_paths for match in pattern.findall(text) if (path := Path(match)).exists()}
+    )
 
 
 def _show(source: Path, target: Path) -> None:

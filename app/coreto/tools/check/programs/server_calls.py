@@ -13,8 +13,9 @@ from coreto.tools.check.programs.request_sender import Asker
 from coreto.tools.check.programs.steps import GARBAGE, JUMP
 from coreto.wire.names import printable
 
-READY_SECONDS, AGAIN_SECONDS = 15.0, 1.0
+READY_SECONDS = 15.0
 """A program that has just started may refuse requests for this time, for example until it has a coordinator."""
+AGAIN_SECONDS = 1.0
 ODD_SECONDS = 3.0
 """Maximum wait for the reply to a request that makes no sense."""
 SPINNING = 2
@@ -67,9 +68,11 @@ class Caller:
     def insist(self, service: str, /, **data: object) -> bool:
         """Send a request that the program must accept; return whether it does.
 
-        If the program fails on it, try other manners, and keep the one that works.
+        If the program fails on it, try other styles of request, and keep the one that works.
         """
-        sender, recorder, original_manner = self.line, self._recorder, self.line.manner
+        sender = self.line
+        recorder = self._recorder
+        original_manner = sender.manner
         deadline = recorder.patience(recorder.allowed(READY_SECONDS))
         while True:
             failure = self._attempt(service, data)
@@ -85,8 +88,9 @@ class Caller:
                 break
             recorder.pause(AGAIN_SECONDS)
         if is_lacking(details["said"]):
-            raise StuckError(_("The program lacks something that it has in its container: {reason}",
-                               reason=details["said"]))  # fmt: skip
+            raise StuckError(
+                _("The program lacks something that it has in its container: {reason}", reason=details["said"])
+            )
         recorder.act("unanswered" if len(evidence) == 1 else "rejected", evidence, service=service, **details)
         return False
 
@@ -103,7 +107,8 @@ class Caller:
         """Send a request on which the assignment is silent. The rules for valid requests do not judge the reply."""
         if not self.is_alive:
             self.restart()
-        since, program = self._recorder.now, self.program
+        since = self._recorder.now
+        program = self.program
         assert program is not None
         seconds = self._recorder.at_least(ODD_SECONDS * 5) if self.line.is_fresh else ODD_SECONDS
         processor_limit = program.processor_seconds() + SPINNING * seconds
@@ -129,7 +134,8 @@ class Caller:
         return self.line.latest, {"said": error_text, "ended": exit_reason}
 
     def _try_other_manners(self, service: str, data: dict[str, object]) -> bool:
-        sender, original_manner = self.line, self.line.manner
+        sender = self.line
+        original_manner = sender.manner
         for manner in original_manner.others():
             sender.manner = manner
             if self._attempt(service, data) is None:

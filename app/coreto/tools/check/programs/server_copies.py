@@ -2,7 +2,7 @@
 
 A server that was written for a compose file needs a host of its own: its copies bind the same ports. A server that was
 written for one computer needs the opposite: it looks for the others at 127.0.0.1. So the first copy starts on its own
-host. If it then only knocks at its own loopback, all copies share the checker's host.
+host. If it then only tries to connect to its own loopback, all copies share the checker's host.
 """
 
 from __future__ import annotations
@@ -50,12 +50,16 @@ class ServerCopies:
     def number_at(self, address: str) -> int:
         """Return the copy that connects from an IP address."""
         network = self.network
-        numbers = range(1, network.copies + 1) if network and network.are_apart else ()
-        return next((number for number in numbers if network and network.address_of_copy(number) == address), self._starting)
+        if network and network.are_apart:
+            for number in range(1, network.copies + 1):
+                if network.address_of_copy(number) == address:
+                    return number
+        return self._starting
 
     def start(self, number: int) -> Program:
         """Start a copy, and wait until it is connected to the broker; raise `StuckError` if it never is."""
-        recorder, is_connected = self._recorder, self._wiring.is_connected
+        recorder = self._recorder
+        is_connected = self._wiring.is_connected
         self._starting = number
         recorder.wait(GONE_SECONDS, lambda _record: not is_connected(number))
         program = self._wiring.launch(number, 1 if self.share_files else number)
@@ -81,8 +85,14 @@ class ServerCopies:
             raise StuckError(_("The program exited: {reason}", reason=exit_reason))
         last_line = last_error(program.screen)[:200] or _("it printed nothing")
         program.kill()
-        raise StuckError(_("Copy {number} of the server did not connect to the broker. If it is slow to start, use "
-                           "--patience 3. Its last line was: {line}", number=number, line=last_line))  # fmt: skip
+        raise StuckError(
+            _(
+                "Copy {number} of the server did not connect to the broker. If it is slow to start, use "
+                "--patience 3. Its last line was: {line}",
+                number=number,
+                line=last_line,
+            )
+        )
 
     def _wants_loopback(self, program: Program) -> bool:
         network = self.network

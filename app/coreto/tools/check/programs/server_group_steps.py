@@ -37,16 +37,19 @@ ELECTION_SECONDS = 45.0
 NOTICE_SECONDS = 5.0
 """A copy runs at least this long before it is killed. Otherwise the others may not have noticed its start, and the one
 that still believes that it coordinates would have nothing to announce."""
-SETTLE_SECONDS, SETTLE_ROUNDS = 1.5, 6
-"""The election is over if no other name is announced for this time; the checker waits that long at most so often."""
+SETTLE_SECONDS = 1.5
+"""The election is over if no other name is announced for this time."""
+SETTLE_ROUNDS = 6
+"""The checker waits for that at most so often."""
 CLOCK_WRONG = 5.0
 """Seconds by which the checker sets a server's clock ahead."""
-FILE_BYTES_MAX, FILES_MAX = 50_000_000, 5000
+FILE_BYTES_MAX = 50_000_000
+FILES_MAX = 5000
 """Larger or further files are not searched for messages."""
 
 
 class Group:
-    """The copies of a server, and what the checker has told them."""
+    """The copies of a server, and the user and channel names that the checker uses with them."""
 
     def __init__(
         self,
@@ -61,10 +64,16 @@ class Group:
         self.copies = copies
         self.reference = reference
         network = copies.network
-        self.eavesdropper = Eavesdropper(lambda one: bool(network and network.is_with_reference(one, reference.ports)))
-        self.callers = {n: Caller(line, recorder, partial(copies.start, n)) for n, line in broker.lines.items()}
-        # Unusual names, because groups hand in the files of their own tests.
-        self.user, self.other, self.channel = (f"{name}{7300 + seed % 100}" for name in ("ana", "bia", "geral"))
+        self.eavesdropper = Eavesdropper(
+            lambda packet: bool(network and network.is_with_reference(packet, reference.ports))
+        )
+        self.callers = {
+            number: Caller(sender, recorder, partial(copies.start, number)) for number, sender in broker.lines.items()
+        }
+        suffix = 7300 + seed % 100  # unusual names, because groups hand in the files of their own tests
+        self.user = f"ana{suffix}"
+        self.other = f"bia{suffix}"
+        self.channel = f"geral{suffix}"
         self._recorder = recorder
         self._names: dict[int, str] = {}
         self._count = 0
@@ -72,7 +81,8 @@ class Group:
             network.watchers.append(self.eavesdropper.see)
 
     def start_all(self) -> None:
-        recorder, network = self._recorder, self.copies.network
+        recorder = self._recorder
+        network = self.copies.network
         if len(self.callers) > 1:
             recorder.act("several")
         for number, caller in list(self.callers.items()):
@@ -89,7 +99,8 @@ class Group:
                 return
             if network and network.are_apart and any(map(_is_on_loopback, self.reference.rows.values())):
                 caller.kill()
-                network.are_apart, self.reference.rows = False, {}
+                network.are_apart = False
+                self.reference.rows = {}
                 self._start(number)
             recorder.act("copy", name=str(number))
 
@@ -111,8 +122,10 @@ class Group:
 
     def stop(self, number: int, *, gently: bool = False) -> None:
         program = self.callers[number].program
-        if program is not None:
-            program.terminate() if gently else program.kill()
+        if program is not None and gently:
+            program.terminate()
+        elif program is not None:
+            program.kill()
         self.reference.bury(self.name_of(number))
 
     def revive(self) -> None:
@@ -165,16 +178,19 @@ class Group:
         return reply is not None and token in str(reply.fields)
 
     def refused_connections(self) -> int:
-        is_enclosed = self.copies.network is not None
-        return sum(refused_connections(one.program.pid) for one in self.alive() if one.program and is_enclosed)
+        if self.copies.network is None:
+            return 0
+        return sum(refused_connections(caller.program.pid) for caller in self.alive() if caller.program)
 
     def doubt(self, refused_before: int) -> str:
-        """Return why the absence of a message proves nothing, or an empty string if it does. `refused_before` is an earlier
-        result of `refused_connections`."""
+        """Return why the absence of a message proves nothing, or an empty string if it does. `refused_before` is an
+        earlier result of `refused_connections`."""
         if self.refused_connections() <= refused_before:
             return ""
-        return _("The server tries to connect to an address where nothing listens in this check. Use `coreto check "
-                 "system`, which runs your own compose file.")  # fmt: skip
+        return _(
+            "The server tries to connect to an address where nothing listens in this check. Use `coreto check "
+            "system`, which runs your own compose file."
+        )
 
 
 class GroupSteps:
@@ -197,7 +213,8 @@ class GroupSteps:
             self._recorder.act("spread", **gap, doubt=group.doubt(refused_before))
 
     def miss_a_write(self) -> None:
-        group, spread = self._group, self._recorder.exchange().acts("spread")
+        group = self._group
+        spread = self._recorder.exchange().acts("spread")
         if spread and not spread[-1].words["missing"]:
             group.revive()
             last = max(group.callers)
@@ -206,7 +223,8 @@ class GroupSteps:
 
     def share_files(self) -> None:
         """If nothing was replicated, try whether the server relies on one volume for all copies."""
-        group, spread = self._group, self._recorder.exchange().acts("spread")
+        group = self._group
+        spread = self._recorder.exchange().acts("spread")
         if not spread or spread[-1].words["missing"] not in ("users", "channels"):
             return
         for number in list(group.callers)[1:]:
@@ -222,9 +240,12 @@ class GroupSteps:
 
         A copy may miss the first write, because its SUB socket is not yet connected. So a write is repeated once.
         """
-        group, recorder = self._group, self._recorder
-        deadline, is_repeated = recorder.patience(recorder.allowed(seconds)), len(group.alive()) < len(group.callers)
-        names_by_kind, repeat_deadline = self._write(), recorder.patience(SETTLE_SECONDS)
+        group = self._group
+        recorder = self._recorder
+        deadline = recorder.patience(recorder.allowed(seconds))
+        is_repeated = len(group.alive()) < len(group.callers)
+        names_by_kind = self._write()
+        repeat_deadline = recorder.patience(SETTLE_SECONDS)
         if len(group.alive()) < len(group.callers):
             group.revive()
             deadline = recorder.patience(recorder.allowed(seconds))
@@ -235,20 +256,26 @@ class GroupSteps:
             if not kind or is_over:
                 return {"missing": kind, "copy": str(number), "name": names_by_kind.get(kind, "")}
             if not is_repeated and repeat_deadline.is_over:
-                names_by_kind, is_repeated = self._write(), True
+                names_by_kind = self._write()
+                is_repeated = True
             recorder.pause(ASK_AGAIN_SECONDS)
 
     def _write(self) -> dict[str, str]:
-        group, first = self._group, self._group.callers[1]
+        """Create a channel and a user on the first copy, and publish there. Return the names that it accepted."""
+        group = self._group
+        first = group.callers[1]
         names_by_kind = {}
         for kind, service, key in (("channels", "channel", "channel"), ("users", "login", "user")):
             name = group.token()
             if (kind == "channels" or self._has_users) and first.accepts(service, **{key: name}):
                 names_by_kind[kind] = name
-        return names_by_kind | ({"messages": token} if (token := group.publish(first)) else {})
+        if token := group.publish(first):
+            names_by_kind["messages"] = token
+        return names_by_kind
 
     def _lacking(self, number: int, names_by_kind: dict[str, str]) -> Iterator[str]:
-        caller, first = self._group.callers[number], self._group.callers[1]
+        caller = self._group.callers[number]
+        first = self._group.callers[1]
         for kind, name in names_by_kind.items():
             if kind != "messages":
                 reply = caller.ask(kind)
@@ -261,7 +288,9 @@ class GroupSteps:
 
     def watch_clocks(self) -> None:
         """Send messages until the copies exchange the time. If a copy lets the checker set its clock, set it wrong."""
-        group, recorder, network = self._group, self._recorder, self._group.copies.network
+        group = self._group
+        recorder = self._recorder
+        network = group.copies.network
         group.revive()
         if len(group.callers) < 2:
             return
@@ -275,40 +304,41 @@ class GroupSteps:
             self._set_clock_wrong()
 
     def _set_clock_wrong(self) -> None:
-        group, coordinator = self._group, self._announced()
+        group = self._group
+        coordinator = self._announced()
         rows = [group.reference.rows.get(group.name_of(number), {}) for number in group.callers]
-        addresses = [
-            row["addr"] for row in sorted(rows, key=lambda row: row.get("name") == coordinator) if "addr" in row
-        ]
-        network = group.copies.network
-        for number in group.callers if network else ():  # the checker itself has no name server
-            addresses = [one.replace(f"//server-{number}:", f"//{network.address_of_copy(number)}:") if network else one
-                         for one in addresses]  # fmt: skip
+        rows.sort(key=lambda row: row.get("name") == coordinator)  # a follower first, and the coordinator last
+        addresses = [row["addr"] for row in rows if "addr" in row]
+        if network := group.copies.network:  # the checker itself has no name server
+            for number in group.callers:
+                host = network.address_of_copy(number)
+                addresses = [address.replace(f"//server-{number}:", f"//{host}:") for address in addresses]
         if len(addresses) < 2:
             return
 
-        def ahead() -> float:
-            own, other = (
-                ask_direct(group.context, one, "clock").clock_offset("time") or 0.0
-                for one in (addresses[0], addresses[-1])
-            )
-            return own - other
+        def follower_lead() -> float:
+            follower_offset = ask_direct(group.context, addresses[0], "clock").clock_offset("time") or 0.0
+            coordinator_offset = ask_direct(group.context, addresses[-1], "clock").clock_offset("time") or 0.0
+            return follower_offset - coordinator_offset
 
-        usual = ahead()
+        original_lead = follower_lead()
         ask_direct(group.context, addresses[0], "clock", time=time.time() + CLOCK_WRONG)
-        before = ahead()
-        if abs(usual) < CLOCK_TOLERANCE_SECONDS and abs(before - CLOCK_WRONG) < 2 * CLOCK_TOLERANCE_SECONDS:
+        wrong_lead = follower_lead()
+        if abs(original_lead) < CLOCK_TOLERANCE_SECONDS and abs(wrong_lead - CLOCK_WRONG) < 2 * CLOCK_TOLERANCE_SECONDS:
             seconds = self._recorder.allowed(CLOCK_SECONDS) / 2
             is_right = group.keep_busy(
-                seconds, lambda _record: abs(ahead()) <= CLOCK_TOLERANCE_SECONDS, messages=2 * self._every
+                seconds, lambda _record: abs(follower_lead()) <= CLOCK_TOLERANCE_SECONDS, messages=2 * self._every
             )
-            self._recorder.act("clock", before=f"{before:+.1f}", after="0" if is_right else f"{ahead():+.1f}")
+            self._recorder.act(
+                "clock", before=f"{wrong_lead:+.1f}", after="0" if is_right else f"{follower_lead():+.1f}"
+            )
 
     # Election.
 
     def end_coordinator(self) -> None:
         """Kill the coordinator. If it is not certain which copy that is, kill every copy once."""
-        group, recorder = self._group, self._recorder
+        group = self._group
+        recorder = self._recorder
         group.revive()
         numbers = {group.name_of(number): number for number in group.callers}
         if len(group.callers) < 2 or len(numbers) < len(group.callers) or "" in numbers:
@@ -318,7 +348,9 @@ class GroupSteps:
         all_started_at = recorder.exchange().acts("copy")[-1].time
         recorder.pause(max(0.0, all_started_at + NOTICE_SECONDS - SETTLE_SECONDS - recorder.now))
         self._settle(0.0)
-        record, coordinator, all_copies = recorder.exchange(), self._announced(), list(group.callers)
+        record = recorder.exchange()
+        coordinator = self._announced()
+        all_copies = list(group.callers)
         is_certain = coordinator in numbers and bool(_announcements(record, all_started_at))
         ends = [all_copies[0], all_copies[-1]][: len(all_copies) - 1]
         victims = [numbers[coordinator]] if coordinator in numbers else ends
@@ -327,53 +359,66 @@ class GroupSteps:
         if not announcements and not is_certain and (has_signs or group.copies.network is None):
             group.revive()
             recorder.pause(SETTLE_SECONDS)
-            more_killed, announcements = self._kill_and_listen([number for number in all_copies if number not in victims])
+            more_killed, announcements = self._kill_and_listen(
+                [number for number in all_copies if number not in victims]
+            )
             killed += more_killed
         doubts = [action.words["doubt"] for action in record.acts("time exchanged") + record.acts("listened")]
         seconds = f"{recorder.allowed(ELECTION_SECONDS):.0f}"
-        recorder.act("election", tuple(announcements), killed=", ".join(killed), seconds=seconds, doubt=max(doubts, default=""))
+        recorder.act(
+            "election", tuple(announcements), killed=", ".join(killed), seconds=seconds, doubt=max(doubts, default="")
+        )
 
     def _kill_and_listen(self, victims: Sequence[int]) -> tuple[list[str], list[Message]]:
         """Return the names of the killed copies, and the publications that name another coordinator afterwards."""
-        group, recorder = self._group, self._recorder
+        group = self._group
+        recorder = self._recorder
         killed = [group.name_of(number) for number in victims]
-        living = [group.name_of(number).encode() for number in group.callers if number not in victims]
-        former, since = self._announced(), recorder.now  # a quick server announces itself between two kills
+        survivors = [group.name_of(number).encode() for number in group.callers if number not in victims]
+        old_coordinator = self._announced()
+        since = recorder.now  # a quick server announces itself between two kills
         for number in victims:
             group.stop(number)
 
-        def told(record: Exchange) -> list[Message]:
-            return [one for one in _announcements(record, since) if coordinator_in(one) not in (*killed, former)] or [
-                one for one in _announcements(record, since) if coordinator_in(one).encode() in living
-            ]
+        def has_new_coordinator(record: Exchange) -> bool:
+            names = map(coordinator_in, _announcements(record, since))
+            return any(name not in (*killed, old_coordinator) or name.encode() in survivors for name in names)
 
-        if group.keep_busy(recorder.allowed(ELECTION_SECONDS), told, messages=2 * self._every + 1):
+        if group.keep_busy(recorder.allowed(ELECTION_SECONDS), has_new_coordinator, messages=2 * self._every + 1):
             self._settle(since)
-            return killed, [
-                one for one in _announcements(recorder.exchange(), since) if coordinator_in(one) not in killed
-            ]
-        heard = [one for one in recorder.exchange().messages("proxy", sent=True) if one.time > since]
-        plain = (one for one in heard if topic_of(one) == SERVERS_TOPIC and one.frames[-1].endswith(tuple(living)))
-        return killed, list(plain)[-1:]
+            announcements = _announcements(recorder.exchange(), since)
+            return killed, [message for message in announcements if coordinator_in(message) not in killed]
+        bare_names = [
+            message
+            for message in recorder.exchange().messages("proxy", sent=True)
+            if message.time > since
+            and topic_of(message) == SERVERS_TOPIC
+            and message.frames[-1].endswith(tuple(survivors))
+        ]
+        return killed, bare_names[-1:]
 
     def _settle(self, since: float) -> None:
         """Keep the copies busy until no other name is announced for a while."""
         for _round in range(SETTLE_ROUNDS):
-            name, began = self._announced(), self._recorder.now
+            coordinator = self._announced()
+            round_start = self._recorder.now
 
-            def has_changed(record: Exchange, name: str = name, began: float = began) -> bool:
-                return any(coordinator_in(one) != name for one in _announcements(record, began))
+            def has_changed(record: Exchange, coordinator: str = coordinator, round_start: float = round_start) -> bool:
+                return any(coordinator_in(message) != coordinator for message in _announcements(record, round_start))
 
             if not self._group.keep_busy(SETTLE_SECONDS, has_changed, messages=self._every + 1 if since else 0):
                 return
 
     def _announced(self) -> str:
         """Return the coordinator that was announced last, or an empty string."""
-        return "".join(map(coordinator_in, _announcements(self._recorder.exchange(), 0.0)[-1:]))
+        announcements = _announcements(self._recorder.exchange(), 0.0)
+        return coordinator_in(announcements[-1]) if announcements else ""
 
 
 def _announcements(record: Exchange, since: float) -> list[Message]:
-    return [message for message in record.messages("proxy", sent=True) if message.time > since and coordinator_in(message)]
+    return [
+        message for message in record.messages("proxy", sent=True) if message.time > since and coordinator_in(message)
+    ]
 
 
 def _has_stored(caller: Caller, word: str) -> bool:

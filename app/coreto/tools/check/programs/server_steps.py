@@ -55,7 +55,8 @@ class ServerSteps:
 
     def _begin(self) -> None:
         """Start the copies, and send the requests on which all others build."""
-        group, first = self._group, self._first
+        group = self._group
+        first = self._first
         group.start_all()
         requests: list[tuple[str, dict[str, str]]] = [("login", {"user": group.user}), ("login", {"user": group.other})]
         requests += [("channel", {"channel": group.channel})]
@@ -76,7 +77,8 @@ class ServerSteps:
     def _publish(self) -> None:
         if not self._publishes:
             return
-        group, recorder = self._group, self._recorder
+        group = self._group
+        recorder = self._recorder
         for _message in range(WARM_UPS):
             if self._is_published(group.publish(self._first), PUBLISHED_SECONDS / 3):
                 break
@@ -97,30 +99,42 @@ class ServerSteps:
         return bool(token) and self._recorder.wait(seconds, lambda record: record.publications(token))
 
     def _ask_the_impossible(self) -> None:
-        user, demands = self._group.user, self._job.edition.demands
-        asked: tuple[tuple[str, str, str, dict[str, str]], ...] = (
-            (_("a message to a channel that does not exist"), "publish", "publish",
-             {"user": user, "channel": "nao-existe", "message": "oi"}),
-            (_("a message to a user that does not exist"), "direct", "message",
-             {"src": user, "dst": "ninguem", "message": "oi"}),
+        user = self._group.user
+        requests: list[tuple[str, str, str, dict[str, str]]] = [
+            (
+                _("a message to a channel that does not exist"),
+                "publish",
+                "publish",
+                {"user": user, "channel": "nao-existe", "message": "oi"},
+            ),
+            (
+                _("a message to a user that does not exist"),
+                "direct",
+                "message",
+                {"src": user, "dst": "ninguem", "message": "oi"},
+            ),
             (_("a channel that already exists"), "channels", "channel", {"channel": self._group.channel}),
-        )  # fmt: skip
-        for what, demand, service, fields in asked:
-            if demand in demands and self._first.ask(service, **fields) is not None:
-                self._recorder.act("impossible", self._first.line.latest, what=what, demand=demand)
+        ]
+        for description, demand, service, fields in requests:
+            if demand in self._job.edition.demands and self._first.ask(service, **fields) is not None:
+                self._recorder.act("impossible", self._first.line.latest, what=description, demand=demand)
         self._recorder.act("asked everything")
 
     def _hear_heartbeats(self) -> None:
         """Wait for two heartbeats of one server. Some servers count messages instead of seconds, so send some too."""
-        group, recorder = self._group, self._recorder
+        group = self._group
+        recorder = self._recorder
         group.revive()
-        refused_before, seconds = group.refused_connections(), recorder.allowed(HEARTBEAT_SECONDS)
+        refused_before = group.refused_connections()
+        seconds = recorder.allowed(HEARTBEAT_SECONDS)
         group.keep_busy(seconds, _has_heartbeats, messages=3 * (self._job.edition.numbers.heartbeat_messages or 10))
         recorder.act("listened", seconds=f"{seconds:.0f}", doubt=group.doubt(refused_before))
 
     def _restart_all(self) -> None:
         """Write, give the server time to save, stop all copies, and see what the first one still has."""
-        group, first, recorder = self._group, self._first, self._recorder
+        group = self._group
+        first = self._first
+        recorder = self._recorder
         group.revive()
         assert first.program is not None
         root = first.program.root
@@ -134,7 +148,8 @@ class ServerSteps:
             group.stop(number, gently=not was_saved)
         has_grown = file_sizes(root) != sizes
         group.revive()
-        lost_kind, deadline = self._missing(), recorder.patience(recorder.allowed(SAVE_SECONDS) / 2)
+        lost_kind = self._missing()
+        deadline = recorder.patience(recorder.allowed(SAVE_SECONDS) / 2)
         while lost_kind and not deadline.is_over:
             recorder.pause(1.0)
             lost_kind = self._missing()
@@ -142,7 +157,9 @@ class ServerSteps:
         if not lost_kind and token and not is_on_disk(root, token) and (was_saved or not has_grown):
             lost_kind = "" if group.has_in_history(first, token) else "messages"
         doubt = next((line for line in screen.splitlines() if is_lacking(line)), "") or _other_store(group)
-        recorder.act("restarted", evidence, lost=lost_kind, user=group.user, channel=group.channel, doubt=last_error(doubt))
+        recorder.act(
+            "restarted", evidence, lost=lost_kind, user=group.user, channel=group.channel, doubt=last_error(doubt)
+        )
 
     def _missing(self) -> str:
         """Return the first list that lacks the name that was stored."""
@@ -172,4 +189,6 @@ def _has_heartbeats(record: Exchange) -> bool:
 def _other_store(group: Group) -> str:
     """Return the name of a database that the server has looked for, which its compose file would have started."""
     looked_up_names = group.copies.network.asked if group.copies.network else ()
-    return next((name for name in looked_up_names if any(word in name for word in ("db", "redis", "sql", "postgres"))), "")
+    return next(
+        (name for name in looked_up_names if any(word in name for word in ("db", "redis", "sql", "postgres"))), ""
+    )

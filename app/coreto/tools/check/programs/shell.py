@@ -29,7 +29,7 @@ _INSTALLED = ("PIP_TARGET", "GOMODCACHE", "GRADLE_USER_HOME", "NUGET_PACKAGES", 
 
 
 class CommandError(Exception):
-    """Raised if a command cannot be run; the message names the cause and the cure."""
+    """Raised if a command cannot be run; the message names the cause and the fix."""
 
 
 def words_of(command: str | tuple[str, ...]) -> tuple[str, ...]:
@@ -48,7 +48,9 @@ def words_of(command: str | tuple[str, ...]) -> tuple[str, ...]:
         raise CommandError(_("a quotation mark in this command is not closed: {command}", command=command)) from None
     if not _FOR_A_SHELL.search(_QUOTED.sub("", line)) and "$" not in line:
         return tuple(arguments)
-    return ("cmd", "/c", command) if ON_WINDOWS else ("bash" if shutil.which("bash") else "sh", "-c", line)
+    if ON_WINDOWS:
+        return "cmd", "/c", command
+    return "bash" if shutil.which("bash") else "sh", "-c", line
 
 
 def _from_windows(line: str) -> str:
@@ -69,7 +71,10 @@ def runnable(arguments: Sequence[str], folder: Path, environment: Mapping[str, s
         program = program.rpartition(".")[0]  # `gcc -o chat` makes chat.exe only on Windows; mvnw.cmd comes with mvnw
         if not (folder / program).is_file() and not shutil.which(program, path=environment.get("PATH")):
             raise CommandError(
-                _("{program} runs only on Windows. Write the commands that it runs into check.toml.", program=arguments[0])
+                _(
+                    "{program} runs only on Windows. Write the commands that it runs into check.toml.",
+                    program=arguments[0],
+                )
             )
     is_path = "/" in program or "\\" in program
     if not is_path and (executable := shutil.which(program, path=environment.get("PATH"))):
@@ -79,12 +84,18 @@ def runnable(arguments: Sequence[str], folder: Path, environment: Mapping[str, s
         return [executable, *program_arguments]
     if not path.is_file():
         if is_path:
-            raise CommandError(_("There is no file {program}. If it must be compiled first, add a line `build` to "
-                                 "check.toml.", program=program))  # fmt: skip
+            raise CommandError(
+                _(
+                    "There is no file {program}. If it must be compiled first, add a line `build` to check.toml.",
+                    program=program,
+                )
+            )
         raise CommandError(_("{program} is not installed on this computer, or is not in the PATH.", program=program))
     with path.open("rb") as file:
         is_bare_script = program.endswith(".sh") and file.read(2) != b"#!"
-    return ["sh", program, *program_arguments] if is_bare_script else [program if is_path else f"./{program}", *program_arguments]
+    if is_bare_script:
+        return ["sh", program, *program_arguments]
+    return [program if is_path else f"./{program}", *program_arguments]
 
 
 def program_environment(temporary: str, libraries: str) -> dict[str, str]:

@@ -44,7 +44,7 @@ _NUMBER = re.compile(rb"(?<=\w)(?:[\xcb\xcf\xd3].{8}|[\xca\xce\xd2].{4}|[\xcd\xd
 """Matches a MessagePack number after its key. The bytes of a timestamp spell a short word now and then."""
 
 LATE_SECONDS = 2.0
-"""The first heartbeat within this time after a kill may have been on its way already, so it is no sign of life."""
+"""The first heartbeat within this time after a kill may have been on its way already, so it does not count."""
 
 
 class StandInProxy(Worker):
@@ -52,13 +52,14 @@ class StandInProxy(Worker):
 
     def __init__(self, context: Context, xsub: Sequence[str], xpub: Sequence[str], recorder: Recorder) -> None:
         super().__init__("proxy", context)
-        self._binds = xsub, xpub
+        self._xsub_binds = xsub
+        self._xpub_binds = xpub
         self._recorder = recorder
 
     def open(self) -> None:
-        self._xsub = self.listen(bound_socket(self._context, zmq.SUB, self._binds[0], "--base-port"))
+        self._xsub = self.listen(bound_socket(self._context, zmq.SUB, self._xsub_binds, "--base-port"))
         self._xsub.subscribe(b"")
-        self._xpub = bound_socket(self._context, zmq.PUB, self._binds[1], "--base-port")
+        self._xpub = bound_socket(self._context, zmq.PUB, self._xpub_binds, "--base-port")
 
     def turn(self, ready: set[Socket], now: float) -> None:
         for frames in self.receive(self._xsub, DRAIN_MAX):
@@ -98,8 +99,9 @@ class StandInReference(Worker):
                 read(raw).shape, request.service, self._serve(request.service, request.data), self._clock, time.time()
             )
             for frame, sent in ((raw, True), (reply, False)):
-                message = Message(time=0.0, program="server", hop="reference", sent=sent, frames=(frame,),
-                                  connection=route[0].hex())  # fmt: skip
+                message = Message(
+                    time=0.0, program="server", hop="reference", sent=sent, frames=(frame,), connection=route[0].hex()
+                )
                 self._recorder.note(message)
             send(self._socket, (*route, reply))
 
@@ -114,7 +116,9 @@ class StandInReference(Worker):
             return {"list": [row for name, row in self.rows.items() if name not in self.dead]}
         if service in ("rank", "heartbeat") and name and (name in self.rows or len(self.rows) < SERVERS_MAX):
             old_row = self.rows.get(name, {"rank": len(self.rows) + 1})
-            reported_fields = {key: value for key, value in data.items() if key not in ("timestamp", "clock", "user", "rank")}
+            reported_fields = {
+                key: value for key, value in data.items() if key not in ("timestamp", "clock", "user", "rank")
+            }
             if isinstance(address := data.get("address"), str):
                 reported_fields["addr"] = address if "://" in address else f"tcp://{address}"
             self.rows = {**self.rows, name: {**old_row, **reported_fields, "name": name}}
@@ -122,11 +126,14 @@ class StandInReference(Worker):
                 self._killed_at.pop(name, None)
                 self.dead.discard(name)
             return {"status": "OK", "rank": old_row["rank"]}
-        return {"status": "OK", "time": time.time()} | ({"election": "OK"} if service == "election" else {})
+        reply = {"status": "OK", "time": time.time()}
+        if service == "election":
+            reply["election"] = "OK"
+        return reply
 
 
 class StandInBroker:
-    """A broker with a separate line to each copy of a server. It belongs to the thread that runs the steps.
+    """A broker with a separate socket for each copy of a server. It belongs to the thread that runs the steps.
 
     Some servers reach each other through the broker, as clients do. Such a request goes to the next copy that is free.
     """
@@ -137,10 +144,10 @@ class StandInBroker:
         self.lines: dict[int, Asker] = {}
         self.ports: dict[int, int] = {}
         for number in range(1, count + 1):
-            line = bound_socket(context, zmq.DEALER, [f"tcp://{LOOPBACK}:*"], "")
-            line.immediate = 1  # the line is writable only while a server is connected
-            self.ports[number] = int(line.get_string(zmq.LAST_ENDPOINT).rpartition(":")[2])
-            self.lines[number] = Asker(line, "broker", _("copy {number}", number=number), recorder)
+            backend = bound_socket(context, zmq.DEALER, [f"tcp://{LOOPBACK}:*"], "")
+            backend.immediate = 1  # the socket is writable only while a server is connected
+            self.ports[number] = int(backend.get_string(zmq.LAST_ENDPOINT).rpartition(":")[2])
+            self.lines[number] = Asker(backend, "broker", _("copy {number}", number=number), recorder)
             self.lines[number].forward = lambda frames: send(self._front, frames)
         recorder.meanwhile = self._relay
 
@@ -148,16 +155,18 @@ class StandInBroker:
         return bool(self.lines[number].socket.poll(0, zmq.POLLOUT))
 
     def close(self) -> None:
-        for line in self.lines.values():
-            line.socket.close()
+        for sender in self.lines.values():
+            sender.socket.close()
         self._front.close()
 
     def _relay(self) -> None:
         for frames in receive_all(self._front, DRAIN_MAX):
-            lines = (self.lines[next(self._turns)] for _line in self.lines)
-            any(not line.is_waiting and send(line.socket, frames) for line in lines)
-        for line in self.lines.values():
-            line.collect()
+            for _attempt in range(len(self.lines)):
+                sender = self.lines[next(self._turns)]
+                if not sender.is_waiting and send(sender.socket, frames):
+                    break
+        for sender in self.lines.values():
+            sender.collect()
 
 
 class Eavesdropper:
@@ -189,9 +198,13 @@ class Eavesdropper:
         payloads = list(self._times)
         if not payloads:
             return ""
-        replies_to_broker = [message.frames[-1] for message in record.messages("broker", sent=True) if _is_about_time(message.frames[-1])]
+        replies_to_broker = [
+            message.frames[-1] for message in record.messages("broker", sent=True) if _is_about_time(message.frames[-1])
+        ]
         between_copies = [payload for payload in payloads if not any(frame in payload for frame in replies_to_broker)]
-        return "clock" if any(map(_CLOCK.search, between_copies)) else "other" if between_copies else ""
+        if not between_copies:
+            return ""
+        return "clock" if any(map(_CLOCK.search, between_copies)) else "other"
 
 
 def _is_about_time(raw: bytes) -> bool:
@@ -223,9 +236,9 @@ class PortForwarder:
                 except OSError:
                     incoming.close()
                     continue
-                for ends in ((incoming, outgoing), (outgoing, incoming)):
-                    ends[0].setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                    threading.Thread(target=_pump, args=ends, daemon=True).start()
+                for reader, writer in ((incoming, outgoing), (outgoing, incoming)):
+                    reader.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                    threading.Thread(target=_pump, args=(reader, writer), daemon=True).start()
 
 
 def _pump(source: socket.socket, sink: socket.socket) -> None:

@@ -63,8 +63,11 @@ def read_submission(folder: Path) -> Submission | None:
     try:
         file = read_toml_file(path, BYTES_MAX)
         submission: Submission = file.convert(Submission)
-        parts = {kind: part for kind in get_args(Sort) if (part := submission.part(kind))}
-        file.refuse([((kind, key), text) for kind, part in parts.items() for key, text in _problems(part)])
+        problems = []
+        for kind in get_args(Sort):
+            if section := submission.part(kind):
+                problems += [((kind, key), text) for key, text in _problems(section)]
+        file.refuse(problems)
     except TomlError as error:
         raise SubmissionError(str(error)) from None
     return submission

@@ -21,7 +21,8 @@ _COMMAND = re.compile(r"^[\s*•-]*(/[a-z_]+|[a-z_]+(?= [<\[]| {2,}-))((?: [<\[]
 _QUESTIONS = {f"{{{name}}}": pattern(f"asks for {name}") for name in ("other", "text", "channel", "user")}
 """Patterns for what a question asks for. The earliest match counts, but `{user}` counts only if nothing else
 matches."""
-_OWN, _CHOICE = pattern("asks for oneself"), pattern("asks for a choice")
+_OWN = pattern("asks for oneself")
+_CHOICE = pattern("asks for a choice")
 _PROMPT = re.compile(r"^.{0,100}[:?>$»]$")
 _OPEN_PROMPT = re.compile(r"[>$»]$")
 
@@ -45,9 +46,12 @@ def _glued_options(lines: Sequence[str]) -> dict[str, str]:
     numbered = {index: match for index, match in matches.items() if match[1].isdigit()}
     if len(numbered) < 2:
         return {}
-    numbers, last_option = {int(match[1]) for match in numbered.values()}, numbered[max(numbered)]
+    numbers = {int(match[1]) for match in numbered.values()}
+    last_option = numbered[max(numbered)]
     separator = re.escape(last_option.string[last_option.end(1) : last_option.start(2)])
-    neighbouring_lines = [line for index, line in enumerate(lines) if index not in matches and {index - 1, index + 1} & set(numbered)]
+    neighbouring_lines = [
+        line for index, line in enumerate(lines) if index not in matches and {index - 1, index + 1} & set(numbered)
+    ]
     missing = set(range(1, max(numbers) + 2)) - numbers
     glued = (re.search(rf"({number}){separator}(\w.*)$", line) for number in missing for line in neighbouring_lines)
     return {match[2]: match[1] for match in glued if match}
@@ -71,7 +75,9 @@ class Typist:
 
         `text` is the message, or the name of a new channel.
         """
-        placeholders = {**self._words, "text": text} | ({"channel": text} if goal == "create" else {})
+        placeholders = {**self._words, "text": text}
+        if goal == "create":
+            placeholders["channel"] = text
         answer = self._scripted(screen) if self._script else self._guessed(screen, goal)
         return None if answer is None else fill(answer, placeholders)
 
@@ -85,7 +91,7 @@ class Typist:
         position, number = max(positions)
         if position < 0:
             return None
-        answers = self._script[number][1]
+        _question, answers = self._script[number]
         return answers.pop(0) if len(answers) > 1 else answers[0]
 
     def _guessed(self, screen: str, goal: Goal) -> str | None:
@@ -96,7 +102,8 @@ class Typist:
             if _OPTION.match(line) or _COMMAND.match(line):
                 return self._choose(goal)
             if is_question and (placeholder := self._asked_for(line, goal)):
-                return self._number_of(placeholder, lines) if _CHOICE.search(line) or "n\u00famero" in line.lower() else placeholder
+                asks_for_number = _CHOICE.search(line) or "n\u00famero" in line.lower()
+                return self._number_of(placeholder, lines) if asks_for_number else placeholder
             if is_question and self._menu and (_CHOICE.search(line) or _OPEN_PROMPT.search(line)):
                 return self._choose(goal)
         if self._menu and not any(answer.isalnum() for answer in self._menu.values()):
@@ -131,20 +138,29 @@ class Typist:
             self._menu = options
 
     def _option(self, goal: Goal, menu: Mapping[str, str] | None = None) -> str | None:
-        goal_pattern, exclusion_pattern = pattern(f"option {goal}"), pattern(f"not option {goal}")
+        goal_pattern = pattern(f"option {goal}")
+        exclusion_pattern = pattern(f"not option {goal}")
         options = (self._menu if menu is None else menu).items()
-        return next(
-            (key.strip() for description, key in options if goal_pattern.search(description) and not exclusion_pattern.search(description)), None
-        )
+        for description, key in options:
+            if goal_pattern.search(description) and not exclusion_pattern.search(description):
+                return key.strip()
+        return None
 
     def _asked_for(self, question: str, goal: Goal) -> str:
-        positions = {name: match.start() for name, question_pattern in _QUESTIONS.items() if (match := question_pattern.search(question))}
+        """Return the placeholder that answers a question, such as `{user}`, or an empty string."""
+        positions = {
+            name: match.start()
+            for name, question_pattern in _QUESTIONS.items()
+            if (match := question_pattern.search(question))
+        }
         if len(positions) > 1:
             positions.pop("{user}", None)
         placeholder = min(positions, key=positions.__getitem__) if positions else ""
         if placeholder == "{user}" and goal in ("create", "join") and not says("asks for a person", question):
             return "{channel}"
-        return "{other}" if placeholder == "{user}" and goal == "direct" and not _OWN.search(question) else placeholder
+        if placeholder == "{user}" and goal == "direct" and not _OWN.search(question):
+            return "{other}"
+        return placeholder
 
     def _number_of(self, placeholder: str, lines: Sequence[str]) -> str:
         """Return the number of the answer in a list on the screen, or the answer itself if there is no such list."""

@@ -32,7 +32,9 @@ TRIP_SECONDS = 0.0002
 AROUND_SECONDS = 0.02
 """Seconds that a diagram shows before and after the messages of a failure."""
 EVENTS_MAX = 40
-CITED_MAX, NEIGHBOURS, KINDS_MAX = 4, 3, 6
+CITED_MAX = 4
+NEIGHBOURS = 3
+KINDS_MAX = 6
 """Maximum messages in the picture of a system: cited ones, others near them, and others if none is cited."""
 AFTER_SECONDS = 30.0
 """How long after its moment the picture of a verdict without messages looks for some."""
@@ -59,9 +61,17 @@ def picture_of_verdict(verdict: AnyVerdict, report: Report) -> str:
 
 
 def with_pictures(report: SystemReport, events: Sequence[Event], start_time: float) -> SystemReport:
-    """Draw the moment of each verdict that is not `ok`. `events` are those of the replay, which starts at `start_time`."""
-    drawable = [verdict for verdict in report.verdicts if verdict.result not in ("ok", "not reached") and verdict.time is not None]
-    return replace(report, pictures={verdict.rule: svg for verdict in drawable if (svg := _draw_moment(verdict, events, start_time))})
+    """Draw the moment of each verdict that is not `ok`. `events` are those of the replay, which starts at
+    `start_time`."""
+    drawable = [
+        verdict
+        for verdict in report.verdicts
+        if verdict.result not in ("ok", "not reached") and verdict.time is not None
+    ]
+    return replace(
+        report,
+        pictures={verdict.rule: svg for verdict in drawable if (svg := _draw_moment(verdict, events, start_time))},
+    )
 
 
 def _draw_moment(verdict: SystemVerdict, events: Sequence[Event], start_time: float) -> str:
@@ -70,13 +80,17 @@ def _draw_moment(verdict: SystemVerdict, events: Sequence[Event], start_time: fl
     shown_messages = _messages_around(cited, time, [event for event in events if isinstance(event, Sent)])
     if not shown_messages:
         return ""
-    times = [message.time for message in shown_messages.values()] + ([] if cited else [time - ROUNDED_SECONDS])
+    times = [message.time for message in shown_messages.values()]
+    if not cited:
+        times.append(time - ROUNDED_SECONDS)
     window = Window(min(times), max(times) + AROUND_SECONDS)
-    shown_events: list[Event] = [
-        _labelled(event, is_cited=event.message in cited) if isinstance(event, Traced) else event
-        for event in events
-        if (event.message in shown_messages if isinstance(event, Traced) else isinstance(event, _STORY))
-    ]
+    shown_events: list[Event] = []
+    for event in events:
+        if isinstance(event, Traced):
+            if event.message in shown_messages:
+                shown_events.append(_labelled(event, is_cited=event.message in cited))
+        elif isinstance(event, _STORY):
+            shown_events.append(event)
     kinds = tuple({event.kind for event in shown_events if isinstance(event, Traced)})
     picture = picture_of(shown_events, DiagramFilter(window=window, kinds=kinds), verdict.rule)
     subtitle = _("starting at {moment}; other messages are left out", moment=moment(window.since - start_time))
@@ -99,7 +113,9 @@ def _messages_around(cited: Sequence[str], time: float, sent: Sequence[Sent]) ->
     cited_messages = [message for message in sent if message.message in cited]
     if cited_messages:
         routes = {frozenset((message.lane, message.peer)) for message in cited_messages}
-        neighbours = [other for other in sent if frozenset((other.lane, other.peer)) in routes and other.pattern != "subscription"]
+        neighbours = [
+            other for other in sent if frozenset((other.lane, other.peer)) in routes and other.pattern != "subscription"
+        ]
         neighbours.sort(key=lambda other: min(abs(other.time - message.time) for message in cited_messages))
         caused = [other for other in sent if other.cause in cited]
         context = [other for other in (*caused, *neighbours) if other.message not in cited]
@@ -117,8 +133,9 @@ def _events(report: CheckReport) -> Iterator[Event]:
         if isinstance(entry, Message):
             yield from _ends(entry, number, time)
         elif isinstance(entry, Ended) and entry.reason:
-            reason, name = entry.reason, entry.program
-            yield RoleEnded(role="cluster", lane="cluster", time=time, name=name, reason="crashed", detail=reason)
+            yield RoleEnded(
+                role="cluster", lane="cluster", time=time, name=entry.program, reason="crashed", detail=entry.reason
+            )
 
 
 def _ends(message: Message, number: int, time: float) -> Iterator[Event]:

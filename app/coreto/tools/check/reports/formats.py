@@ -131,9 +131,10 @@ def junit(reports: Iterable[tuple[str, Report]]) -> str:
     """
     lines = ['<?xml version="1.0" encoding="UTF-8"?>', "<testsuites>"]
     for group, report in reports:
-        name, troubles = xml_text(f"{group} {report.kind}".strip()), int(bool(report.trouble))
-        counts = f'tests="{len(report.verdicts) + troubles}" failures="{report.count("wrong")}"'
-        counts += f' errors="{report.count("no verdict") + troubles}" skipped="{report.count("not reached")}"'
+        name = xml_text(f"{group} {report.kind}".strip())
+        run_errors = 1 if report.trouble else 0
+        counts = f'tests="{len(report.verdicts) + run_errors}" failures="{report.count("wrong")}"'
+        counts += f' errors="{report.count("no verdict") + run_errors}" skipped="{report.count("not reached")}"'
         lines.append(f'<testsuite name="{name}" {counts} time="{report.seconds:g}">')
         lines += [_case(verdict, report, name) for verdict in report.verdicts]
         if report.trouble:
@@ -146,8 +147,11 @@ def junit(reports: Iterable[tuple[str, Report]]) -> str:
 def _case(verdict: AnyVerdict, report: Report, suite: str) -> str:
     tag = {"wrong": "failure", "no verdict": "error", "not reached": "skipped"}.get(verdict.result, "")
     explanation = xml_text(_explanation(verdict, report))
-    inner = f'<{tag} message="{xml_text(verdict.cause)}">{explanation}</{tag}>' if tag else ""
-    inner = f"<system-out>{explanation}</system-out>" if not tag and explanation else inner
+    inner = ""
+    if tag:
+        inner = f'<{tag} message="{xml_text(verdict.cause)}">{explanation}</{tag}>'
+    elif explanation:
+        inner = f"<system-out>{explanation}</system-out>"
     return f'<testcase classname="{suite}" name="{xml_text(f"{verdict.rule} {verdict.title}")}">{inner}</testcase>'
 
 
@@ -199,6 +203,9 @@ def gradescope(report: Report, weights: Mapping[str, float]) -> str:
 
 def _graded(verdict: AnyVerdict, report: Report, points: float) -> dict[str, Any]:
     passed = PASSED.get(verdict.result)
-    score = {} if passed is None else {"score": points if passed else 0.0, "status": "passed" if passed else "failed"}
     output = _explanation(verdict, report)
-    return {"number": verdict.rule, "name": verdict.title, "max_score": points, "output": output, **score}
+    test: dict[str, Any] = {"number": verdict.rule, "name": verdict.title, "max_score": points, "output": output}
+    if passed is not None:
+        test["score"] = points if passed else 0.0
+        test["status"] = "passed" if passed else "failed"
+    return test

@@ -28,7 +28,8 @@ from coreto.tools.check.system import record
 from coreto.tools.check.system.report import judge
 from coreto.tools.compose.folders import listed
 
-INDEX, TABLE = "index.html", "table.csv"
+INDEX = "index.html"
+TABLE = "table.csv"
 
 
 class Outputs(msgspec.Struct, frozen=True, kw_only=True):
@@ -43,7 +44,8 @@ class Outputs(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Gradebook:
-    """The file is the only place of the decisions, so a teacher may edit it at any time."""
+    """The groups' results with the teacher's decisions applied. The decisions are only in their file, so a teacher may
+    edit that at any time."""
 
     def __init__(self, checked_groups: Sequence[Group], outputs: Outputs) -> None:
         """Raise `DecisionsError` if the file of decisions cannot be used."""
@@ -68,7 +70,8 @@ class Gradebook:
         group = {group.name: group for group in self._checked}[name]
         checked_results = {verdict.rule: verdict.result for verdict in (*group.verdicts(), *group.untried)}
         add_decisions(
-            self.path, [Decision(name, rule, result, remarks[rule], checked_results[rule], group.hand_in) for rule in remarks]
+            self.path,
+            [Decision(name, rule, result, remarks[rule], checked_results[rule], group.hand_in) for rule in remarks],
         )
         self.read()
 
@@ -83,9 +86,11 @@ class Gradebook:
     def _with(self, group: Group, corrections: Corrections | None) -> Group:
         if corrections is None:
             return group
-        if group.name not in self._corrected or self._corrected[group.name][0] != corrections:
-            self._corrected[group.name] = corrections, self._judged_again(group, corrections)
-        return self._corrected[group.name][1]
+        applied_corrections, corrected_group = self._corrected.get(group.name, (None, group))
+        if applied_corrections != corrections:
+            corrected_group = self._judged_again(group, corrections)
+            self._corrected[group.name] = corrections, corrected_group
+        return corrected_group
 
     def _judged_again(self, group: Group, corrections: Corrections) -> Group:
         """A verdict that changes loses its picture: drawing needs the whole replay, and the teacher is waiting."""
@@ -105,11 +110,16 @@ class Gradebook:
         """Yield a sentence if the file has decisions that belong to no verdict of this class, and one for each
         correction that belongs to no row."""
         judged_pairs = {(one_line(group.name), verdict.rule) for group in self.groups for verdict in group.verdicts()}
-        unused_pairs = [(name, rule) for name, group_decisions in self._decisions.items() for rule in group_decisions if (name, rule) not in judged_pairs]
-        if unused_pairs:
-            names = listed([f"{name} {rule}" for name, rule in unused_pairs])
-            yield _("These decisions match no group and rule of this check, and stay in {file}: {names}.",
-                    file=self.path, names=names)  # fmt: skip
+        unused_names = []
+        for name, group_decisions in self._decisions.items():
+            unused_names += [f"{name} {rule}" for rule in group_decisions if (name, rule) not in judged_pairs]
+        if unused_names:
+            names = listed(unused_names)
+            yield _(
+                "These decisions match no group and rule of this check, and stay in {file}: {names}.",
+                file=self.path,
+                names=names,
+            )
         systems = {one_line(group.name): group.system for group in self.groups}
         for line, entry in self._correction_lines:
             if (system := systems.get(entry.group)) is None:
@@ -130,7 +140,8 @@ class Gradebook:
 
     def write(self, report_progress: Callable[[str], None] | None = None) -> None:
         """Write all files; raise `FormatError` if that fails. A table comes last: a spreadsheet may have locked it."""
-        folder, weights = self.outputs.folder, self.outputs.weights
+        folder = self.outputs.folder
+        weights = self.outputs.weights
         self.write_pages()
         write_file(folder / INDEX, pages.index_page(self.groups, weights))
         makers: dict[str, Callable[[], str]] = {

@@ -32,7 +32,9 @@ class Description(msgspec.Struct, frozen=True):
 def describe(for_programs: Edition, for_systems: Sequence[Edition], number: str = "") -> list[Description]:
     """Describe the rules that apply in these editions; or the one with this number, whether it applies or not."""
     rules_by_edition: list[tuple[Edition, Sequence[AnyRule]]]
-    rules_by_edition = [(for_programs, applicable_rules(rules, for_programs)) for kind, rules in RULES.items() if kind != "pair"]
+    rules_by_edition = [
+        (for_programs, applicable_rules(rules, for_programs)) for kind, rules in RULES.items() if kind != "pair"
+    ]
     rules_by_edition += [(edition, applicable_rules(SYSTEM_RULES.values(), edition)) for edition in for_systems]
     descriptions = []
     for rule in EVERY_RULE.values():
@@ -45,14 +47,19 @@ def describe(for_programs: Edition, for_systems: Sequence[Edition], number: str 
 
 def _description(rule: AnyRule, editions: Sequence[Edition], last: Edition) -> Description:
     demands = [edition.cite(demand) for edition in editions for demand in rule.demands if demand in edition.demands]
-    why, do = (_(text) if text else "" for text in (rule.why, rule.do))
+    why = _(rule.why) if rule.why else ""
+    fix = _(rule.do) if rule.do else ""
     part = parts_of(rule.demands, last)
-    return Description(rule.number, _(rule.title), part, why, do, rule.example, rule.result, demands)
+    return Description(rule.number, _(rule.title), part, why, fix, rule.example, rule.result, demands)
 
 
 def list_lines(rules: Sequence[Description]) -> Iterator[str]:
     for letter, heading in FAMILIES.items():
-        if lines := [f"  {description.rule:<4}{description.title}" for description in rules if description.rule.startswith(letter)]:
+        if lines := [
+            f"  {description.rule:<4}{description.title}"
+            for description in rules
+            if description.rule.startswith(letter)
+        ]:
             yield from (_(heading), *lines, "")
     yield _("Why, how and an example: coreto check list C6")
 

@@ -90,14 +90,23 @@ def card(
         tag("p", decided(verdict), "teacher"),
         tag("p", verdict.remark and f"“{verdict.remark}”", "teacher remark"),
     ]
-    needed = [needed_verdict for needed_verdict in report.verdicts if needed_verdict.rule in verdict.needs] if report else []
-    paragraphs += [tag("p", verdict.cause), *(tag("p", f"{needed_verdict.rule} ({needed_verdict.title}): {needed_verdict.cause}") for needed_verdict in needed)]
+    needed = (
+        [needed_verdict for needed_verdict in report.verdicts if needed_verdict.rule in verdict.needs] if report else []
+    )
+    paragraphs += [
+        tag("p", verdict.cause),
+        *(
+            tag("p", f"{needed_verdict.rule} ({needed_verdict.title}): {needed_verdict.cause}")
+            for needed_verdict in needed
+        ),
+    ]
     paragraphs += [tag("p", verdict.demand, "soft")]
     hints = helps(verdict, report) if report else []
     if verdict.result in SHOWN and rule.why:
         hints.insert(len(verdict.findings), (_("Why it matters:"), _(rule.why)))
     paragraphs += [f"<p>{tag('b', label)} {escape(text)}</p>" for label, text in hints]
-    paragraphs += [block(rule.example.splitlines()) if verdict.result in SHOWN else ""]
+    if verdict.result in SHOWN:
+        paragraphs.append(block(rule.example.splitlines()))
     if evidence := block(evidence_lines(verdict)):
         paragraphs += [tag("p", _("What the check saw:"), "soft"), evidence]
     picture = picture_of_verdict(verdict, report) if report else ""
@@ -121,7 +130,8 @@ def anchored_card(verdict: AnyVerdict, report: Report | None) -> str:
 def grade_sentence(grade: Grade | None) -> str:
     if grade is None:
         return ""
-    certain, total = tables.number_text(grade.certain), tables.number_text(grade.total)
+    certain = tables.number_text(grade.certain)
+    total = tables.number_text(grade.total)
     if not grade.open:
         return _("Proposed points: {points} of {total}.", points=certain, total=total)
     more = tables.number_text(grade.possible - grade.certain)
@@ -136,8 +146,11 @@ def grade_sentence(grade: Grade | None) -> str:
 def group_body(group: Group, write_card: Card, *, with_untried: bool = False) -> str:
     """`with_untried` also shows the rules that could not be tried, and that the teacher has not decided."""
     reports = group.every_report()
-    reported_causes = [text for report in reports for text in (report.trouble, *(checked_verdict.cause for checked_verdict in report.verdicts)) if text]
-    parts = [tag("p", note) for note in group.notes if not any(" ".join(text.split()) in note for text in reported_causes)]
+    reported_causes = []
+    for report in reports:
+        causes = (report.trouble, *(verdict.cause for verdict in report.verdicts))
+        reported_causes += [" ".join(cause.split()) for cause in causes if cause]
+    parts = [tag("p", note) for note in group.notes if not any(cause in note for cause in reported_causes)]
     for report in reports:
         parts += [tag("h1", report.kind) if group.reports else "", *_report(report, write_card)]
     parts += [write_card(verdict, None) for verdict in group.untried if with_untried or verdict.checked]
@@ -182,9 +195,12 @@ def _report(report: Report, write_card: Card) -> Iterator[str]:
         return
     if isinstance(report, SystemReport):
         yield from (tag("p", remark) for remark in report.remarks)
-        yield tag("h2", _("What stopped, and when")) + stops(report) if report.stops else ""
+        if report.stops:
+            yield tag("h2", _("What stopped, and when")) + stops(report)
     for heading, results in _SECTIONS:
-        if cards := [write_card(verdict, report) for result in results for verdict in report.verdicts if verdict.result == result]:
+        if cards := [
+            write_card(verdict, report) for result in results for verdict in report.verdicts if verdict.result == result
+        ]:
             yield from (tag("h2", _(heading)), *cards)
     if isinstance(report, SystemReport):
         yield from _system_end(report)
@@ -239,13 +255,18 @@ def _table(groups: Sequence[Group], rules: Sequence[str], weights: tables.Weight
         f'<th scope="col" class="rule"><abbr title="{escape(_(EVERY_RULE[rule].title))}">{rule}</abbr>'
         for rule in rules
     ]
-    rows, unjudged = [], escape(_("not judged"))
+    rows = []
+    unjudged = escape(_("not judged"))
     for group in groups:
-        grade, address = group.grade(weights), link(group)
+        grade = group.grade(weights)
+        address = link(group)
         verdicts = {verdict.rule: verdict for verdict in group.verdicts()}
         name = f'<a href="{escape(address)}">{escape(group.name)}</a>' if address else escape(group.name)
-        numbers = (tag("b", tables.points_text(grade)), group.count("wrong"), len(grade.open)) if grade else ()
-        cells = "".join(f"<td>{number}" for number in numbers) or f'<td colspan="3" class="soft">{unjudged}'
+        if grade:
+            numbers = (tag("b", tables.points_text(grade)), group.count("wrong"), len(grade.open))
+            cells = "".join(f"<td>{number}" for number in numbers)
+        else:
+            cells = f'<td colspan="3" class="soft">{unjudged}'
         cells += "".join(_cell(verdicts.get(rule), address) for rule in rules)
         rows.append(f'<tr><th scope="row" title="{escape(group.name)}">{name}{cells}')
     title = escape(_("The class"))

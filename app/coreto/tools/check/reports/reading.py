@@ -9,7 +9,8 @@ from coreto.tools.check.system.reading import Basis, correction_line
 from coreto.tools.check.system.report import ReadingRow, SystemReport
 from coreto.wire.names import printable
 
-NAME_MAX, EXAMPLE_MAX = 40, 110
+NAME_MAX = 40
+EXAMPLE_MAX = 110
 
 BASES: dict[Basis, str] = {
     "shown": N_("shown by behaviour"),
@@ -46,7 +47,9 @@ _MEANINGS = {
 def name_of(row: ReadingRow) -> str:
     setting, _slash, name = row.key.partition("/")
     name = printable(name, NAME_MAX)
-    return {"lamport": _("logical clock"), "replies": _("reply {status}", status=name)}.get(setting, name)
+    if setting == "lamport":
+        return _("logical clock")
+    return _("reply {status}", status=name) if setting == "replies" else name
 
 
 def way_of(row: ReadingRow) -> str:
@@ -67,8 +70,11 @@ def meaning_text(row: ReadingRow, meaning: str) -> str:
 
 def offered_line(row: ReadingRow) -> str:
     """Return the line that sets a row, with its other values in a comment."""
+    if not row.choices:
+        return ""
     other_choices = ", ".join(printable(choice, NAME_MAX) for choice in row.choices if choice not in ("", row.meaning))
-    return correction_line(row.key, row.meaning) + (f"  # {other_choices}" if other_choices else "") if row.choices else ""
+    comment = f"  # {other_choices}" if other_choices else ""
+    return correction_line(row.key, row.meaning) + comment
 
 
 def how_to_correct() -> str:

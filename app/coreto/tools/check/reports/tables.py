@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -29,11 +29,20 @@ Weights = Mapping[str, float]
 Cell = str | float | None
 
 
+class Subject(NamedTuple):
+    """A rule that many groups broke."""
+
+    rule: str
+    groups_wrong: int
+    groups_judged: int
+
+
 def _numbers(**last: int) -> frozenset[str]:
     return frozenset(f"{letter}{number + 1}" for letter, count in last.items() for number in range(count))
 
 
-FIRST_RULES, OLDER_FIRST_RULES = _numbers(C=17, S=13, R=4, P=33), _numbers(C=16, S=13, R=4)
+OLDER_FIRST_RULES = _numbers(C=16, S=13, R=4)
+FIRST_RULES = _numbers(C=17, S=13, R=4, P=33)
 """The rules whose CSV columns come before `wrong`. Scripts count columns, so every later rule is appended."""
 _HEADS = {
     "group": N_("group"),
@@ -78,30 +87,34 @@ def number_text(number: float) -> str:
     return f"{number:.10g}".replace(".", "," if language() == "pt" else ".")
 
 
-def subjects(groups: Sequence[Group]) -> list[tuple[str, int, int]]:
-    """Return the rules that many groups broke, most frequent first: each with the number of groups that broke it, and
-    of those that got a verdict on it."""
-    broken_rules, results_per_group = [], [group.results() for group in groups]
+def subjects(groups: Sequence[Group]) -> list[Subject]:
+    """Return the rules that many groups broke, most frequent first."""
+    broken_rules = []
+    results_per_group = [group.results() for group in groups]
     for rule in rules_in(groups):
         results = [result for group_results in results_per_group if (result := group_results.get(rule)) in PASSED]
         if results.count("wrong") >= max(SUBJECT_GROUPS, SUBJECT_SHARE * len(results)):
-            broken_rules.append((rule, results.count("wrong"), len(results)))
-    return sorted(broken_rules, key=lambda row: -row[1])
+            broken_rules.append(Subject(rule, results.count("wrong"), len(results)))
+    return sorted(broken_rules, key=lambda subject: -subject.groups_wrong)
 
 
 def folder_csv(groups: Sequence[Group], weights: Weights, *, excel: bool = False, older: bool = False) -> str:
     """Return the table as CSV. With `excel` it is for people, and its headings are in their language. `older` gives
     the columns and the numbers of the first release that had this table."""
-    rules, first_rules = rules_in(groups), OLDER_FIRST_RULES if older else FIRST_RULES
+    rules = rules_in(groups)
+    first_rules = OLDER_FIRST_RULES if older else FIRST_RULES
     name, *totals = _HEADS
-    columns = [name, *(rule for rule in rules if rule in first_rules), *totals, *(one for one in rules if one not in first_rules)]
+    columns = [name, *(rule for rule in rules if rule in first_rules), *totals]
+    columns += [rule for rule in rules if rule not in first_rules]
     heads = [_(_HEADS[column]) if excel and column in _HEADS else column for column in columns]
     cells = [_cells(group, weights) | (_older_cells(group, weights) if older else {}) for group in groups]
     return table_csv([heads, *([row.get(column) for column in columns] for row in cells)], excel=excel)
 
 
 def _cells(group: Group, weights: Weights) -> dict[str, Cell]:
-    decisions = (f"{verdict.rule} {verdict.result}: {verdict.remark}" for verdict in group.verdicts() if verdict.checked)
+    decisions = (
+        f"{verdict.rule} {verdict.result}: {verdict.remark}" for verdict in group.verdicts() if verdict.checked
+    )
     cells: dict[str, Cell] = {
         "group": group.name,
         **group.results(),
@@ -120,30 +133,37 @@ def _older_cells(group: Group, weights: Weights) -> dict[str, Cell]:
     """That release had a number in every row, and counted only the rules that it had."""
     results = {rule: result for rule, result in group.results().items() if rule != "C17"}
     all_results = list(results.values())
-    return {"wrong": all_results.count("wrong"), "fragile": all_results.count("fragile"),
-            "points": grade_of(results, weights).certain}  # fmt: skip
+    return {
+        "wrong": all_results.count("wrong"),
+        "fragile": all_results.count("fragile"),
+        "points": grade_of(results, weights).certain,
+    }
 
 
 def folder_data(groups: Sequence[Group], weights: Weights) -> dict[str, Any]:
-    rows = [
-        {
-            "group": group.name,
-            "notes": list(group.notes),
-            "reports": [report_data(report) for report in group.reports],
-            "system": group.system and report_data(group.system),
-            "judged": group.is_judged(),
-            "points": grade.points if grade else None,
-            "page": group.page,
-            "grade": msgspec.to_builtins(grade),
-            "decisions": [
-                {"rule": one.rule, "result": one.result, "checked": one.checked, "remark": one.remark}
-                for one in group.verdicts()
-                if one.checked
-            ],
-        }
-        for group, grade in ((group, group.grade(weights)) for group in groups)
-    ]
-    return {"groups": rows, "subjects": [{"rule": rule, "groups": count} for rule, count, _judged in subjects(groups)]}
+    return {
+        "groups": [_group_data(group, weights) for group in groups],
+        "subjects": [{"rule": subject.rule, "groups": subject.groups_wrong} for subject in subjects(groups)],
+    }
+
+
+def _group_data(group: Group, weights: Weights) -> dict[str, Any]:
+    grade = group.grade(weights)
+    return {
+        "group": group.name,
+        "notes": list(group.notes),
+        "reports": [report_data(report) for report in group.reports],
+        "system": group.system and report_data(group.system),
+        "judged": group.is_judged(),
+        "points": grade.points if grade else None,
+        "page": group.page,
+        "grade": msgspec.to_builtins(grade),
+        "decisions": [
+            {"rule": verdict.rule, "result": verdict.result, "checked": verdict.checked, "remark": verdict.remark}
+            for verdict in group.verdicts()
+            if verdict.checked
+        ],
+    }
 
 
 def folder_junit(groups: Sequence[Group]) -> str:
@@ -196,7 +216,9 @@ def _not_ok(group: Group) -> str:
     """List the rules by their result. One that is `ok` is listed only if the teacher says so."""
     lists = []
     for result in sorted(RESULTS, key=lambda result: result == "ok"):
-        verdicts = (verdict for verdict in group.verdicts() if verdict.result == result and (result != "ok" or verdict.checked))
+        verdicts = (
+            verdict for verdict in group.verdicts() if verdict.result == result and (result != "ok" or verdict.checked)
+        )
         if rules := [verdict.rule + ("*" if verdict.checked else "") for verdict in verdicts]:
             more = f" +{len(rules) - RULES_SHOWN}" if len(rules) > RULES_SHOWN else ""
             lists.append(f"{MARKS[result]} {' '.join(rules[:RULES_SHOWN])}{more}")

@@ -108,9 +108,12 @@ def helps(verdict: AnyVerdict, report: Report, journal: str = "") -> list[tuple[
     """Return what leads from a verdict to its fix, each with a label."""
     hints = [(_("Tap:"), finding) for finding in verdict.findings]
     if verdict.result in SHOWN:
-        hints += [(_("Fix:"), verdict.fix or _(do))] if (do := EVERY_RULE[verdict.rule].do) else []
-        hints += [(_("Retry:"), again(report, verdict.rule))] if isinstance(report, CheckReport) else []
-        hints += [(_("See:"), f"coreto open {journal}")] if journal else []
+        if advice := EVERY_RULE[verdict.rule].do:
+            hints.append((_("Fix:"), verdict.fix or _(advice)))
+        if isinstance(report, CheckReport):
+            hints.append((_("Retry:"), again(report, verdict.rule)))
+        if journal:
+            hints.append((_("See:"), f"coreto open {journal}"))
     return hints
 
 
@@ -161,15 +164,18 @@ def _open_lines(report: Report) -> Iterator[str]:
                 yield from verdict_lines(verdicts[0], report)
             else:
                 yield f"{MARKS[result]} {', '.join(verdict.rule for verdict in verdicts)}: {cause}"
-                lines = (line for open_verdict in verdicts for line in (*evidence_lines(open_verdict), *_labelled(helps(open_verdict, report))))
+                lines = (
+                    line
+                    for open_verdict in verdicts
+                    for line in (*evidence_lines(open_verdict), *_labelled(helps(open_verdict, report)))
+                )
                 yield from (f"{INDENT}{line}" for line in dict.fromkeys(lines))
             yield ""
 
 
 def _system_lines(report: SystemReport) -> Iterator[str]:
-    if passed := [
-        f"{MARKS['ok']} {one.rule:<4}{one.title}. {one.cause}" for one in report.verdicts if one.result == "ok"
-    ]:
+    passed_verdicts = [verdict for verdict in report.verdicts if verdict.result == "ok"]
+    if passed := [f"{MARKS['ok']} {verdict.rule:<4}{verdict.title}. {verdict.cause}" for verdict in passed_verdicts]:
         yield from (*passed, "")
     if report.findings:
         yield from (_("What the tap found"), *(f"  {finding}" for finding in report.findings), "")
@@ -203,13 +209,14 @@ def again(report: CheckReport, rule: str) -> str:
 def _field_lines(verdict: ProgramVerdict) -> Iterator[str]:
     """Yield the messages that led to a verdict, each with the bytes and the value of the field in question."""
     rows = [(_way(message), _label(message), *_piece(message, verdict.key)) for message in verdict.messages]
-    widths = [max(len(row[column]) for row in rows) for column in range(3)]
+    direction_width, label_width, octets_width = (max(len(row[column]) for row in rows) for column in range(3))
     for index, (direction, label, octets, letters, meaning) in enumerate(rows):
         is_last = index == len(rows) - 1
         sign = "   <- " + _("here") if is_last and verdict.key else ""
-        yield f"{direction:<{widths[0]}}  {label:<{widths[1]}}  {octets:<{widths[2]}}   {meaning}{sign}".rstrip()
+        columns = f"{direction:<{direction_width}}  {label:<{label_width}}  {octets:<{octets_width}}"
+        yield f"{columns}   {meaning}{sign}".rstrip()
         if is_last and letters.strip():
-            yield f"{'':<{widths[0]}}  {'':<{widths[1]}}  {letters}"
+            yield f"{'':<{direction_width}}  {'':<{label_width}}  {letters}"
 
 
 def _way(message: Message) -> str:
@@ -233,8 +240,13 @@ def _piece(message: Message, key: str) -> tuple[str, str, str]:
     meaning = f'"{key}": {printable(value, 60)}' if key and value is not None else _whole(message)
     name = msgpack.packb(key) if key else b""
     offset = raw.find(name) if name and content.encoding == "msgpack" else -1
-    piece = raw[:BYTES_SHOWN] if offset < 0 else raw[offset : offset + len(name) + _length(raw[offset + len(name) :])]
-    before, after = "… " if offset > 0 else "", " …" if len(piece) > BYTES_SHOWN or offset < 0 else ""
+    if offset < 0:
+        piece = raw[:BYTES_SHOWN]
+    else:
+        value_offset = offset + len(name)
+        piece = raw[offset : value_offset + _length(raw[value_offset:])]
+    before = "… " if offset > 0 else ""
+    after = " …" if len(piece) > BYTES_SHOWN or offset < 0 else ""
     piece = piece[:BYTES_SHOWN]
     letters = "  ".join(chr(byte) if 32 < byte < 127 else " " for byte in piece)
     return f"{before}{piece.hex(' ')}{after}", f"{' ' * len(before)}{letters}".rstrip(), meaning
