@@ -11,7 +11,7 @@ import pytest
 
 from coreto.cli import main
 from coreto.tools.check.classes.decisions import read_decisions, read_row_corrections
-from coreto.tools.check.classes.group import Group
+from coreto.tools.check.classes.group import GroupResults
 from coreto.tools.check.programs.report import ALL_RULES, CheckReport
 from coreto.tools.check.reports.formats import read_weights, report_data
 from coreto.tools.check.reports.tables import folder_csv
@@ -94,7 +94,7 @@ def test_released_record_is_judged_again_into_the_released_keys_and_files(tmp_pa
 def table(**how):
     """Return the table of a group that follows every rule."""
     verdicts = tuple(Verdict(rule=rule, result="ok") for rule in EVERY_RULE)
-    group = Group("g1", (CheckReport("client", 1, verdicts),))
+    group = GroupResults("g1", (CheckReport("client", 1, verdicts),))
     return list(csv.reader(folder_csv([group], read_weights(None), **how).splitlines()))
 
 

@@ -17,7 +17,7 @@ import pytest
 import zmq
 
 from coreto.net.sockets import bound_socket
-from coreto.tools.check.programs.report import Job, Recipe
+from coreto.tools.check.programs.report import CheckJob, Recipe
 from coreto.tools.check.programs.runner import run_enclosed
 from tests.interop.jvm import JAVA_OPTIONS, JAVAC_OPTIONS
 from tests.support.cluster import Cluster
@@ -162,8 +162,8 @@ def test_starter_programs_are_short(name):
 @pytest.mark.parametrize("kind", ["node", "go", "c", "java"])  # tests/tools/check has those in Python
 def test_starter_programs_pass_coreto_check(commands, tmp_path, kind, part):
     run = (*map(str, commands(kind, part)), *WORDS[part])
-    report = run_enclosed(Job(part, Recipe(run, str(tmp_path))))
-    assert not report.trouble
+    report = run_enclosed(CheckJob(part, Recipe(run, str(tmp_path))))
+    assert not report.error_text
     assert {v.rule: v.cause for v in report.verdicts if v.result != "ok"} == {}
 
 

@@ -4,7 +4,7 @@ import pytest
 
 from coreto.tools.check.classes.decisions import Decision
 from coreto.tools.check.classes.grades import Grade, grade_of
-from coreto.tools.check.classes.group import Group, class_status
+from coreto.tools.check.classes.group import GroupResults, class_status
 from coreto.tools.check.programs.report import CheckReport
 from coreto.tools.check.rules.rule import Verdict
 from coreto.tools.check.system.report import SystemReport
@@ -18,8 +18,8 @@ def group(trouble="", is_whole=True, **results):
     """Rules that begin with P are in the system's report, C in a client's, and S were not tried."""
     system, client, untried = (verdicts({rule: results[rule] for rule in results if rule[0] == kind}) for kind in "PCS")
     reports = (CheckReport("client", 1, client),)
-    report = SystemReport(edition="2026", verdicts=system, trouble=trouble)
-    return Group("g", reports, system=report, untried=untried, is_whole=is_whole)
+    report = SystemReport(edition="2026", verdicts=system, error_text=trouble)
+    return GroupResults("g", reports, system=report, untried=untried, is_whole=is_whole)
 
 
 @pytest.mark.parametrize(
@@ -64,7 +64,7 @@ def test_group_that_only_starts_has_no_grade_until_the_teacher_decides():
 
 
 def test_group_without_a_system_is_judged_by_its_programs():
-    alone = Group("g", group(C1="ok").reports).decided({})
+    alone = GroupResults("g", group(C1="ok").reports).decided({})
     assert (alone.system, alone.results()) == (None, {"C1": "ok"})
 
 

@@ -2,9 +2,9 @@
 
 import msgspec
 
-from coreto.tools.check.program_record import Message, Printed, Subscribed, number_at
+from coreto.tools.check.program_record import PrintedText, ProgramMessage, Subscribed, number_at
 from coreto.tools.check.program_record import body_of as body
-from coreto.tools.check.programs.relays import LEAD
+from coreto.tools.check.programs.relays import CLOCK_LEAD
 from tests.tools.check.recordings import act, each, edited, good, mapped
 
 GOOD = good("client")
@@ -16,7 +16,7 @@ def count_anew(exchange, followed):
 
     def change(happening):
         nonlocal clock
-        if not isinstance(happening, Message):
+        if not isinstance(happening, ProgramMessage):
             return happening
         if not happening.sent:
             if happening.hop in followed:
@@ -32,7 +32,7 @@ def without_lead():
     """The client ignores the clock of the publication that was far ahead, so the replies stay behind too."""
 
     def behind(fields):
-        fields["data"]["clock"] %= LEAD
+        fields["data"]["clock"] %= CLOCK_LEAD
 
     return count_anew(each(GOOD, behind, sent=False), {"broker"})
 
@@ -41,7 +41,7 @@ def printed_as(exchange, change, since=0.0):
     """Change what the client printed."""
 
     def look(happening):
-        if not isinstance(happening, Printed) or happening.time < since:
+        if not isinstance(happening, PrintedText) or happening.time < since:
             return happening
         return msgspec.structs.replace(happening, text=change(happening.text))
 
@@ -50,7 +50,7 @@ def printed_as(exchange, change, since=0.0):
 
 def with_second_frame():
     def look(happening):
-        is_request = isinstance(happening, Message) and happening.hop == "broker" and happening.sent
+        is_request = isinstance(happening, ProgramMessage) and happening.hop == "broker" and happening.sent
         return msgspec.structs.replace(happening, frames=(*happening.frames, b"")) if is_request else happening
 
     return mapped(GOOD, look)
@@ -70,7 +70,7 @@ def without_own_name():
 
 def without_complaint():
     begin, end = act(GOOD, "refused").evidence[0].time, act(GOOD, "refused").time
-    return mapped(GOOD, lambda one: None if isinstance(one, Printed) and begin <= one.time <= end else one)
+    return mapped(GOOD, lambda one: None if isinstance(one, PrintedText) and begin <= one.time <= end else one)
 
 
 BROKEN = {
@@ -83,6 +83,6 @@ BROKEN = {
     "C7": without_lead,
     "C8": lambda: each(GOOD, lambda f: f["data"].update(user="zeca"), service="publish"),
     "C9": without_own_name,
-    "C10": lambda: printed_as(GOOD, lambda text: text.replace(act(GOOD, "said").words["user"], "")),
+    "C10": lambda: printed_as(GOOD, lambda text: text.replace(act(GOOD, "said").details["user"], "")),
     "C12": without_complaint,
 }

@@ -1,7 +1,7 @@
 """A small class whose results are written here, so that no check has to run."""
 
 from coreto.tools.check.classes import class_check as folder
-from coreto.tools.check.classes.group import Group
+from coreto.tools.check.classes.group import GroupResults
 from coreto.tools.check.rules.catalogue import EVERY_RULE
 from coreto.tools.check.rules.rule import Verdict
 from coreto.tools.check.rules.system.catalogue import SYSTEM_RULES
@@ -19,7 +19,7 @@ def group(name, **results):
     )
     stops = (UnplannedStop(61.0, "bot", "bot exited with status 1.", (name,)),)
     system = SystemReport(edition="2026", verdicts=verdicts, stops=stops)
-    return Group(name, system=system, page=f"{folder.folder_name(name)}/{folder.PAGE}")
+    return GroupResults(name, system=system, page=f"{folder.folder_name(name)}/{folder.PAGE}")
 
 
 def small_class():
@@ -27,7 +27,7 @@ def small_class():
         group("ana", P23="wrong", P32="fragile"),
         group("bia", P27="wrong", P28="not reached", P29="not reached", P25="no verdict"),
         group(HOSTILE, P30="no verdict"),
-        Group("void", notes=("There is no compose file.",)),
+        GroupResults("void", notes=("There is no compose file.",)),
     ]
 
 

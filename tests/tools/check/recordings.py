@@ -7,7 +7,7 @@ import msgpack
 import msgspec
 
 from coreto.tools.check.editions import read_edition
-from coreto.tools.check.program_record import Act, Exchange, Message, body_of
+from coreto.tools.check.program_record import CheckerAction, ProgramMessage, ProgramRecord, body_of
 from coreto.tools.check.programs.report import RULES
 from coreto.tools.check.rules.judging import judge
 from tests.tools.check.specimens import RECORDED
@@ -16,7 +16,7 @@ from tests.tools.check.specimens import RECORDED
 @cache
 def good(kind):
     """The record of a program that keeps every rule."""
-    return msgspec.json.decode((RECORDED / f"{kind}.json").read_bytes(), type=Exchange)
+    return msgspec.json.decode((RECORDED / f"{kind}.json").read_bytes(), type=ProgramRecord)
 
 
 def judged(kind, exchange, edition="2025", part=None):
@@ -32,15 +32,15 @@ def failures(kind, exchange):
 def mapped(exchange, change):
     """The record with another happening, several or none for each one."""
     found, changed = [], {}
-    for happening in exchange.happenings:
+    for happening in exchange.entries:
         new = change(happening)
-        if isinstance(happening, Message) and isinstance(new, Message):
+        if isinstance(happening, ProgramMessage) and isinstance(new, ProgramMessage):
             changed[happening.frames] = new.frames
-        if isinstance(new, Act) and new.evidence:  # an act has its own copy of the messages
+        if isinstance(new, CheckerAction) and new.evidence:  # an act has its own copy of the messages
             copies = (msgspec.structs.replace(one, frames=changed.get(one.frames, one.frames)) for one in new.evidence)
             new = msgspec.structs.replace(new, evidence=tuple(copies))
         found += new if isinstance(new, list) else [] if new is None else [new]
-    return Exchange(tuple(found))
+    return ProgramRecord(tuple(found))
 
 
 def edited(message, change):
@@ -54,7 +54,7 @@ def each(exchange, change, *, hop="broker", sent=True, service="", since=0.0, un
     """The record with a change in the map of every message of this kind."""
 
     def look(happening):
-        if not isinstance(happening, Message) or (happening.hop, happening.sent) != (hop, sent):
+        if not isinstance(happening, ProgramMessage) or (happening.hop, happening.sent) != (hop, sent):
             return happening
         content = body_of(happening)
         is_meant = content.fields and service in ("", content.service) and since <= happening.time <= until
@@ -65,15 +65,15 @@ def each(exchange, change, *, hop="broker", sent=True, service="", since=0.0, un
 
 def act(exchange, name):
     """The first act of this name."""
-    return exchange.acts(name)[0]
+    return exchange.actions(name)[0]
 
 
 def with_act(exchange, name, **words):
     """The record with other words in the acts of this name."""
 
     def change(happening):
-        if isinstance(happening, Act) and happening.name == name:
-            return msgspec.structs.replace(happening, words={**happening.words, **words})
+        if isinstance(happening, CheckerAction) and happening.name == name:
+            return msgspec.structs.replace(happening, details={**happening.details, **words})
         return happening
 
     return mapped(exchange, change)
@@ -83,4 +83,4 @@ def asked(moment, service, **data):
     """A request of a client."""
     stamps = {"timestamp": time.time(), "clock": int(moment * 100) + 1}
     raw = msgpack.packb({"service": service, "data": {**data, **stamps}})
-    return Message(time=moment, hop="broker", sent=True, frames=(raw,), connection="01")
+    return ProgramMessage(time=moment, hop="broker", sent=True, frames=(raw,), connection="01")

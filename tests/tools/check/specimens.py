@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from coreto.tools.check.programs.report import ALL_RULES, CheckReport, Job, Kind, Recipe
+from coreto.tools.check.programs.report import ALL_RULES, CheckJob, CheckReport, Kind, Recipe
 from coreto.tools.check.programs.runner import run_enclosed
 from coreto.tools.check.programs.sandbox import enclosing_command
 
@@ -125,7 +125,7 @@ def check(kind: Kind, name: str, only: tuple[str, ...] = ()) -> CheckReport:
         (Path(folder) / "program.py").write_text(source(kind, name), "utf-8")
         words = WORDS[kind][2:] if name == "Menu" else WORDS[kind]
         return run_enclosed(
-            Job(kind, Recipe((sys.executable, "program.py", *words), folder), only=only, patience=PATIENCE)
+            CheckJob(kind, Recipe((sys.executable, "program.py", *words), folder), only=only, timeout_factor=PATIENCE)
         )
 
 
@@ -150,8 +150,8 @@ def cases_of(*kinds: Kind) -> list[Case]:
 
 def failures(report: CheckReport) -> dict[str, str]:
     """Return the rules that a program does not keep."""
-    if report.trouble:
-        return {"trouble": report.trouble}
+    if report.error_text:
+        return {"trouble": report.error_text}
     return {v.rule: v.result for v in report.verdicts if v.result not in ("ok", "not reached")}
 
 
@@ -178,7 +178,7 @@ def main() -> int:
     options = parser.parse_args()
     if options.record:
         for kind in WORDS:
-            (RECORDED / f"{kind}.json").write_bytes(msgspec.json.encode(check(kind, "Good").exchange))
+            (RECORDED / f"{kind}.json").write_bytes(msgspec.json.encode(check(kind, "Good").record))
         return 0
     chosen = [row for row in SPECIMENS if not options.names or row[1] in options.names]
     right = 0

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import pytest
 
 from coreto.tools.check.editions import read_edition
-from coreto.tools.check.programs.report import CheckReport, Job, Kind, Recipe
+from coreto.tools.check.programs.report import CheckJob, CheckReport, Kind, Recipe
 from coreto.tools.check.programs.runner import run_enclosed
 from coreto.tools.check.programs.sandbox import enclosing_command
 from tests.support.tools import missing, require
@@ -41,7 +41,7 @@ class Student(NamedTuple):
     def check(self) -> CheckReport:
         edition, only = read_edition(self.edition, self.part), tuple(self.only.split())
         program = recipe(self.kind, self.habits)
-        return run_enclosed(Job(self.kind, program, only=only, edition=edition, patience=self.patience))
+        return run_enclosed(CheckJob(self.kind, program, only=only, edition=edition, timeout_factor=self.patience))
 
 
 def recipe(kind: str, habits: str = "") -> Recipe:
@@ -68,4 +68,4 @@ def checks_of(
 def story(report: CheckReport) -> str:
     """Return what helps to understand an unexpected result."""
     sentences = [f"{one.rule} {one.result}: {one.cause}" for one in report.verdicts if one.result != "ok"]
-    return "\n".join([report.trouble, *sentences, report.exchange.printed()[-1500:]])
+    return "\n".join([report.error_text, *sentences, report.record.output()[-1500:]])

@@ -11,17 +11,17 @@ import pytest
 import zmq
 
 from coreto.teaching.scenarios.stage import StallMeter
-from coreto.tools.check.program_record import Ended, Exchange, Message
-from coreto.tools.check.programs.cpu_deadlines import Patience, TooSlowError
+from coreto.tools.check.program_record import Exited, ProgramMessage, ProgramRecord
+from coreto.tools.check.programs.cpu_deadlines import CpuDeadline, TooSlowError
 from coreto.tools.check.programs.limits import process_table
-from coreto.tools.check.programs.network import Network, Packet
-from coreto.tools.check.programs.recorder import Recorder, StuckError
-from coreto.tools.check.programs.report import RULES, Job, Recipe
-from coreto.tools.check.programs.request_sender import Asker
-from coreto.tools.check.programs.server_calls import Caller
+from coreto.tools.check.programs.network import CheckNetwork, TcpSegment
+from coreto.tools.check.programs.recorder import CheckRecorder, StuckError
+from coreto.tools.check.programs.report import RULES, CheckJob, Recipe
+from coreto.tools.check.programs.request_sender import RequestSender
+from coreto.tools.check.programs.server_calls import ProgramCaller
 from coreto.tools.check.programs.server_group_steps import GroupSteps
-from coreto.tools.check.programs.stand_ins import Eavesdropper
-from coreto.tools.check.programs.steps import TRIES, Step, take_steps
+from coreto.tools.check.programs.stand_ins import PacketSniffer
+from coreto.tools.check.programs.steps import TRIES, CheckStep, take_steps
 from coreto.tools.check.rules.judging import judge
 from coreto.wire.codec import encode
 from tests.support.waiting import wait_until
@@ -31,7 +31,7 @@ STALL = 10.0
 
 def test_wait_is_extended_by_the_time_lost_on_a_busy_machine():
     meter = StallMeter()
-    calm, disturbed = Patience(0.01, meter), Patience(0.01, meter)
+    calm, disturbed = CpuDeadline(0.01, meter), CpuDeadline(0.01, meter)
     wait_until(lambda: calm.is_over, "the end of a wait")
     meter.seconds += STALL
     assert not disturbed.is_over
@@ -40,18 +40,18 @@ def test_wait_is_extended_by_the_time_lost_on_a_busy_machine():
 def failing(times, *, busy):
     """Do a step in which a reference gives no reply `times` times; return the attempts and the result."""
     meter = StallMeter()
-    recorder, attempts = Recorder(meter), list[int]()
+    recorder, attempts = CheckRecorder(meter), list[int]()
 
     def step():
         attempts.append(len(attempts))
         meter.seconds += STALL if busy else 0.0
-        recorder.act("disturbed")
+        recorder.record_action("disturbed")
         if len(attempts) <= times:
-            recorder.act("unanswered", service="list", ended="")
+            recorder.record_action("unanswered", service="list", ended="")
 
-    job = Job("reference", Recipe(()), only=("R3",))
-    take_steps(job, [Step(step, {"R3"})], recorder)
-    (verdict,) = judge(RULES["reference"], recorder.exchange(), job.edition, job.only)
+    job = CheckJob("reference", Recipe(()), only=("R3",))
+    take_steps(job, [CheckStep(step, {"R3"})], recorder)
+    (verdict,) = judge(RULES["reference"], recorder.snapshot(), job.edition, job.only)
     return len(attempts), verdict.result
 
 
@@ -69,24 +69,24 @@ def too_busy(_recorder):
 
 
 def out_of_memory(recorder):
-    recorder.note(Ended(time=0.0, program="reference", reason="512 MiB", is_ours=True))
+    recorder.add(Exited(time=0.0, program="reference", reason="512 MiB", is_check_at_fault=True))
 
 
 @pytest.mark.parametrize("trouble", [too_busy, out_of_memory])
 @pytest.mark.parametrize("troubled_rules", [{"R3"}, {"R2"}], ids=["its own step", "an earlier step"])
 def test_rule_whose_step_was_cut_short_is_not_ok(trouble, troubled_rules):
     """A reference that hangs on garbage passed R3 whenever the machine was too busy to wait for the missing reply."""
-    recorder, job = Recorder(StallMeter()), Job("reference", Recipe(()))
+    recorder, job = CheckRecorder(StallMeter()), CheckJob("reference", Recipe(()))
 
     def register():
         for clock, sent in ((1, False), (2, True)):
             frames = (encode({"service": "rank", "data": {"rank": 1, "timestamp": 1.0, "clock": clock}}, "msgpack"),)
-            recorder.note(Message(time=0.0, program="reference", hop="server", sent=sent, frames=frames))
+            recorder.add(ProgramMessage(time=0.0, program="reference", hop="server", sent=sent, frames=frames))
 
-    steps = [Step(register), Step(lambda: trouble(recorder), troubled_rules), Step(lambda: None, {"R3"})]
+    steps = [CheckStep(register), CheckStep(lambda: trouble(recorder), troubled_rules), CheckStep(lambda: None, {"R3"})]
     with pytest.raises(StuckError):
         take_steps(job, steps, recorder)
-    results = {one.rule: one.result for one in judge(RULES["reference"], recorder.exchange(), job.edition)}
+    results = {one.rule: one.result for one in judge(RULES["reference"], recorder.snapshot(), job.edition)}
     assert (results["R3"], results["R4"]) == ("no verdict", "ok")
 
 
@@ -98,26 +98,26 @@ def test_rule_whose_step_was_cut_short_is_not_ok(trouble, troubled_rules):
 def test_request_for_the_time_that_the_reference_has_not_recorded_yet_is_no_exchange_between_copies(
     asked, port, exchange
 ):
-    network = Network.__new__(Network)  # without a namespace
+    network = CheckNetwork.__new__(CheckNetwork)  # without a namespace
     network._prefix = "10.77.0."
-    eavesdropper = Eavesdropper(lambda packet: network.is_with_reference(packet, {5560}))
+    eavesdropper = PacketSniffer(lambda packet: network.is_with_reference(packet, {5560}))
     payload = encode({"service": "clock", "data": {}}, "msgpack")
-    eavesdropper.see(Packet("10.77.0.11", asked, port, is_opening=False, payload=payload, source_port=40000))
-    eavesdropper.see(Packet(asked, "10.77.0.11", 40000, is_opening=False, payload=payload, source_port=port))
-    assert eavesdropper.time_exchange(Exchange(())) == exchange
+    eavesdropper.on_packet(TcpSegment("10.77.0.11", asked, port, is_opening=False, payload=payload, source_port=40000))
+    eavesdropper.on_packet(TcpSegment(asked, "10.77.0.11", 40000, is_opening=False, payload=payload, source_port=port))
+    assert eavesdropper.time_exchange(ProgramRecord(())) == exchange
 
 
 def test_program_that_spins_is_given_up_although_its_deadline_is_extended_for_ever(context):
     class Stalled(StallMeter):
         extension = property(lambda _self: time.monotonic())
 
-    used, recorder = itertools.count(), Recorder(Stalled())
+    used, recorder = itertools.count(), CheckRecorder(Stalled())
     spinning = SimpleNamespace(is_alive=True, processor_seconds=lambda: next(used), kill=lambda: None)
     with context.socket(zmq.DEALER) as socket:
         socket.linger = 0
         socket.connect("inproc://spinning")
-        caller = Caller(Asker(socket, "server", "reference", recorder), recorder, lambda: spinning)
-        assert caller.ask_odd(b"\xc1") is None
+        caller = ProgramCaller(RequestSender(socket, "server", "reference", recorder), recorder, lambda: spinning)
+        assert caller.ask_unspecified(b"\xc1") is None
     assert next(used) > 30, "it had the processor for twice the wait"
 
 
@@ -142,27 +142,29 @@ def test_processor_time_of_a_process_is_known():
     ],
 )
 def test_number_whose_bytes_spell_a_key_is_no_message_about_the_time(fields, exchange):
-    eavesdropper = Eavesdropper(lambda _packet: False)
-    eavesdropper.see(
-        Packet("10.77.0.11", "10.77.0.1", 5557, is_opening=False, payload=encode(fields, "msgpack"), source_port=40000)
+    eavesdropper = PacketSniffer(lambda _packet: False)
+    eavesdropper.on_packet(
+        TcpSegment(
+            "10.77.0.11", "10.77.0.1", 5557, is_opening=False, payload=encode(fields, "msgpack"), source_port=40000
+        )
     )
-    assert eavesdropper.time_exchange(Exchange(())) == exchange
+    assert eavesdropper.time_exchange(ProgramRecord(())) == exchange
 
 
 def test_announcement_between_two_slow_kills_counts():
-    recorder = Recorder(StallMeter())
+    recorder = CheckRecorder(StallMeter())
     frames = b"servers", encode({"service": "election", "data": {"coordinator": "s2"}}, "msgpack")
 
     def stop(number):
         if number == 1:
-            recorder.note(Message(time=0.0, program="server", hop="proxy", sent=True, frames=frames))
+            recorder.add(ProgramMessage(time=0.0, program="server", hop="proxy", sent=True, frames=frames))
         time.sleep(0.02)
 
     group = SimpleNamespace(
         callers=dict.fromkeys((1, 2, 3)),
         name_of="s{}".format,
         stop=stop,
-        keep_busy=lambda _seconds, holds, messages: holds(recorder.exchange()),
+        keep_busy=lambda _seconds, holds, messages: holds(recorder.snapshot()),
     )
-    killed, told = GroupSteps(group, recorder, Job("server", Recipe(("true",), ".")))._kill_and_listen([1, 3])
+    killed, told = GroupSteps(group, recorder, CheckJob("server", Recipe(("true",), ".")))._kill_and_listen([1, 3])
     assert (killed, [message.frames for message in told]) == (["s1", "s3"], [frames])

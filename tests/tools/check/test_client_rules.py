@@ -3,7 +3,14 @@
 import msgspec
 import pytest
 
-from coreto.tools.check.program_record import Act, Ended, Exchange, Message, Printed, topic_of
+from coreto.tools.check.program_record import (
+    CheckerAction,
+    Exited,
+    PrintedText,
+    ProgramMessage,
+    ProgramRecord,
+    topic_of,
+)
 from coreto.tools.check.programs.program import last_error
 from tests.tools.check.broken_clients import (
     BROKEN,
@@ -15,22 +22,22 @@ from tests.tools.check.recordings import act, asked, each, failures, judged, map
 
 def with_message_of_others():
     aside = act(GOOD, "said aside")
-    shown = Printed(time=aside.time + 0.001, text=f"bia: {aside.words['token']}\n")
+    shown = PrintedText(time=aside.time + 0.001, text=f"bia: {aside.details['token']}\n")
     return mapped(GOOD, lambda one: [one, shown] if one is aside else one)
 
 
 def without_end_of_silence():
     lost = next(message for message in GOOD.messages("broker", sent=True) if message.withheld)
-    return mapped(GOOD, lambda one: None if isinstance(one, Message) and one.time > lost.time else one)
+    return mapped(GOOD, lambda one: None if isinstance(one, ProgramMessage) and one.time > lost.time else one)
 
 
 def with_double():
-    token = act(GOOD, "repeated").words["token"]
+    token = act(GOOD, "repeated").details["token"]
     return printed_as(GOOD, lambda text: text * 2 if token in text else text)
 
 
 def without_what_followed_garbage():
-    tokens = [one.words["token"] for one in GOOD.acts("after garbage")]
+    tokens = [one.details["token"] for one in GOOD.actions("after garbage")]
     return printed_as(GOOD, lambda text: "" if any(token in text for token in tokens) else text)
 
 
@@ -69,28 +76,28 @@ def test_client_that_retries_without_a_request_id_is_reported_as_fragile():
 @pytest.mark.parametrize(("length", "expected"), [(10, {}), (7, {"C16": "wrong"})])
 def test_bot_breaks_a_rule_if_it_sends_fewer_than_ten_messages_to_a_channel(length, expected):
     happenings = [
-        Act(time=0.0, name="bot", words={"channels": "geral,praia", "burst": "10"}),
+        CheckerAction(time=0.0, name="bot", details={"channels": "geral,praia", "burst": "10"}),
         asked(0.1, "login", user="ana"),
     ]
     for number in range(24):
         channel = ("geral", "praia")[number // length % 2]
         happenings.append(asked(0.2 + number / 50, "publish", user="ana", channel=channel, message="oi"))
-    happenings.append(Act(time=9.0, name="bot watched", words={"since": "0", "ended": ""}))
-    found = failures("client", Exchange(tuple(happenings)))
+    happenings.append(CheckerAction(time=9.0, name="bot watched", details={"since": "0", "ended": ""}))
+    found = failures("client", ProgramRecord(tuple(happenings)))
     assert {rule: result for rule, result in found.items() if rule == "C16"} == expected
 
 
 def test_program_that_exits_immediately_is_reported_with_its_last_line_of_output():
-    exchange = Exchange((Ended(time=1.0, reason="status 1, TypeError: x"),))
+    exchange = ProgramRecord((Exited(time=1.0, reason="status 1, TypeError: x"),))
     verdicts = judged("client", exchange)
     assert verdicts[0].result == "no verdict"
     assert "TypeError: x" in verdicts[0].cause
 
 
 def test_client_that_has_exited_gets_no_verdict_on_the_refusal_that_it_never_received():
-    happenings = [one for one in GOOD.happenings if one.time <= act(GOOD, "lead shown").time]
-    happenings += [Ended(time=happenings[-1].time, reason="status 1")]
-    verdicts = {verdict.rule: verdict.result for verdict in judged("client", Exchange(tuple(happenings)))}
+    happenings = [one for one in GOOD.entries if one.time <= act(GOOD, "lead shown").time]
+    happenings += [Exited(time=happenings[-1].time, reason="status 1")]
+    verdicts = {verdict.rule: verdict.result for verdict in judged("client", ProgramRecord(tuple(happenings)))}
     assert verdicts["C12"] == "no verdict"
 
 
@@ -116,8 +123,8 @@ def test_error_of_a_program_is_found_in_what_it_printed(screen, error):
 def test_reply_of_a_restarted_program_does_not_belong_to_an_earlier_request():
     sent, answered = GOOD.messages("broker", sent=True)[0], GOOD.messages("broker", sent=False)[0]
     restarted = msgspec.structs.replace(answered, connection="2")
-    (call,) = Exchange((sent, restarted)).calls("broker")
-    assert call.answer is None
+    (call,) = ProgramRecord((sent, restarted)).calls("broker")
+    assert call.reply is None
 
 
 def test_topic_of_a_publication_is_its_first_frame():

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from coreto.cli import main
 from coreto.tools.check.classes.decisions import Decision, DecisionsError, add_decisions, one_line, read_decisions
 from coreto.tools.check.classes.grades import Grade
-from coreto.tools.check.classes.group import Group
+from coreto.tools.check.classes.group import GroupResults
 from coreto.tools.check.rules.rule import Verdict
 from coreto.tools.check.system.report import SystemReport
 from tests.tools.check.classes import HOSTILE, RULES, group, saved, small_class
@@ -66,11 +66,11 @@ def test_decision_stays_if_the_check_changes_its_mind_or_the_group_is_absent_and
 
 def test_rules_of_what_could_not_be_run_are_left_to_the_teacher():
     untried = tuple(Verdict(rule=rule, result="no verdict") for rule in ("P1", "P4"))
-    unbuilt = Group("g", system=SystemReport(edition="2026", trouble="No image."), untried=untried)
+    unbuilt = GroupResults("g", system=SystemReport(edition="2026", error_text="No image."), untried=untried)
     weights = {"P1": 1.0, "P4": 2.0, "C1": 4.0}
     assert unbuilt.grade(weights) is None
     assert unbuilt.decided({"P1": Decision("g", "P1", "ok")}).grade(weights) == Grade(1, 3, 3, ("P4",))
-    half = Group("g", system=group("g").system, untried=(Verdict(rule="C1", result="no verdict"),))
+    half = GroupResults("g", system=group("g").system, untried=(Verdict(rule="C1", result="no verdict"),))
     assert half.grade(weights) == Grade(3, 7, 7, ("C1",))
 
 

@@ -9,10 +9,10 @@ import pytest
 from coreto.launcher.program.unpacked import system_environment
 from coreto.tools.check.programs import launching, sandbox
 from coreto.tools.check.programs.copies import copy_folder
-from coreto.tools.check.programs.network import answer_name
-from coreto.tools.check.programs.report import Job, Recipe
+from coreto.tools.check.programs.network import dns_answer
+from coreto.tools.check.programs.report import CheckJob, Recipe
 from coreto.tools.check.programs.runner import run_enclosed
-from coreto.tools.check.programs.shell import CommandError, runnable, words_of
+from coreto.tools.check.programs.shell import CommandError, runnable_command, split_command
 from coreto.tools.check.programs.submission import SubmissionError, read_submission
 from tests.tools.check.students import require_enclosure
 
@@ -23,10 +23,12 @@ def test_build_and_program_write_only_to_their_own_files(tmp_path):
     thesis.write_text("the teacher's")
     group.mkdir()
     harm = f"test -f {thesis} && ! rm {thesis} && ! touch {group}/changed"
-    build = words_of(f"{harm} && echo made > built")
-    run = words_of(f"{harm} && touch /data/a /app/data/b $TMPDIR/c && mkdir /logs && echo $(cat built; hostname; pwd)")
-    report = run_enclosed(Job("client", Recipe(run, str(group), build=build)))
-    assert report.exchange.printed().splitlines()[-1] == "made client /app", report.trouble
+    build = split_command(f"{harm} && echo made > built")
+    run = split_command(
+        f"{harm} && touch /data/a /app/data/b $TMPDIR/c && mkdir /logs && echo $(cat built; hostname; pwd)"
+    )
+    report = run_enclosed(CheckJob("client", Recipe(run, str(group), build=build)))
+    assert report.record.output().splitlines()[-1] == "made client /app", report.error_text
     assert (thesis.read_text(), list(group.iterdir())) == ("the teacher's", [])
 
 
@@ -34,17 +36,19 @@ def test_python_behind_a_virtual_environment_stays_visible(tmp_path, monkeypatch
     monkeypatch.setattr(sys, "base_prefix", "/data/conda")
     (tmp_path / sandbox.APP).mkdir()
     launch = launching._launch((sys.executable,), {}, tmp_path, None, None, "")
-    assert "/data/conda" in launch.mentioned
+    assert "/data/conda" in launch.texts_with_paths
 
 
 def test_build_that_fails_gives_its_error_and_no_verdict(tmp_path):
     build = (sys.executable, "-c", "print('Main.java:3: error: ; expected'); print('1 error'); raise SystemExit(1)")
-    report = run_enclosed(Job("client", Recipe(("true",), str(tmp_path), build=build)))
-    assert (report.trouble, report.verdicts) == ("The program did not build: Main.java:3: error: ; expected", ())
+    report = run_enclosed(CheckJob("client", Recipe(("true",), str(tmp_path), build=build)))
+    assert (report.error_text, report.verdicts) == ("The program did not build: Main.java:3: error: ; expected", ())
 
 
 def test_server_that_lacks_a_library_gets_no_verdict(tmp_path):
-    report = run_enclosed(Job("server", Recipe((sys.executable, "-c", "import pymongo_of_the_group"), str(tmp_path))))
+    report = run_enclosed(
+        CheckJob("server", Recipe((sys.executable, "-c", "import pymongo_of_the_group"), str(tmp_path)))
+    )
     assert {verdict.result for verdict in report.verdicts} == {"no verdict", "not reached"}
     assert "pymongo_of_the_group" in report.verdicts[0].cause
 
@@ -52,12 +56,12 @@ def test_server_that_lacks_a_library_gets_no_verdict(tmp_path):
 def test_enclosure_changes_nothing_outside_its_own_namespaces(tmp_path, monkeypatch):
     calls: list[tuple[object, ...]] = []
     monkeypatch.setattr(sandbox, "_call", lambda *words: calls.append(words))
-    for attempt in (sandbox.restrict_process, lambda: sandbox.enter(sandbox.Cell(tmp_path, "host", {}), ())):
+    for attempt in (sandbox.restrict_process, lambda: sandbox.enter_sandbox(sandbox.Sandbox(tmp_path, "host", {}), ())):
         with pytest.raises(sandbox.EnclosureError, match="not in namespaces of its own"):
             attempt()
     monkeypatch.setattr(sandbox, "_require_enclosure", lambda: None)
     with pytest.raises(sandbox.EnclosureError, match="unshare"):
-        sandbox.enter(sandbox.Cell(tmp_path, "host", {}), ())
+        sandbox.enter_sandbox(sandbox.Sandbox(tmp_path, "host", {}), ())
     assert [words[0] for words in calls] == ["unshare"]
 
 
@@ -75,7 +79,7 @@ def test_enclosure_changes_nothing_outside_its_own_namespaces(tmp_path, monkeypa
     ],
 )
 def test_command_is_read_as_a_student_means_it(line, words):
-    found = words_of(line)
+    found = split_command(line)
     assert (found[1:] if words[0] == "-c" else found) == words
 
 
@@ -85,7 +89,7 @@ def test_command_is_read_as_a_student_means_it(line, words):
 def test_command_that_cannot_run_names_the_cause(tmp_path, command, cause):
     (tmp_path / "run.bat").write_text("node main.js")
     with pytest.raises(CommandError, match=cause):
-        runnable([command], tmp_path, system_environment())
+        runnable_command([command], tmp_path, system_environment())
 
 
 def test_script_from_windows_can_run_in_the_copy(tmp_path):
@@ -94,7 +98,7 @@ def test_script_from_windows_can_run_in_the_copy(tmp_path):
     copy = copy_folder(tmp_path / "group", tmp_path / "copy")
     assert (copy / "mvnw").read_bytes() == b"#!/bin/sh\necho ok\n"
     assert (copy / "mvnw").stat().st_mode & 0o100
-    assert runnable(["mvnw.cmd", "compile"], copy, system_environment()) == ["./mvnw", "compile"]
+    assert runnable_command(["mvnw.cmd", "compile"], copy, system_environment()) == ["./mvnw", "compile"]
 
 
 def test_programs_do_not_get_the_libraries_of_the_packaged_program(monkeypatch):
@@ -132,6 +136,6 @@ def test_numbers_in_check_toml_need_no_quotes(tmp_path):
 @pytest.mark.parametrize(("kind", "records"), [(1, 1), (28, 0)], ids=["IPv4", "IPv6"])
 def test_name_server_gives_an_address_only_for_ipv4(kind, records):
     question = struct.pack("!6H", 7, 0x100, 1, 0, 0, 0) + b"\x0aReferencia\0" + struct.pack("!2H", kind, 1)
-    answer = answer_name(question, lambda name: ["10.77.0.3"] if name == "referencia" else [])
+    answer = dns_answer(question, lambda name: ["10.77.0.3"] if name == "referencia" else [])
     assert struct.unpack("!4H", answer[:8]) == (7, 0x8580, 1, records)
     assert answer.endswith(bytes([10, 77, 0, 3])) == bool(records)

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from coreto.tools.check.classes.class_check import ClassCheck, Plan
+from coreto.tools.check.classes.class_check import ClassCheck, ClassPlan
 from coreto.tools.check.editions import read_edition
-from coreto.tools.check.programs.report import Job, Kind, Recipe
+from coreto.tools.check.programs.report import CheckJob, Kind, Recipe
 from coreto.tools.check.reports.tables import folder_lines
 from coreto.tools.check.system.engine_run import SystemSetup
 from coreto.tools.check.system.report import judge
@@ -64,7 +64,9 @@ def submissions(tmp_path):
 
 
 def test_each_group_gets_its_own_results_and_writes_no_files_outside_its_folder(submissions):
-    plan = Plan(job=Job("client", Recipe(()), patience=PATIENCE), setup=SystemSetup(edition=read_edition("2025")))
+    plan = ClassPlan(
+        job=CheckJob("client", Recipe(()), timeout_factor=PATIENCE), setup=SystemSetup(edition=read_edition("2025"))
+    )
     check = ClassCheck(plan, submissions.parent / "results", lambda record, _folder: judge(record), print)
     groups = {group.name: group for group in check.run(submissions)}
     print("\n".join(folder_lines(list(groups.values()), {})))

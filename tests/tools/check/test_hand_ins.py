@@ -12,11 +12,11 @@ from coreto.texts import ExplainedError
 from coreto.tools.check.classes import archives
 from coreto.tools.check.classes import class_check as folder
 from coreto.tools.check.classes.archives import ArchiveError, unpack
-from coreto.tools.check.classes.group import Group, class_status
+from coreto.tools.check.classes.group import GroupResults, class_status
 from coreto.tools.check.classes.hand_ins import find_hand_ins, open_class, open_project
 from coreto.tools.check.classes.members import read_members
 from coreto.tools.check.editions import read_edition
-from coreto.tools.check.programs.report import Job, Recipe
+from coreto.tools.check.programs.report import CheckJob, Recipe
 from coreto.tools.check.programs.submission import SubmissionError
 from coreto.tools.check.reports import formats, pages, tables
 from coreto.tools.check.reports.gradebook import Gradebook, Outputs
@@ -135,11 +135,13 @@ def check_class(tmp_path, monkeypatch):
         check.members.append(setup.edition.numbers.members)
         if habits == "raises":
             raise RuntimeError("odd")
-        return Record(edition=setup.edition, trouble="No image.") if habits == "unbuilt" else recorded(habits, part=1)
+        return (
+            Record(edition=setup.edition, error_text="No image.") if habits == "unbuilt" else recorded(habits, part=1)
+        )
 
     def check(members=None):
-        plan = folder.Plan(
-            job=Job("client", Recipe(())),
+        plan = folder.ClassPlan(
+            job=CheckJob("client", Recipe(())),
             setup=SystemSetup(edition=read_edition("2026", 1)),
             members=read_members(members),
         )
@@ -208,7 +210,7 @@ def test_saved_record_gives_the_same_report_and_another_file_is_refused(tmp_path
 
 
 def test_system_that_did_not_run_has_a_score_for_gradescope_that_says_it_is_incomplete():
-    report = judge(Record(edition=read_edition("2026"), trouble="No image."))
+    report = judge(Record(edition=read_edition("2026"), error_text="No image."))
     data = json.loads(formats.gradescope(report, {"P1": 1.0}))
     assert (data["score"], "incomplete" in data["output"]) == (0, True)
-    assert class_status([Group("g", system=report)]) == 3
+    assert class_status([GroupResults("g", system=report)]) == 3

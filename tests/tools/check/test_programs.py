@@ -8,9 +8,9 @@ import sys
 import pytest
 
 from coreto.tools.check.classes import pairs
-from coreto.tools.check.classes.pairs import Pair, check_pairs
-from coreto.tools.check.programs.limits import Limits, ProcessTree
-from coreto.tools.check.programs.report import ALL_RULES, Job, Recipe
+from coreto.tools.check.classes.pairs import PairResult, check_pairs
+from coreto.tools.check.programs.limits import ProcessTree, ProgramLimits
+from coreto.tools.check.programs.report import ALL_RULES, CheckJob, Recipe
 from coreto.tools.check.programs.submission import SubmissionError
 from tests.support.waiting import wait_until
 from tests.tools.check.specimens import EDITS, SPECIMENS, WORDS, source
@@ -28,17 +28,17 @@ def test_client_of_one_group_passes_the_check_with_the_server_of_another_group(t
         (tmp_path / kind / "program.py").write_text(source(kind, "Good"), "utf-8")
         run = shlex.join([sys.executable, "program.py", *WORDS[kind]])
         (tmp_path / kind / "check.toml").write_text(f"[{kind}]\nrun = {json.dumps(run)}\n", "utf-8")
-    assert check_pairs(tmp_path, Job("client", Recipe(())), print) == {"client": {"server": Pair("ok")}}
+    assert check_pairs(tmp_path, CheckJob("client", Recipe(())), print) == {"client": {"server": PairResult("ok")}}
 
 
 @pytest.mark.parametrize("results", [("ok",), ("wrong", "ok"), ("wrong", "wrong")])
 def test_pair_is_wrong_only_if_it_fails_twice(tmp_path, monkeypatch, results):
     (tmp_path / "group").mkdir()
     (tmp_path / "group" / "check.toml").write_text('[client]\nrun = "a"\n[server]\nrun = "b"\n', "utf-8")
-    left = list(map(Pair, results))
+    left = list(map(PairResult, results))
     monkeypatch.setattr(pairs, "run_enclosed", lambda _job: left.pop(0))
     monkeypatch.setattr(pairs, "pair_of", lambda pair: pair)
-    assert check_pairs(tmp_path, Job("client", Recipe(())), print) == {"group": {"group": Pair(results[-1])}}
+    assert check_pairs(tmp_path, CheckJob("client", Recipe(())), print) == {"group": {"group": PairResult(results[-1])}}
     assert not left
 
 
@@ -46,15 +46,15 @@ def test_folder_without_a_client_or_server_is_refused(tmp_path):
     (tmp_path / "group").mkdir()
     for folder, sentence in ((tmp_path, "nothing to check"), (tmp_path / "none", "is not a folder")):
         with pytest.raises(SubmissionError, match=sentence):
-            check_pairs(folder, Job("client", Recipe(())), print)
+            check_pairs(folder, CheckJob("client", Recipe(())), print)
 
 
 @pytest.mark.parametrize(
     ("program", "limits", "reason"),
     [
-        ("x = bytearray(200_000_000); input()", Limits(memory_mib=100), "memory"),
-        ("import os\nfor _ in range(6): os.fork()\ninput()", Limits(processes=20), "processes"),
-        ("input()", Limits(seconds=0.5), "longer"),
+        ("x = bytearray(200_000_000); input()", ProgramLimits(memory_mib=100), "memory"),
+        ("import os\nfor _ in range(6): os.fork()\ninput()", ProgramLimits(processes=20), "processes"),
+        ("input()", ProgramLimits(seconds=0.5), "longer"),
     ],
 )
 def test_program_above_a_resource_limit_is_killed_with_its_children(program, limits, reason):

@@ -8,7 +8,7 @@ import pytest
 
 from coreto.tools.capture.meaning.words import says
 from coreto.tools.check.dialects import name_keys, other_publications, outcome_of, propose_dialect
-from coreto.tools.check.program_record import Act, Exchange, Message, body_of
+from coreto.tools.check.program_record import CheckerAction, ProgramMessage, ProgramRecord, body_of
 from coreto.wire.dialect import read_dialect
 from coreto.wire.publication import Publication
 from coreto.wire.request_readers import READERS
@@ -27,7 +27,7 @@ def test_requests_with_different_field_names_can_be_read_with_the_proposed_diale
         asked(0.3, "publicar", apelido="ana", sala="geral", conteudo="oi"),
         asked(0.4, "mensagem_privada", remetente="ana", para="bia", conteudo="oi"),
     )
-    text = propose_dialect(Exchange(requests))
+    text = propose_dialect(ProgramRecord(requests))
     dialect = read_dialect([tomllib.loads(text)])
     found = [msgpack.unpackb(dialect.read_request(one.frames[0])) for one in requests]
     assert [one["service"] for one in found] == ["login", "channel", "publish", "message"]
@@ -47,12 +47,12 @@ def test_field_names_that_a_client_reads_are_inferred_from_its_output():
     dialect, frames = next(one for one in other_publications(said) if one[0]["publications"]["format"] == "json")
     assert b"caju17-texto" in frames[1]
     found = name_keys(dialect, said, "bia-autor: caju17-texto\n")
-    understood = Act(time=1.0, name="understood", words={"dialect": json.dumps(found)})
-    publications = tomllib.loads(propose_dialect(Exchange((understood,))))["publications"]
+    understood = CheckerAction(time=1.0, name="understood", details={"dialect": json.dumps(found)})
+    publications = tomllib.loads(propose_dialect(ProgramRecord((understood,))))["publications"]
     assert publications == {"format": "json", "keys": {"message": "texto", "user": "autor"}}
 
 
 @pytest.mark.parametrize("status", ["denied", "refused", "negado", "NOT_FOUND", "rejected", "erro"])
 def test_status_that_the_tap_takes_for_a_refusal_is_one_for_a_program_too(status):
-    reply = Message(time=0, hop="broker", sent=True, frames=(msgpack.packb({"data": {"status": status}}),))
+    reply = ProgramMessage(time=0, hop="broker", sent=True, frames=(msgpack.packb({"data": {"status": status}}),))
     assert (says("refusal", status), outcome_of(body_of(reply))) == (True, False)

@@ -31,7 +31,7 @@ def report():
     command = "coreto check client -- node client.js {user}"
     verdicts = judged("client", exchange)
     return CheckReport(
-        "client", 7, verdicts, exchange, in_force=("512 MiB",), seconds=11.0, began=1.7e9, command=command
+        "client", 7, verdicts, exchange, restrictions=("512 MiB",), seconds=11.0, start_time=1.7e9, command=command
     )
 
 
@@ -81,7 +81,7 @@ def test_what_was_not_judged_gets_no_points_and_exit_status_3(report):
         grade = grade_of({"C1": "ok", "C6": result}, weights)
         assert (grade, grade.points) == (Grade(2, 5, 5, ("C6",)), None)
     broken, good_one = (
-        CheckReport("client", 1, trouble="no build"),
+        CheckReport("client", 1, error_text="no build"),
         CheckReport("client", 1, judged("client", good("client"))),
     )
     cases = ([], [broken], [good_one, broken], [report, broken], [good_one])
@@ -96,7 +96,7 @@ def test_only_a_wrong_costs_points(report, result, points):
 
 
 def test_junit_is_well_formed_whatever_a_program_printed():
-    reports = [("a\x00<", CheckReport("client", 1, trouble='\x1b[2J "\x01" & \ud83d'))]
+    reports = [("a\x00<", CheckReport("client", 1, error_text='\x1b[2J "\x01" & \ud83d'))]
     suite = ElementTree.fromstring(junit(reports))[0]
     assert (suite.get("errors"), suite[0][0].get("message")) == ("1", '?[2J "?" & ?')
 

@@ -4,27 +4,27 @@ import msgpack
 import msgspec
 import pytest
 
-from coreto.tools.check.program_record import Act, Exchange, Message, body_of, topic_of
+from coreto.tools.check.program_record import CheckerAction, ProgramMessage, ProgramRecord, body_of, topic_of
 from tests.tools.check.recordings import act, each, edited, failures, good, mapped, with_act
 
 SERVER, REFERENCE = good("server"), good("reference")
-THIRTIETH = act(SERVER, "published").words["tokens"].split(",")[29].encode()
+THIRTIETH = act(SERVER, "published").details["tokens"].split(",")[29].encode()
 
 
 def without(exchange, unwanted):
-    return mapped(exchange, lambda one: None if isinstance(one, Message) and unwanted(one) else one)
+    return mapped(exchange, lambda one: None if isinstance(one, ProgramMessage) and unwanted(one) else one)
 
 
 def reply_of(exchange, chosen, change):
     """Change the reply in the evidence of an act."""
     frames = chosen.evidence[-1].frames
     return mapped(
-        exchange, lambda one: edited(one, change) if isinstance(one, Message) and one.frames == frames else one
+        exchange, lambda one: edited(one, change) if isinstance(one, ProgramMessage) and one.frames == frames else one
     )
 
 
 def with_further_act(exchange, name, evidence=(), /, **words):
-    return Exchange((*exchange.happenings, Act(time=99.0, name=name, words=words, evidence=evidence)))
+    return ProgramRecord((*exchange.entries, CheckerAction(time=99.0, name=name, details=words, evidence=evidence)))
 
 
 def unanswered(exchange, hop, name, **words):
@@ -37,7 +37,7 @@ def with_status(status):
 
 def on_other_topics():
     def look(one):
-        if not isinstance(one, Message) or one.hop != "proxy" or topic_of(one) == "servers":
+        if not isinstance(one, ProgramMessage) or one.hop != "proxy" or topic_of(one) == "servers":
             return one
         return msgspec.structs.replace(one, frames=(b"canal/" + one.frames[0], one.frames[1]))
 
@@ -47,7 +47,7 @@ def on_other_topics():
 def with_announcements(names):
     def announcement(name):
         frames = b"servers", msgpack.packb({"service": "election", "data": {"coordinator": name}})
-        return Message(time=1.0, program="server", hop="proxy", sent=True, frames=frames)
+        return ProgramMessage(time=1.0, program="server", hop="proxy", sent=True, frames=frames)
 
     election = act(SERVER, "election")
     changed = msgspec.structs.replace(election, evidence=tuple(map(announcement, names)))
@@ -55,9 +55,9 @@ def with_announcements(names):
 
 
 def with_private_text_on(topic):
-    private = SERVER.acts("published")[-1]
-    body = msgpack.packb({"entry": private.words["token"]})
-    told = Message(time=private.time, program="server", hop="proxy", sent=True, frames=(topic, body))
+    private = SERVER.actions("published")[-1]
+    body = msgpack.packb({"entry": private.details["token"]})
+    told = ProgramMessage(time=private.time, program="server", hop="proxy", sent=True, frames=(topic, body))
     return mapped(SERVER, lambda one: [one, told] if one is private else one)
 
 
@@ -121,7 +121,7 @@ def test_reference_that_breaks_one_rule_fails_only_that_rule(rule):
 
 
 def test_server_that_returns_success_for_creating_an_existing_channel_breaks_no_rule():
-    exchange = reply_of(SERVER, SERVER.acts("impossible")[-1], with_status("sucesso"))
+    exchange = reply_of(SERVER, SERVER.actions("impossible")[-1], with_status("sucesso"))
     assert failures("server", exchange) == {"S4": "differs"}
 
 

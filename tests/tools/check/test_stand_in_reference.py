@@ -11,8 +11,8 @@ def test_heartbeat_that_was_on_its_way_does_not_list_a_killed_server_again():
         return [row["name"] for row in reference._serve("list", {})["list"]]
 
     assert listed_after("rank") == ["s1"]
-    reference.bury("s1")
+    reference.mark_dead("s1")
     assert listed_after("heartbeat") == []
     assert listed_after("heartbeat") == ["s1"]
-    reference.bury("s1")
+    reference.mark_dead("s1")
     assert listed_after("rank") == ["s1"]

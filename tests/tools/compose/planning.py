@@ -2,7 +2,7 @@
 
 import json
 
-from coreto.tools.compose.plan import Limits, Plan
+from coreto.tools.compose.plan import ProjectLimits, RunPlan
 
 NETWORK = {"networks": {"default": None}}
 
@@ -10,7 +10,7 @@ NETWORK = {"networks": {"default": None}}
 def planned(folder, /, traits=None, top=None, **services):
     services = {name: {"image": "any", **NETWORK, **service} for name, service in services.items()}
     model = {"name": "group", "services": services, **(top or {})}
-    return Plan(model, folder.resolve(), "run", folder, Limits(memory_mib=100, processes=50), traits)
+    return RunPlan(model, folder.resolve(), "run", folder, ProjectLimits(memory_mib=100, processes=50), traits)
 
 
 def written(plan, held=()):

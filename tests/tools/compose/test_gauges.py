@@ -14,13 +14,13 @@ def offset_of(clock):
 
 def test_clock_ignores_a_late_reading_and_follows_a_step_in_both_directions():
     clock = EngineClock()
-    clock.take(1000.0, 10.0)
-    clock.take(1000.5, 13.0)
+    clock.add_reading(1000.0, 10.0)
+    clock.add_reading(1000.5, 13.0)
     assert offset_of(clock) == 990
-    clock.take(1124.0, 14.0)
+    clock.add_reading(1124.0, 14.0)
     assert offset_of(clock) == 1110
     for second in range(8):
-        clock.take(500.0 + second, 15.0 + second)
+        clock.add_reading(500.0 + second, 15.0 + second)
     assert offset_of(clock) == 485
 
 

@@ -7,7 +7,7 @@ from coreto.tools.compose.logs import LEFT_OUT, Throttle
 
 
 def burst(throttle, count):
-    return [text for number in range(count) for text, _time in throttle.take(str(number), 7.5)]
+    return [text for number in range(count) for text, _time in throttle.add_line(str(number), 7.5)]
 
 
 @pytest.mark.parametrize("language", ["en", "pt"])
@@ -26,4 +26,4 @@ def test_burst_keeps_its_first_and_last_lines(language):
 def test_held_lines_come_before_the_next_second_and_none_is_called_lost():
     throttle = Throttle()
     burst(throttle, 202)
-    assert throttle.take("next", 8.1) == [("200", 7.5), ("201", 7.5), ("next", 8.1)]
+    assert throttle.add_line("next", 8.1) == [("200", 7.5), ("201", 7.5), ("next", 8.1)]

@@ -3,9 +3,9 @@
 import pytest
 
 from coreto.tools.compose.engine import ComposeError
-from coreto.tools.compose.engine_traits import Traits
+from coreto.tools.compose.engine_traits import EngineTraits
 from coreto.tools.compose.network import Networks
-from coreto.tools.compose.plan import Limits, Plan
+from coreto.tools.compose.plan import ProjectLimits, RunPlan
 
 
 class Noting:
@@ -27,19 +27,19 @@ def created(engine, folder):
         "services": {"a": {"image": "any", "networks": {"own": {"ipv4_address": "172.28.0.2"}}}},
         "networks": {"own": {"ipam": {"config": [{"subnet": "172.28.0.0/16", "ip_range": "172.28.5.0/24"}]}}},
     }
-    Networks(engine, Plan(model, folder, "run", folder, Limits()), "run").create()
+    Networks(engine, RunPlan(model, folder, "run", folder, ProjectLimits()), "run").create()
     return engine.commands
 
 
 def test_dockers_bridge_has_no_way_out_and_no_address(tmp_path):
-    network, _visitor = created(Noting(Traits()), tmp_path)
+    network, _visitor = created(Noting(EngineTraits()), tmp_path)
     wanted = {"--internal", "--opt=com.docker.network.bridge.inhibit_ipv4=true", "--ip-range=172.28.5.0/24"}
     assert wanted <= set(network.split())
 
 
 def test_podman_as_root_gets_a_wall_or_runs_nothing(tmp_path):
-    network, _visitor, wall, _look = created(Noting(Traits(name="Podman")), tmp_path)
+    network, _visitor, wall, _look = created(Noting(EngineTraits(name="Podman")), tmp_path)
     assert ("--internal" in network, "inhibit_ipv4" in network) == (True, False)
     assert ("flags owner" in wall, 'iifname "corun-0" drop' in wall) == (True, True)
     with pytest.raises(ComposeError, match="cannot keep the project away"):
-        created(Noting(Traits(name="Podman"), failing="exec"), tmp_path)
+        created(Noting(EngineTraits(name="Podman"), failing="exec"), tmp_path)

@@ -6,8 +6,8 @@ import os
 import pytest
 
 from coreto.tools.compose.engine import ComposeError
-from coreto.tools.compose.engine_traits import Traits
-from coreto.tools.compose.plan import Limits, Plan
+from coreto.tools.compose.engine_traits import EngineTraits
+from coreto.tools.compose.plan import ProjectLimits, RunPlan
 from tests.tools.compose.planning import bind, planned, written
 
 
@@ -56,7 +56,7 @@ def test_built_image_never_gets_the_name_of_one_of_the_users(tmp_path):
     plan = planned(tmp_path, a=built, b={"image": "python:3.12"})
     ((image, services),) = plan.builds.items()
     assert (image[:11], services, {one.image for one in plan.containers.values()}) == ("coreto-tap:", ["a"], {image})
-    other = Plan({"services": {"a": built}}, tmp_path.resolve(), "run", tmp_path / "other", Limits())
+    other = RunPlan({"services": {"a": built}}, tmp_path.resolve(), "run", tmp_path / "other", ProjectLimits())
     assert (other.builds.keys() & {image}, other.owner == plan.owner) == (set(), False)
 
 
@@ -129,7 +129,9 @@ def test_nothing_is_asked_of_an_engine_that_it_cannot_do(tmp_path):
     services = {"a": {"depends_on": {"b": {"condition": "service_healthy"}}}, "b": {}}
     assert written(planned(tmp_path, **services))["services"]["a"]["depends_on"]["b"]["condition"] == "service_healthy"
     assert written(planned(tmp_path, **services), held=["b"])["services"]["a"]["depends_on"] == {}
-    service = written(planned(tmp_path, Traits(can_limit=False, checks_health=False), **services))["services"]["a"]
+    service = written(planned(tmp_path, EngineTraits(can_limit=False, checks_health=False), **services))["services"][
+        "a"
+    ]
     assert (service["depends_on"]["b"]["condition"], "mem_limit" in service) == ("service_started", False)
 
 
@@ -140,6 +142,6 @@ def test_nothing_is_asked_of_an_engine_that_it_cannot_do(tmp_path):
 def test_health_check_gets_at_least_a_minute(tmp_path, own, timeout, start_period):
     check = {"test": ["CMD", "true"], "retries": 5}
     service = {"image": "any", "networks": {"default": None}, "healthcheck": check | own}
-    plan = Plan({"name": "group", "services": {"a": service}}, tmp_path, "run", tmp_path, Limits())
+    plan = RunPlan({"name": "group", "services": {"a": service}}, tmp_path, "run", tmp_path, ProjectLimits())
     written = json.loads(plan.run_file({"default": "10.0.0.2"}))["services"]["a"]
     assert written["healthcheck"] == check | {"timeout": timeout, "start_period": start_period}

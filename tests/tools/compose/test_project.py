@@ -6,7 +6,7 @@ import pytest
 
 from coreto.tools.compose.engine import ComposeError
 from coreto.tools.compose.folders import copy_project, find_compose_file
-from coreto.tools.compose.plan import Limits, Plan
+from coreto.tools.compose.plan import ProjectLimits, RunPlan
 from coreto.tools.compose.project import read_project
 from coreto.tools.compose.safety_checks import RefusedError
 
@@ -156,13 +156,13 @@ services:
   server: {build: ., image: "python:3.12", deploy: {replicas: 2}}
   same: {image: "python:3.12", container_name: twin, links: ["server:old"], profiles: [more]}
 """
-    plan = Plan(read(text, ["more"]), read.folder, "run", read.folder, Limits())
+    plan = RunPlan(read(text, ["more"]), read.folder, "run", read.folder, ProjectLimits())
     assert sorted(plan.containers) == ["server-1", "server-2", "twin"]
     assert {container.image for container in plan.containers.values()} == set(plan.builds)
     assert "python:3.12" not in plan.run_file({"default": "10.0.0.2"})
     assert plan.host_names() >= {"server", "project-server-2", "old", "same", "twin"}
     with pytest.raises(ComposeError, match="has 26 containers"):
-        Plan(read("services: {a: {image: one, scale: 26}}"), read.folder, "run", read.folder, Limits())
+        RunPlan(read("services: {a: {image: one, scale: 26}}"), read.folder, "run", read.folder, ProjectLimits())
 
 
 def test_nearest_compose_file_is_found_and_a_tie_is_reported(tmp_path):

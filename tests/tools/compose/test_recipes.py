@@ -6,8 +6,8 @@ import pytest
 
 from coreto.tools.compose.build_commands import build_jobs
 from coreto.tools.compose.engine import ComposeError
-from coreto.tools.compose.engine_traits import Traits
-from coreto.tools.compose.plan import Limits, Plan
+from coreto.tools.compose.engine_traits import EngineTraits
+from coreto.tools.compose.plan import ProjectLimits, RunPlan
 from coreto.tools.compose.safety_checks import RefusedError
 
 
@@ -22,8 +22,10 @@ def jobs_of(tmp_path):
             text = service.pop("text", "FROM base\n")
             (copy / name / "Dockerfile").write_bytes(text if isinstance(text, bytes) else text.encode())
             service["build"] = {"context": str(copy / name), **service.get("build", {})}
-        plan = Plan({"name": "group", "services": services, "secrets": secrets or {}}, copy, "run", copy, Limits())
-        return build_jobs(plan, Traits(builder=builder), tmp_path / "build")
+        plan = RunPlan(
+            {"name": "group", "services": services, "secrets": secrets or {}}, copy, "run", copy, ProjectLimits()
+        )
+        return build_jobs(plan, EngineTraits(builder=builder), tmp_path / "build")
 
     jobs.copy = copy
     return jobs

@@ -16,8 +16,8 @@ from coreto.tools.compose.builds import BuildError
 from coreto.tools.compose.engine import ComposeError, Engine
 from coreto.tools.compose.engine_clock_and_disk import DiskWatch
 from coreto.tools.compose.files import Files
-from coreto.tools.compose.plan import RUN_LABEL, Limits
-from coreto.tools.compose.run import Run
+from coreto.tools.compose.plan import RUN_LABEL, ProjectLimits
+from coreto.tools.compose.run import ProjectRun
 from coreto.tools.compose.workspace import Workspace
 from tests.support.engine import PROJECT, left_behind
 from tests.support.waiting import wait_until
@@ -78,7 +78,7 @@ def wait_for_line(run, name, text, count=1):
 def test_project_is_seen_broken_and_removed(engine, tmp_path, context):
     folder = shutil.copytree(PROJECT, tmp_path / "Trabalho $1 ção")
     before, seen, events, progress = files_of(folder), Seen(), [], []
-    with Run(engine, folder, seen, sink=events.append) as run:
+    with ProjectRun(engine, folder, seen, sink=events.append) as run:
         assert sorted(run.containers) == ["alfa", "beta", "bot-1", "bot-2", "broker", "proxy", "reference"]
         run.build(progress.append)
         assert ("beta", "bot", "broker", "first", "proxy", "reference") in [
@@ -178,7 +178,9 @@ def test_project_stays_within_its_walls(engine, tmp_path, monkeypatch):
     (tmp_path / ".env").write_text("OWN=theirs\r\n", "utf-16")
     (tmp_path / "walls.py").write_text(WALLS_PROGRAM)
     seen, limited = Seen(), engine.traits.can_limit
-    with Run(engine, small_project(tmp_path, WALLS), seen, limits=Limits(memory_mib=100, processes=50)) as run:
+    with ProjectRun(
+        engine, small_project(tmp_path, WALLS), seen, limits=ProjectLimits(memory_mib=100, processes=50)
+    ) as run:
         run.build()
         run.start()
         wait_until(lambda: {run.state(name) for name in run.containers} == {"down"}, "all have exited", SECONDS)
@@ -204,7 +206,7 @@ def test_project_stays_within_its_walls(engine, tmp_path, monkeypatch):
 def test_failing_build_names_the_service_and_its_last_lines(engine, tmp_path):
     mark = secrets.token_hex(8)
     (tmp_path / "Dockerfile").write_text(f"FROM python:3.11-slim\nRUN echo missing-$((6 * 7)) >&2 && false {mark}\n")
-    with Run(engine, small_project(tmp_path, "server: {build: .}")) as run, pytest.raises(BuildError) as failure:
+    with ProjectRun(engine, small_project(tmp_path, "server: {build: .}")) as run, pytest.raises(BuildError) as failure:
         run.build()
     assert str(failure.value) == "The image of server could not be built or downloaded."
     assert any("missing-42" in line for line in failure.value.lines)
@@ -235,7 +237,7 @@ def test_bad_command_leaves_the_others_running_until_the_time_is_up(engine, tmp_
     good: {image: "python:3.11-slim", command: sleep 600}
     bad: {image: "python:3.11-slim", command: no-such-program, depends_on: [good]}
     """
-    with Run(engine, small_project(tmp_path, services), Seen(), limits=Limits(run_seconds=1)) as run:
+    with ProjectRun(engine, small_project(tmp_path, services), Seen(), limits=ProjectLimits(run_seconds=1)) as run:
         run.build()
         with pytest.raises(ComposeError, match=r"Not every container has started.*no-such-program"):
             run.start()
@@ -274,7 +276,7 @@ def test_loss_has_its_share_times_are_the_engines_and_a_filling_disk_stops_all(e
         f"{name}: {{image: 'python:3.11-slim', volumes: ['.:/p'], command: python /p/a.py {name}}}\n"
         for name in ("sender", "quiet")
     )
-    with Run(engine, small_project(tmp_path, services), seen, sink=events.append) as run:
+    with ProjectRun(engine, small_project(tmp_path, services), seen, sink=events.append) as run:
         run.build()
         run.start()
         run.inject(Drop.read("sender -> quiet 30%"))
@@ -310,7 +312,7 @@ def test_build_gets_its_own_secret_and_base_and_no_cache_of_the_user(engine, tmp
     (folder / secret).write_text("secret")
     with (small_project(folder, BUILDING) / "compose.yaml").open("a") as file:
         file.write(f"secrets: {{s: {{file: '{secret}'}}}}\n")
-    with Run(engine, folder, Seen()) as run:
+    with ProjectRun(engine, folder, Seen()) as run:
         run.build()
         run.start()
         wait_until(lambda: run.state("a") == "down", "it has printed", SECONDS)
@@ -323,6 +325,9 @@ def test_engine_that_cannot_capture_says_so_before_the_build(engine, tmp_path, m
         helper_image, "tcpdump_arguments", lambda traits, run, _bridge: arguments(traits, run, "elsewhere")
     )
     (tmp_path / "Dockerfile").write_text("FROM python:3.11-slim\n")
-    with Run(engine, small_project(tmp_path, "a: {build: .}")) as run, pytest.raises(ComposeError, match="be captured"):
+    with (
+        ProjectRun(engine, small_project(tmp_path, "a: {build: .}")) as run,
+        pytest.raises(ComposeError, match="be captured"),
+    ):
         run.build(progress.append)
     assert [one for one in progress if one.services == ("a",)] == []

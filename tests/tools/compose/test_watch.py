@@ -10,7 +10,7 @@ from coreto.tools.compose.engine import ComposeError
 
 def test_slow_engine_is_not_called_a_project_that_has_ended(monkeypatch):
     monkeypatch.setattr(watch, "COMMAND_SECONDS", 0.0)
-    watching = watch.Watch(None, None, None, threading.Condition(), print, None)
+    watching = watch.ProjectWatch(None, None, None, threading.Condition(), print, None)
     with pytest.raises(ComposeError, match="Docker did not finish within"):
         watching.wait_until(lambda: False)
     watching.finish()

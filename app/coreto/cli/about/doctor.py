@@ -116,9 +116,9 @@ def check_docker() -> Iterator[Finding]:
             yield Finding("docker", WARN, needed, str(error))
         return
     found = _("{engine} {version} is running, with Compose.", engine=traits.name, version=traits.version)
-    lacks = [lack for lack in (*traits.lacks(), traits.builder_lack()) if lack]
+    lacks = [lack for lack in (*traits.limitations(), traits.builder_limitation()) if lack]
     advice = " ".join(dict.fromkeys(lack.advice for lack in lacks))
-    yield Finding("docker", WARN if lacks else OK, " ".join([found, *(lack.what for lack in lacks)]), advice)
+    yield Finding("docker", WARN if lacks else OK, " ".join([found, *(lack.description for lack in lacks)]), advice)
 
 
 def _told(finding: Finding) -> str:

@@ -9,10 +9,10 @@ from pathlib import Path
 
 from coreto.cli.printing import say
 from coreto.texts import _
-from coreto.tools.check.program_record import Act, Exchange, Printed
+from coreto.tools.check.program_record import CheckerAction, PrintedText, ProgramRecord
 from coreto.tools.check.programs.checker import run_check
-from coreto.tools.check.programs.recorder import Recorder
-from coreto.tools.check.programs.report import CheckReport, Job
+from coreto.tools.check.programs.recorder import CheckRecorder
+from coreto.tools.check.programs.report import CheckJob, CheckReport
 from coreto.tools.check.programs.typed_answers import Goal
 
 PERSON_SECONDS = 300.0
@@ -22,10 +22,10 @@ PERSON_SECONDS = 300.0
 class PersonOperator:
     """Tells the user what to do with the client, and asks which messages the client shows."""
 
-    is_tireless = False
+    is_automatic = False
     is_alive = True
 
-    def __init__(self, recorder: Recorder) -> None:
+    def __init__(self, recorder: CheckRecorder) -> None:
         self._recorder = recorder
 
     def start(self) -> None:
@@ -34,10 +34,10 @@ class PersonOperator:
     def stop(self) -> None:
         """The user stops the client."""
 
-    def settle(self) -> None:
+    def wait_until_quiet(self) -> None:
         """The user answers only when the client is ready."""
 
-    def pursue(self, goal: Goal, text: str, reached: Callable[[Exchange], object], seconds: float) -> bool:
+    def operate_until(self, goal: Goal, text: str, reached: Callable[[ProgramRecord], object], seconds: float) -> bool:
         wishes = {
             "login": _("Start your client and log in. The broker is on port 5555, the proxy on port 5558."),
             "join": _("In your client, join a channel (for example: geral)."),
@@ -48,35 +48,35 @@ class PersonOperator:
         say(f"→ {wishes[goal]}")
         return self._recorder.wait(PERSON_SECONDS, reached)
 
-    def excuse(self) -> str:
+    def failure_reason(self) -> str:
         return _("Your client has sent nothing for {minutes} minutes.", minutes=int(PERSON_SECONDS / 60))
 
     def offers(self, goal: Goal) -> bool:
         """Whether the user is asked to do this."""
         return goal in ("join", "direct", "create")
 
-    def look(self, act: Act, seconds: float) -> bool:
+    def shows_message(self, act: CheckerAction, seconds: float) -> bool:
         """Ask how many times the message is on the client's screen, and record the answer."""
-        text, user = " ".join(act.words["text"].split()), act.words["user"]
+        text, user = " ".join(act.details["text"].split()), act.details["user"]
         say(_("{user} wrote: {text}", user=user, text=text))
         count = _ask(
             _("How many times does the message appear in your client, with the name of its sender? 0, 1 or 2:"),
             ("0", "1", "2"),
         )
         for _time in range(int(count)):
-            self._recorder.note(Printed(time=0.0, text=f"{user}: {act.words['text']}\n"))
+            self._recorder.add(PrintedText(time=0.0, text=f"{user}: {act.details['text']}\n"))
         return count != "0"
 
-    def read_complaint(self, reason: str) -> None:
+    def wait_for_complaint(self, reason: str) -> None:
         yes, no = _("y"), _("n")
         if (
             _ask(_("Did your client say that this message was refused? {yes} or {no}:", yes=yes, no=no), (yes, no))
             == yes
         ):
-            self._recorder.note(Printed(time=0.0, text=reason))
+            self._recorder.add(PrintedText(time=0.0, text=reason))
 
 
-def check_by_hand(job: Job) -> CheckReport:
+def check_by_hand(job: CheckJob) -> CheckReport:
     with tempfile.TemporaryDirectory(prefix="coreto-check-", ignore_cleanup_errors=True) as folder:
         return run_check(job, Path(folder), PersonOperator)
 

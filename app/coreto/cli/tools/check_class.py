@@ -25,10 +25,10 @@ from coreto.texts.toml_file import TomlError, read_toml_file
 from coreto.tools.capture.corrections import NO_CORRECTIONS, Corrections
 from coreto.tools.capture.files import CORRECTIONS_FILE, read_corrections
 from coreto.tools.check.classes.archives import ArchiveError, archive_ending
-from coreto.tools.check.classes.class_check import PAGE, ClassCheck, Plan, prepare_results, read_class
+from coreto.tools.check.classes.class_check import PAGE, ClassCheck, ClassPlan, prepare_results, read_class
 from coreto.tools.check.classes.decisions import FILE as DECISIONS
 from coreto.tools.check.classes.decisions import DecisionsError, read_decisions
-from coreto.tools.check.classes.group import Group, class_status
+from coreto.tools.check.classes.group import GroupResults, class_status
 from coreto.tools.check.classes.hand_ins import open_project
 from coreto.tools.check.classes.members import read_members
 from coreto.tools.check.editions import Edition, EditionError, read_edition
@@ -69,7 +69,7 @@ def run_system(options: argparse.Namespace) -> int:
         write_lines(sys.stdout, [as_json({**report_data(report), "notes": group.notes, "out": str(out)})])
     else:
         where = [_("The page: {file}", file=out / PAGE)]
-        where += [_("The replay: coreto open {file}", file=out / REPLAY)] if not report.trouble else []
+        where += [_("The replay: coreto open {file}", file=out / REPLAY)] if not report.error_text else []
         write_lines(sys.stdout, map(visible, [*report_lines(report), *group.notes, *where]))
     return class_status([group])
 
@@ -106,9 +106,9 @@ def run_folder(options: argparse.Namespace) -> int:
     return class_status(book.groups)
 
 
-def _checked_class(folder: Path, outputs: Outputs, options: argparse.Namespace) -> list[Group]:
+def _checked_class(folder: Path, outputs: Outputs, options: argparse.Namespace) -> list[GroupResults]:
     read_decisions(outputs.folder / DECISIONS)  # an error in the file must not cost a whole check
-    plan = Plan(
+    plan = ClassPlan(
         job=shared_job(options), setup=_setup(options), part=options.part, members=read_members(options.members)
     )
     check = ClassCheck(plan, outputs.folder, _keep, _progress(options), again=options.again)
@@ -141,7 +141,7 @@ def _let_decide(book: Gradebook, options: argparse.Namespace) -> None:
         serve_grading(book, on_ready, say)
 
 
-def _checked(path: Path, options: argparse.Namespace) -> tuple[Group, Path]:
+def _checked(path: Path, options: argparse.Namespace) -> tuple[GroupResults, Path]:
     setup, out = _setup(options), _out(path, options)
     setup = msgspec.structs.replace(setup, edition=setup.edition.with_members(_members(path.name, options)))
     if not (path.is_dir() or (path.is_file() and archive_ending(path))):
@@ -156,10 +156,10 @@ def _checked(path: Path, options: argparse.Namespace) -> tuple[Group, Path]:
         setup = msgspec.structs.replace(setup, file=options.file or str(project.compose))
         record = record_system(project.root, setup, _progress(options), threading.Event())
     record.name = path.name
-    return Group(path.name, notes=() if options.file else tuple(project.notes), system=_keep(record, out)), out
+    return GroupResults(path.name, notes=() if options.file else tuple(project.notes), system=_keep(record, out)), out
 
 
-def _judged_again(path: Path, options: argparse.Namespace) -> tuple[Group, Path]:
+def _judged_again(path: Path, options: argparse.Namespace) -> tuple[GroupResults, Path]:
     record = read_record(path / RECORD)
     edition = _edition(options) if options.edition else record.edition.up_to(options.part)
     edition = edition.with_members(_members(record.name, options))
@@ -172,7 +172,7 @@ def _judged_again(path: Path, options: argparse.Namespace) -> tuple[Group, Path]
         file = read_toml_file(path / CORRECTIONS_FILE)
         what = _("the reading has no such row, or the row cannot have this meaning")
         file.refuse((("tap", *key.split("/", 1)), what) for key in report.unmatched if key in corrections.by_row())
-    return Group(record.name or path.name, system=report), out
+    return GroupResults(record.name or path.name, system=report), out
 
 
 def _keep(

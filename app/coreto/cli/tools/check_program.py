@@ -21,8 +21,8 @@ from coreto.output.json_data import as_json
 from coreto.texts import _, choose_language
 from coreto.tools.check.classes.group import Report
 from coreto.tools.check.editions import BUILT_IN, Edition, EditionError, read_edition
-from coreto.tools.check.programs.limits import Limits
-from coreto.tools.check.programs.report import ALL_RULES, DEFAULT_EDITION, CheckReport, Job, Recipe, exit_status
+from coreto.tools.check.programs.limits import ProgramLimits
+from coreto.tools.check.programs.report import ALL_RULES, DEFAULT_EDITION, CheckJob, CheckReport, Recipe, exit_status
 from coreto.tools.check.programs.runner import run_enclosed, run_prepared
 from coreto.tools.check.programs.submission import SubmissionError, read_submission
 from coreto.tools.check.reports.drawing import events_of
@@ -71,21 +71,23 @@ def run_pairs(options: argparse.Namespace) -> int:
     return FAILED if "wrong" in results else UNKNOWN if "no verdict" in results else DONE
 
 
-def shared_job(options: argparse.Namespace) -> Job:
+def shared_job(options: argparse.Namespace) -> CheckJob:
     """Return a job with the settings that all programs share. Raise `SubmissionError` if one of them is invalid."""
     try:
         dialect = join_dialects(getattr(options, "dialect", None) or (), None) or PLAIN
     except DialectError as error:
         raise SubmissionError(str(error)) from None
-    return Job(
+    return CheckJob(
         kind="client",
         program=Recipe(()),
         seed=options.seed,
         language=choose_language(options.lang, os.environ),
-        limits=Limits(memory_mib=options.memory, seconds=Limits().seconds * max(1, getattr(options, "patience", 1))),
+        limits=ProgramLimits(
+            memory_mib=options.memory, seconds=ProgramLimits().seconds * max(1, getattr(options, "patience", 1))
+        ),
         edition=_edition(options),
         dialect=dialect,
-        patience=getattr(options, "patience", 1.0),
+        timeout_factor=getattr(options, "patience", 1.0),
     )
 
 
@@ -130,7 +132,7 @@ def write_reports(report: Report, page: Callable[[], str], options: argparse.Nam
             write_file(Path(path), make(), say)
 
 
-def _job(options: argparse.Namespace) -> Job:
+def _job(options: argparse.Namespace) -> CheckJob:
     """Return the check to run. The command that starts the program under test comes from the command line or from
     `check.toml`."""
     for rule in options.only:
@@ -140,8 +142,8 @@ def _job(options: argparse.Namespace) -> Job:
     submission = read_submission(folder)
     part = submission.part(options.action) if submission else None
     recipe = part.recipe(folder) if part else Recipe((), str(folder))
-    if options.words:
-        recipe = msgspec.structs.replace(recipe, run=tuple(options.words))
+    if options.details:
+        recipe = msgspec.structs.replace(recipe, run=tuple(options.details))
     if not recipe.run and not getattr(options, "by_hand", False):
         example = _("Give the command that starts your program, for example: coreto check {kind} -- python program.py",
                     kind=options.action)  # fmt: skip
@@ -151,14 +153,14 @@ def _job(options: argparse.Namespace) -> Job:
     return msgspec.structs.replace(shared_job(options), kind=options.action, program=recipe, copies=copies, only=only)
 
 
-def _checked(job: Job, options: argparse.Namespace) -> CheckReport:
+def _checked(job: CheckJob, options: argparse.Namespace) -> CheckReport:
     command = " ".join(["coreto check", job.kind, *map(_quoted, _settings(options))])
     if getattr(options, "by_hand", False):
         from coreto.cli.tools.check_by_hand import check_by_hand
 
         return msgspec.structs.replace(check_by_hand(job), command=f"{command} --by-hand")
-    if options.words:
-        command += " -- " + " ".join(map(_quoted, options.words))
+    if options.details:
+        command += " -- " + " ".join(map(_quoted, options.details))
     return msgspec.structs.replace(run_enclosed(job), command=command)
 
 
@@ -169,7 +171,7 @@ def _settings(options: argparse.Namespace) -> Iterator[str]:
         ("part", None),
         ("copies", 3),
         ("patience", 1),
-        ("memory", Limits().memory_mib),
+        ("memory", ProgramLimits().memory_mib),
     ):
         if (value := getattr(options, flag, usual)) != usual:
             yield from (f"--{flag}", str(value))

@@ -27,11 +27,11 @@ from coreto.recording.spool import Spool
 from coreto.texts import _
 from coreto.tools.capture.files import read_corrections, read_protos
 from coreto.tools.capture.tap import Tap
-from coreto.tools.compose.builds import BuildError, Progress
+from coreto.tools.compose.builds import BuildError, BuildProgress
 from coreto.tools.compose.engine import ComposeError, Engine
 from coreto.tools.compose.folders import find_compose_file
-from coreto.tools.compose.plan import VISITOR, Limits
-from coreto.tools.compose.run import Run
+from coreto.tools.compose.plan import VISITOR, ProjectLimits
+from coreto.tools.compose.run import ProjectRun
 
 PAGE_ENDINGS = (".html", ".htm")
 SPARE_SECONDS = 60.0
@@ -67,10 +67,10 @@ def _run(options: argparse.Namespace, stack: ExitStack) -> int:
             sink(event)
 
     seconds = options.seconds + SPARE_SECONDS if options.seconds else options.time_limit
-    limits = Limits(memory_mib=options.memory, run_seconds=seconds)
+    limits = ProjectLimits(memory_mib=options.memory, run_seconds=seconds)
     chosen = _compose_file(folder, file)
     started = stack.enter_context(
-        Run(engine, folder, limits=limits, sink=record, file=chosen, profiles=options.profile or ())
+        ProjectRun(engine, folder, limits=limits, sink=record, file=chosen, profiles=options.profile or ())
     )
     protos = read_protos(map(Path, options.proto) if options.proto else [started.folder])
     tap = started.observer = Tap(record, protos=protos, corrections=read_corrections(Path(options.project or folder)))
@@ -108,7 +108,7 @@ def _compose_file(folder: Path, file: str | None) -> Path:
     return Path(file).resolve() if is_from_here else Path(file)
 
 
-def _start(started: Run, options: argparse.Namespace) -> int:
+def _start(started: ProjectRun, options: argparse.Namespace) -> int:
     """A container that does not start is what the user came to see, so the others run on."""
     say(_("Starting the containers: {count}", count=len(started.containers)))
     status = DONE
@@ -158,7 +158,7 @@ class _ProgressLines:
     def __init__(self) -> None:
         self.latest = CountingLine(sys.stderr)
 
-    def __call__(self, progress: Progress) -> None:
+    def __call__(self, progress: BuildProgress) -> None:
         names = _("Coreto's helper") if progress.services == (VISITOR,) else ", ".join(progress.services)
         if progress.line:
             self.latest.show(

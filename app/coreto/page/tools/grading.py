@@ -20,7 +20,7 @@ from coreto.page.web.bundle import joined
 from coreto.page.web.request_filter import Gate, Handler
 from coreto.page.web.routes import Answer, Call, Content, Part, Route, StatusError
 from coreto.texts import _
-from coreto.tools.check.classes.decisions import REMARK_MAX, Choice, DecisionsError
+from coreto.tools.check.classes.decisions import REMARK_MAX, DecisionResult, DecisionsError
 from coreto.tools.check.reports.formats import FormatError
 from coreto.tools.check.reports.gradebook import Gradebook
 from coreto.tools.check.reports.pages import style_sheet
@@ -34,7 +34,7 @@ class Decided(msgspec.Struct):
     """A click on the page."""
 
     group: str
-    result: Choice
+    result: DecisionResult
     remarks: dict[str, Annotated[str, msgspec.Meta(max_length=REMARK_MAX)]]
     """The rules that are decided, each with its remark."""
 

@@ -12,7 +12,7 @@ from urllib.parse import quote
 
 from coreto.texts import _
 from coreto.tools.check.classes.decisions import REMARK_MAX
-from coreto.tools.check.classes.group import Group, Report
+from coreto.tools.check.classes.group import GroupResults, Report
 from coreto.tools.check.reports import pages, reading, tables
 from coreto.tools.check.reports.gradebook import TABLE, Gradebook
 from coreto.tools.check.reports.pages import tag
@@ -44,7 +44,7 @@ def class_view(book: Gradebook) -> list[str]:
     return [_head(book), "".join(parts) + pages.class_notes(book.groups)]
 
 
-def group_view(book: Gradebook, group: Group) -> list[str]:
+def group_view(book: Gradebook, group: GroupResults) -> list[str]:
     """Return the head, and a group's whole report, in which any verdict can be overruled."""
     body = pages.group_body(group, lambda verdict, report: _card(book, group, verdict, report), with_untried=True)
     return [_head(book), f'<div class="chosen">{_heading(book, group)}{_reading(group)}{body}</div>']
@@ -56,7 +56,7 @@ def changed_parts(book: Gradebook, name: str, rules: Sequence[str]) -> list[str]
     return [_head(book), _table(book), _heading(book, group), *cards]
 
 
-def _verdicts(group: Group) -> list[tuple[AnyVerdict, Report | None]]:
+def _verdicts(group: GroupResults) -> list[tuple[AnyVerdict, Report | None]]:
     judged = [(verdict, report) for report in group.every_report() for verdict in report.verdicts]
     return [*judged, *((verdict, None) for verdict in group.untried)]
 
@@ -84,11 +84,11 @@ def _table(book: Gradebook) -> str:
     return f'<div data-part="table">{pages.class_table(book.groups, book.outputs.weights, _address)}{hint}</div>'
 
 
-def _address(group: Group) -> str:
+def _address(group: GroupResults) -> str:
     return f"?group={quote(group.name, safe='')}"
 
 
-def _heading(book: Gradebook, group: Group) -> str:
+def _heading(book: Gradebook, group: GroupResults) -> str:
     grade = group.grade(book.outputs.weights)
     buttons = ""
     if grade and len(grade.open) > 1:
@@ -102,7 +102,7 @@ def _heading(book: Gradebook, group: Group) -> str:
     )
 
 
-def _card(book: Gradebook, group: Group, verdict: AnyVerdict, report: Report | None) -> str:
+def _card(book: Gradebook, group: GroupResults, verdict: AnyVerdict, report: Report | None) -> str:
     points = tables.number_text(book.outputs.weights.get(verdict.rule, 0.0))
     buttons = "".join(
         f'<button class="{result}" value="{result}" '
@@ -126,18 +126,18 @@ def _card(book: Gradebook, group: Group, verdict: AnyVerdict, report: Report | N
     return pages.card(verdict, report, attributes=attributes, form=form, embed=_image)
 
 
-def _reading(group: Group) -> str:
+def _reading(group: GroupResults) -> str:
     if group.system is None or not group.system.reading:
         return ""
     title = tag("summary", _("What Coreto understood"))
     table = pages.reading_table(group.system.reading, lambda row: _choices(group, row))
     return (
         f'<details data-part="{escape(group.name)}/reading" open>'
-        f"{title}{table}</details>{pages.own_corrections(group.system)}"
+        f"{title}{table}</details>{pages.group_corrections(group.system)}"
     )
 
 
-def _choices(group: Group, row: ReadingRow) -> str:
+def _choices(group: GroupResults, row: ReadingRow) -> str:
     about = f'data-group="{escape(group.name)}" data-row="{escape(row.key)}"'
     is_set = row.basis == "teacher"
     buttons = [
@@ -150,7 +150,7 @@ def _choices(group: Group, row: ReadingRow) -> str:
     return "".join(buttons) + (_button(_("Take back"), about) if is_set else "")
 
 
-def changes(before: Sequence[Group], after: Sequence[Group]) -> str:
+def changes(before: Sequence[GroupResults], after: Sequence[GroupResults]) -> str:
     """Return what a correction has done to the verdicts."""
     changed = [
         f"{rule} {MARKS[old.results().get(rule, 'no verdict')]} → {MARKS[result]}"
@@ -165,7 +165,7 @@ def _button(text: str, attributes: str) -> str:
     return f"<button {attributes}>{escape(text)}</button>"
 
 
-def _about(group: Group, rules: Sequence[str]) -> str:
+def _about(group: GroupResults, rules: Sequence[str]) -> str:
     return f'data-group="{escape(group.name)}" data-rules="{" ".join(rules)}"'
 
 

@@ -29,7 +29,7 @@ from coreto.texts.quantities import UnreadableError, read_duration
 from coreto.texts.user_text import bare, with_hyphens, without_quotes
 from coreto.tools.capture.coverage_sentences import describe_examined, describe_no_finding
 from coreto.tools.capture.summary import Summary
-from coreto.tools.compose.run import Run
+from coreto.tools.compose.run import ProjectRun
 from coreto.views.event_descriptions import describe_event
 from coreto.wire.names import comparable
 
@@ -52,7 +52,7 @@ COORDINATOR = ("coordinator", "coordenador")
 class TappedProject:
     """What the prompt and the page know of a running project. May be used from any thread."""
 
-    def __init__(self, run: Run, summary: Callable[[], Summary]) -> None:
+    def __init__(self, run: ProjectRun, summary: Callable[[], Summary]) -> None:
         """`summary` is called under the run's lock."""
         self.run = run
         self._summary = summary
@@ -221,7 +221,7 @@ class TappedProject:
         return name, count
 
 
-def wait(run: Run, seconds: float) -> None:
+def wait(run: ProjectRun, seconds: float) -> None:
     """Wait in slices, because Windows delivers no signal during a wait. Return early if the run ends."""
     deadline = time.monotonic() + seconds
     while True:

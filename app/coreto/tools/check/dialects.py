@@ -19,7 +19,14 @@ import msgspec
 from coreto.launcher.config.dialects import dialect_names, find_dialect
 from coreto.tools.capture.meaning.replies import status_of
 from coreto.tools.capture.meaning.words import says
-from coreto.tools.check.program_record import Act, Content, Exchange, Message, body_of, topic_of
+from coreto.tools.check.program_record import (
+    CheckerAction,
+    DecodedFrame,
+    ProgramMessage,
+    ProgramRecord,
+    body_of,
+    topic_of,
+)
 from coreto.wire.codec import Encoding, encode
 from coreto.wire.dialect import PLAIN, Frames, Requests, read_dialect, write_in
 from coreto.wire.publication import SERVERS_TOPIC, Publication, publication_maps
@@ -97,13 +104,13 @@ def _matches_any(concepts: tuple[str, ...], word: str) -> bool:
     return any(says(concept, word) for concept in concepts)
 
 
-def outcome_of(reply: Content) -> bool | None:
+def outcome_of(reply: DecodedFrame) -> bool | None:
     """Return whether a reply reports success, in whatever words; None if it does not say."""
     status = status_of((str(key), value) for key, value in {**reply.fields, **reply.data}.items())
     return None if status is None else status.is_success is not False
 
 
-def listed_names(reply: Content) -> list[str] | None:
+def listed_names(reply: DecodedFrame) -> list[str] | None:
     """Return the names in the first list of a reply, whatever its key and its entries are; None if it has no list."""
     for value in {**reply.data, **reply.fields}.values():
         if isinstance(value, list):
@@ -132,7 +139,7 @@ def server_name(data: Mapping[Any, Any]) -> str:
     return ""
 
 
-def coordinator_in(message: Message) -> str:
+def coordinator_in(message: ProgramMessage) -> str:
     """Return the name that a publication announces as the coordinator, or an empty string if it announces none."""
     if topic_of(message) != SERVERS_TOPIC:
         return ""
@@ -151,7 +158,7 @@ def coreto_service(word: str) -> str:
     return next((service for service, concepts in _SERVICE_CONCEPTS.items() if _matches_any(concepts, word)), word)
 
 
-def learn_request_names(dialect: Requests, request: Content) -> Requests:
+def learn_request_names(dialect: Requests, request: DecodedFrame) -> Requests:
     """Return `dialect`, plus the service and field names in this request that differ from Coreto's."""
     service = coreto_service(request.service)
     if service in WRITES and service != request.service and len(request.data.keys() - {"timestamp", "clock"}) < 2:
@@ -213,17 +220,17 @@ def name_keys(values: DialectValues, publication: Publication, output: str) -> D
 # Replies and publications of a server.
 
 
-def _reply_dialect(exchange: Exchange) -> DialectValues:
+def _reply_dialect(record: ProgramRecord) -> DialectValues:
     """Return the table `[replies]` of a dialect: the statuses and keys with which a server's replies differ."""
     statuses: dict[str, str] = {}
     list_keys: dict[str, str] = {}
     top_level_keys: set[str] = set()
     success_key = ""
-    for call in exchange.calls("broker", asked_by_program=False):
-        if not call.answer:
+    for call in record.calls("broker", asked_by_program=False):
+        if not call.reply:
             continue
-        service = body_of(call.asked).service
-        reply = body_of(call.answer)
+        service = body_of(call.request).service
+        reply = body_of(call.reply)
         sent_status = reply.data.get("status")
         if isinstance(sent_status, str) and service in STATUSES and sent_status not in STATUSES[service]:
             expected_status = STATUSES[service][0] if outcome_of(reply) else "erro"
@@ -238,24 +245,24 @@ def _reply_dialect(exchange: Exchange) -> DialectValues:
     return {"status": statuses, "keys": list_keys, "top": sorted(top_level_keys), "success": success_key}
 
 
-def _request_dialect(exchange: Exchange) -> DialectValues:
+def _request_dialect(record: ProgramRecord) -> DialectValues:
     """Return the names of fields that a server's errors mention."""
     keys: dict[str, str] = {}
-    for action in exchange.acts("manner"):
-        for field in FIELDS.get(action.words["service"], ()):
+    for action in record.actions("manner"):
+        for field in FIELDS.get(action.details["service"], ()):
             for key in _REQUEST_SYNONYMS[field]:
-                if f"'{key}'" in action.words["said"] and key != "user":
+                if f"'{key}'" in action.details["said"] and key != "user":
                     keys[key] = field
     return {"keys": keys}
 
 
-def _publication_dialect(exchange: Exchange) -> DialectValues:
+def _publication_dialect(record: ProgramRecord) -> DialectValues:
     """Return the table `[publications]` of a dialect: the format, keys and services that a server publishes with."""
     dialect: DialectValues = {"keys": {}, "services": {}}
-    for action in exchange.acts("published"):
-        token = action.words["token"]
-        for publication in exchange.publications(token):
-            if topic_of(publication) != action.words["topic"]:
+    for action in record.actions("published"):
+        token = action.details["token"]
+        for publication in record.publications(token):
+            if topic_of(publication) != action.details["topic"]:
                 continue
             content = body_of(publication)
             fields = content.data | {key: value for key, value in content.fields.items() if key != "data"}
@@ -265,29 +272,29 @@ def _publication_dialect(exchange: Exchange) -> DialectValues:
             dialect["format"] = content.encoding
             if text_key != "message":
                 dialect["keys"]["message"] = text_key
-            if content.service not in ("", action.words["service"]):
-                dialect["services"][action.words["service"]] = content.service
+            if content.service not in ("", action.details["service"]):
+                dialect["services"][action.details["service"]] = content.service
     return dialect
 
 
 # The proposal.
 
 
-def propose_dialect(exchange: Exchange) -> str:
+def propose_dialect(record: ProgramRecord) -> str:
     """Return the content of a dialect file for the program, or an empty string if Coreto understands the program
     without one."""
     request_dialect = Requests()
-    for message in exchange.messages("broker", sent=True, program="client"):
+    for message in record.messages("broker", sent=True, program="client"):
         request_dialect = learn_request_names(request_dialect, body_of(message))
     values: list[DialectValues] = [
-        json.loads(entry.words["dialect"])
-        for entry in exchange.happenings
-        if isinstance(entry, Act) and "dialect" in entry.words
+        json.loads(entry.details["dialect"])
+        for entry in record.entries
+        if isinstance(entry, CheckerAction) and "dialect" in entry.details
     ]
     values.append({"requests": msgspec.to_builtins(request_dialect)})
-    if exchange.acts("copy"):
-        values.append({"requests": _request_dialect(exchange)})
-        values.append({"replies": _reply_dialect(exchange), "publications": _publication_dialect(exchange)})
+    if record.actions("copy"):
+        values.append({"requests": _request_dialect(record)})
+        values.append({"replies": _reply_dialect(record), "publications": _publication_dialect(record)})
     proposed = msgspec.to_builtins(read_dialect(values))
     defaults = msgspec.to_builtins(PLAIN)
     lines: list[str] = []

@@ -20,7 +20,7 @@ Hop = Literal["broker", "proxy", "reference", "server"]
 """The role that the checker replaces at the other end of a socket."""
 
 
-class Happening(msgspec.Struct, frozen=True, kw_only=True, tag_field="what"):
+class RecordEntry(msgspec.Struct, frozen=True, kw_only=True, tag_field="what"):
     """The base class of all entries in the record."""
 
     time: float
@@ -31,7 +31,7 @@ class Happening(msgspec.Struct, frozen=True, kw_only=True, tag_field="what"):
     """Whether the entry belongs to a provocation or a failed attempt, which the rules for valid requests ignore."""
 
 
-class Message(Happening, frozen=True, kw_only=True, tag="message"):
+class ProgramMessage(RecordEntry, frozen=True, kw_only=True, tag="message"):
     """A message that a program sent, or received from the checker."""
 
     hop: Hop
@@ -42,50 +42,50 @@ class Message(Happening, frozen=True, kw_only=True, tag="message"):
     connection: str = ""
     withheld: bool = False
     """Whether the checker kept the message instead of forwarding it."""
-    meant: bytes = msgspec.field(default=b"", name="meant")
+    translated: bytes = msgspec.field(default=b"", name="meant")
     """The request with the assignment's names for services and fields, if the program used others."""
 
 
-class Subscribed(Happening, frozen=True, kw_only=True, tag="subscribed"):
+class Subscribed(RecordEntry, frozen=True, kw_only=True, tag="subscribed"):
     """A program's subscription to a topic prefix, or the end of the subscription (`on` is false)."""
 
     topic: str
     on: bool = True
 
 
-class Printed(Happening, frozen=True, kw_only=True, tag="printed"):
+class PrintedText(RecordEntry, frozen=True, kw_only=True, tag="printed"):
     """Text that a program printed."""
 
     text: str
 
 
-class Typed(Happening, frozen=True, kw_only=True, tag="typed"):
+class TypedLine(RecordEntry, frozen=True, kw_only=True, tag="typed"):
     """A line that the checker typed."""
 
     text: str
 
 
-class Ended(Happening, frozen=True, kw_only=True, tag="ended"):
+class Exited(RecordEntry, frozen=True, kw_only=True, tag="ended"):
     """The exit of a program. `reason` is empty if the checker stopped the program on purpose."""
 
     reason: str = ""
-    is_ours: bool = msgspec.field(default=False, name="is_ours")
+    is_check_at_fault: bool = msgspec.field(default=False, name="is_ours")
     """Whether the check's limits or environment may be the cause. Such an exit is no fault of the program."""
 
 
-class Act(Happening, frozen=True, kw_only=True, tag="act"):
+class CheckerAction(RecordEntry, frozen=True, kw_only=True, tag="act"):
     """An action or observation by the checker, recorded for the rules."""
 
     name: str
-    words: dict[str, str] = msgspec.field(default_factory=dict, name="words")
+    details: dict[str, str] = msgspec.field(default_factory=dict, name="words")
     """Named values that the rules read, such as the `token` in a test message."""
-    evidence: tuple[Message, ...] = ()
+    evidence: tuple[ProgramMessage, ...] = ()
 
 
-AnyHappening = Message | Subscribed | Printed | Typed | Ended | Act
+AnyEntry = ProgramMessage | Subscribed | PrintedText | TypedLine | Exited | CheckerAction
 
 
-class Content(msgspec.Struct, frozen=True):
+class DecodedFrame(msgspec.Struct, frozen=True):
     """A decoded frame."""
 
     encoding: Encoding | Literal[""] = ""
@@ -101,56 +101,56 @@ class Content(msgspec.Struct, frozen=True):
         return as_text(self.fields.get("service")) or ""
 
 
-class Call(NamedTuple):
+class RequestAndReply(NamedTuple):
     """A request and its reply, if there was one."""
 
-    asked: Message
-    answer: Message | None
+    request: ProgramMessage
+    reply: ProgramMessage | None
 
     @property
-    def evidence(self) -> tuple[Message, ...]:
+    def evidence(self) -> tuple[ProgramMessage, ...]:
         return tuple(filter(None, self))
 
 
 @lru_cache(maxsize=4096)
-def content_of(raw: bytes) -> Content:
-    """Decode a frame; return an empty `Content` if it cannot be decoded."""
+def content_of(raw: bytes) -> DecodedFrame:
+    """Decode a frame; return an empty `DecodedFrame` if it cannot be decoded."""
     try:
         value, encoding = decode(raw)
     except UndecodableError:
-        return Content()
+        return DecodedFrame()
     if not isinstance(value, dict):
-        return Content(encoding)
+        return DecodedFrame(encoding)
     data = value.get("data")
-    return Content(encoding, value, data if isinstance(data, dict) else {})
+    return DecodedFrame(encoding, value, data if isinstance(data, dict) else {})
 
 
-def body_of(message: Message) -> Content:
+def body_of(message: ProgramMessage) -> DecodedFrame:
     """Return the content of a message. For a publication, the topic is left out."""
     frames = message.frames or (b"",)
     is_single_frame_publication = message.hop == "proxy" and len(frames) == 1
     return content_of(topic_and_body(frames)[1] if is_single_frame_publication else frames[-1])
 
 
-def meaning_of(message: Message) -> Content:
+def meaning_of(message: ProgramMessage) -> DecodedFrame:
     """Return the content of a request, with the assignment's names for services and fields."""
-    content = content_of(message.meant) if message.meant else body_of(message)
+    content = content_of(message.translated) if message.translated else body_of(message)
     data = content.data
     aliased_fields = {}
     for field, aliases in ALIASES.items():
         for alias in aliases:
             if alias in data and field not in data:
                 aliased_fields[field] = data[alias]
-    return Content(content.encoding, content.fields, data | aliased_fields) if aliased_fields else content
+    return DecodedFrame(content.encoding, content.fields, data | aliased_fields) if aliased_fields else content
 
 
-def topic_of(message: Message) -> str:
+def topic_of(message: ProgramMessage) -> str:
     """Return the topic of a publication."""
     frames = message.frames
     return (topic_and_body(frames)[0] if len(frames) == 1 else frames[0]).decode("utf-8", "replace")
 
 
-def number_at(content: Content, key: str = "clock") -> int | None:
+def number_at(content: DecodedFrame, key: str = "clock") -> int | None:
     """Return the integer under `key`, or None if there is none. Look in the message's `data` first, then at the top
     level of the message."""
     for source in (content.data, content.fields):
@@ -162,75 +162,75 @@ def number_at(content: Content, key: str = "clock") -> int | None:
     return None
 
 
-class Exchange(msgspec.Struct, frozen=True):
+class ProgramRecord(msgspec.Struct, frozen=True):
     """The whole record of a check, in order."""
 
-    happenings: tuple[AnyHappening, ...] = msgspec.field(default=(), name="happenings")
+    entries: tuple[AnyEntry, ...] = msgspec.field(default=(), name="happenings")
 
-    def messages(self, hop: Hop, *, sent: bool, program: str = "") -> list[Message]:
+    def messages(self, hop: Hop, *, sent: bool, program: str = "") -> list[ProgramMessage]:
         """Return the messages that programs sent to the role `hop`, for example to the broker. If `sent` is false,
         return the messages that the programs received from this role."""
         return [
             entry
-            for entry in self.happenings
-            if isinstance(entry, Message) and (entry.hop, entry.sent) == (hop, sent) and program in ("", entry.program)
+            for entry in self.entries
+            if isinstance(entry, ProgramMessage)
+            and (entry.hop, entry.sent) == (hop, sent)
+            and program in ("", entry.program)
         ]
 
-    def calls(self, hop: Hop, *, asked_by_program: bool = True) -> list[Call]:
+    def calls(self, hop: Hop, *, asked_by_program: bool = True) -> list[RequestAndReply]:
         """Return the requests that programs sent to the role `hop`, for example to the broker, each with its reply. If
         `asked_by_program` is false, return the requests that the programs received from this role."""
-        calls: list[Call] = []
+        calls: list[RequestAndReply] = []
         unanswered_by_connection: dict[tuple[str, str], list[int]] = {}
-        for message in self.happenings:
-            if not isinstance(message, Message) or message.hop != hop or message.excused:
+        for message in self.entries:
+            if not isinstance(message, ProgramMessage) or message.hop != hop or message.excused:
                 continue
             unanswered = unanswered_by_connection.setdefault((message.program, message.connection), [])
             if message.sent == asked_by_program:
                 unanswered.append(len(calls))
-                calls.append(Call(message, None))
+                calls.append(RequestAndReply(message, None))
             elif unanswered:
                 index = unanswered.pop(0)  # the oldest request without a reply
-                calls[index] = Call(calls[index].asked, message)
+                calls[index] = RequestAndReply(calls[index].request, message)
         return calls
 
-    def acts(self, name: str) -> list[Act]:
+    def actions(self, name: str) -> list[CheckerAction]:
         """Return the checker's actions with this name."""
-        return [entry for entry in self.happenings if isinstance(entry, Act) and entry.name == name]
+        return [entry for entry in self.entries if isinstance(entry, CheckerAction) and entry.name == name]
 
     @property
-    def started(self) -> float:
+    def client_start_time(self) -> float:
         """The time of the latest start of the client."""
-        return max((action.time for action in self.acts("started")), default=0.0)
+        return max((action.time for action in self.actions("started")), default=0.0)
 
     def topics(self) -> list[str]:
         """Return every prefix that the client has subscribed to since its latest start."""
-        since = self.started
+        since = self.client_start_time
         return [
-            entry.topic
-            for entry in self.happenings
-            if isinstance(entry, Subscribed) and entry.on and entry.time >= since
+            entry.topic for entry in self.entries if isinstance(entry, Subscribed) and entry.on and entry.time >= since
         ]
 
-    def typed(self) -> list[str]:
-        return [entry.text for entry in self.happenings if isinstance(entry, Typed)]
+    def typed_lines(self) -> list[str]:
+        return [entry.text for entry in self.entries if isinstance(entry, TypedLine)]
 
-    def publications(self, token: str) -> list[Message]:
+    def publications(self, token: str) -> list[ProgramMessage]:
         """Return the publications that contain a word."""
-        publications = (entry for entry in self.happenings if isinstance(entry, Message) and entry.hop == "proxy")
+        publications = (entry for entry in self.entries if isinstance(entry, ProgramMessage) and entry.hop == "proxy")
         return [message for message in publications if any(token.encode() in frame for frame in message.frames)]
 
-    def printed(self, since: float = 0.0, until: float = float("inf")) -> str:
+    def output(self, since: float = 0.0, until: float = float("inf")) -> str:
         """Return the text that the client printed between the given times."""
         return "".join(
             entry.text
-            for entry in self.happenings
-            if isinstance(entry, Printed) and entry.program == "client" and since <= entry.time <= until
+            for entry in self.entries
+            if isinstance(entry, PrintedText) and entry.program == "client" and since <= entry.time <= until
         )
 
-    def ends(self, since: float = 0.0, until: float = float("inf")) -> Iterator[Ended]:
+    def unexpected_exits(self, since: float = 0.0, until: float = float("inf")) -> Iterator[Exited]:
         """Yield each unexpected exit of a program between the given times."""
-        for entry in self.happenings:
-            if isinstance(entry, Ended) and entry.reason and since <= entry.time <= until:
+        for entry in self.entries:
+            if isinstance(entry, Exited) and entry.reason and since <= entry.time <= until:
                 yield entry
 
 

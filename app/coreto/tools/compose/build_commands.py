@@ -14,14 +14,14 @@ from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 
 from coreto.texts import _
-from coreto.tools.compose.builds import Job
+from coreto.tools.compose.builds import BuildJob
 from coreto.tools.compose.dockerfiles import images_in, plain_name, read_dockerfile, rewritten
 from coreto.tools.compose.engine import ComposeError
-from coreto.tools.compose.engine_traits import Traits
-from coreto.tools.compose.plan import IMAGE_LABEL, Model, Plan, given
+from coreto.tools.compose.engine_traits import EngineTraits
+from coreto.tools.compose.plan import IMAGE_LABEL, Model, RunPlan, variables_with_values
 
 
-def build_options(traits: Traits) -> list[str]:
+def build_options(traits: EngineTraits) -> list[str]:
     """Return the options of every build. Podman's own format has no HEALTHCHECK and no SHELL."""
     options_by_builder = {
         "buildkit": ["--progress=plain"],
@@ -31,7 +31,7 @@ def build_options(traits: Traits) -> list[str]:
     return options_by_builder[traits.builder]
 
 
-def build_jobs(plan: Plan, traits: Traits, folder: Path) -> list[Job]:
+def build_jobs(plan: RunPlan, traits: EngineTraits, folder: Path) -> list[BuildJob]:
     """Return a job for each image that the project builds; their files are written below `folder`."""
     first_service = {image: services[0] for image, services in plan.builds.items()}
     dockerfiles = {
@@ -64,23 +64,23 @@ def build_jobs(plan: Plan, traits: Traits, folder: Path) -> list[Job]:
         arguments = [
             *("build", f"--tag={image}", f"--label={IMAGE_LABEL}=image", f"--file={job_folder / 'Dockerfile'}"),
             *build_options(traits),
-            *_options(settings, may_pull=not bases),
+            *_common_options(settings, may_pull=not bases),
             *_newer_options(plan, service, traits, bases, job_folder),
             os.path.realpath(settings["build"]["context"]),
         ]
         base_images = frozenset(bases.values()) & set(plan.builds)
-        jobs.append(Job(tuple(plan.builds[image]), tuple(arguments), image, base_images, job_folder))
+        jobs.append(BuildJob(tuple(plan.builds[image]), tuple(arguments), image, base_images, job_folder))
     try:
-        TopologicalSorter({job.image: job.after for job in jobs}).prepare()
+        TopologicalSorter({job.image: job.base_images for job in jobs}).prepare()
     except CycleError as error:
         names = ", ".join(sorted({first_service[image] for image in error.args[1]}))
         raise ComposeError(_("The images of {names} are built from each other.", names=names)) from None
     return jobs
 
 
-def _options(settings: Model, *, may_pull: bool) -> Iterator[str]:
+def _common_options(settings: Model, *, may_pull: bool) -> Iterator[str]:
     build = settings["build"]
-    for name, value in given(build.get("args")).items():
+    for name, value in variables_with_values(build.get("args")).items():
         if not name.startswith("BUILDKIT_"):  # these choose the front end and the caches
             yield f"--build-arg={name}={value}"
     for host in build.get("extra_hosts", ()):
@@ -99,14 +99,14 @@ def _options(settings: Model, *, may_pull: bool) -> Iterator[str]:
 
 
 def _newer_options(
-    plan: Plan, service: str, traits: Traits, bases: Mapping[str, str], job_folder: Path
+    plan: RunPlan, service: str, traits: EngineTraits, bases: Mapping[str, str], job_folder: Path
 ) -> Iterator[str]:
     """Yield the options that the classic builder does not have."""
     build = plan.services[service]["build"]
     contexts = {
         name: context for name, context in build.get("additional_contexts", {}).items() if plain_name(name) not in bases
     }
-    if limitation := traits.builder_lack():
+    if limitation := traits.builder_limitation():
         if contexts or build.get("secrets"):
             raise ComposeError(_("{name} cannot be built. {reason}", name=service, reason=" ".join(limitation)))
         return

@@ -25,22 +25,22 @@ class _Step:
     def __init__(self, title: list[str]) -> None:
         self._title = title
         self._count = 0
-        self._wanted = 0
+        self._keep_until = 0
         self._errors: dict[int, str] = {}
-        self._last: deque[tuple[int, str]] = deque(maxlen=LAST_LINES)
+        self._last_lines: deque[tuple[int, str]] = deque(maxlen=LAST_LINES)
 
     def add(self, line: str) -> None:
         self._count += 1
         if _ERROR.search(line):
-            self._wanted = self._count + AFTER_ERROR
-        if self._count <= self._wanted and len(self._errors) < ERROR_LINES:
+            self._keep_until = self._count + AFTER_ERROR
+        if self._count <= self._keep_until and len(self._errors) < ERROR_LINES:
             self._errors[self._count] = line
-        self._last.append((self._count, line))
+        self._last_lines.append((self._count, line))
 
     def lines(self) -> list[str]:
         lines = list(self._title)
         previous_number = 0
-        for number, line in sorted((self._errors | dict(self._last)).items()):
+        for number, line in sorted((self._errors | dict(self._last_lines)).items()):
             if number != previous_number + 1:
                 lines.append("…")
             lines.append(line)
@@ -53,8 +53,8 @@ class BuildOutput:
 
     def __init__(self) -> None:
         self._steps: dict[str, _Step] = {}
-        self._failed: _Step | None = None
-        self._others = _Step([])
+        self._failed_step: _Step | None = None
+        self._current_step = _Step([])
         """The current step of a builder that runs one at a time, or what BuildKit prints outside its steps."""
 
     def add(self, line: str) -> None:
@@ -66,14 +66,14 @@ class BuildOutput:
                     del self._steps[next(iter(self._steps))]
             elif (seconds and text.strip()) or text.startswith("ERROR"):
                 self._steps[number].add(text)
-            if not seconds and text.startswith("ERROR") and self._failed is None:
-                self._failed = self._steps[number]
+            if not seconds and text.startswith("ERROR") and self._failed_step is None:
+                self._failed_step = self._steps[number]
         elif _CLASSIC.match(line):
-            self._others = _Step([line])
+            self._current_step = _Step([line])
         elif not _NOISE.match(line):
-            self._others.add(line)
+            self._current_step.add(line)
 
     def explanation(self) -> list[str]:
-        if self._failed is not None:
-            return self._failed.lines()
-        return self._others.lines() or next((step.lines() for step in reversed(self._steps.values())), [])
+        if self._failed_step is not None:
+            return self._failed_step.lines()
+        return self._current_step.lines() or next((step.lines() for step in reversed(self._steps.values())), [])

@@ -15,7 +15,7 @@ import msgspec
 from coreto.output.control_characters import without_escapes
 from coreto.texts import _
 from coreto.tools.compose.build_output import BuildOutput
-from coreto.tools.compose.engine import ComposeError, Engine, end
+from coreto.tools.compose.engine import ComposeError, Engine, kill_command
 
 AT_ONCE = 2
 """Builds that run together: one can compile while the other downloads."""
@@ -27,19 +27,19 @@ SLICE_SECONDS = 0.5
 """Windows interrupts no wait for Ctrl-C, so none is longer than this."""
 
 
-class Job(msgspec.Struct, frozen=True):
+class BuildJob(msgspec.Struct, frozen=True):
     """The arguments of `docker` that make the image of these services."""
 
     services: tuple[str, ...]
     arguments: tuple[str | Path, ...]
     image: str
-    after: frozenset[str] = frozenset()
+    base_images: frozenset[str] = frozenset()
     """The images of other jobs that this one is built from."""
     folder: Path | None = None
     """Where the command runs."""
 
 
-class Progress(msgspec.Struct, frozen=True):
+class BuildProgress(msgspec.Struct, frozen=True):
     """The state of one image. `line` is its latest output, which is untrusted; `done` of `total` images are ready."""
 
     services: tuple[str, ...]
@@ -59,9 +59,9 @@ class BuildError(ComposeError):
 
 def build(
     engine: Engine,
-    jobs: Sequence[Job],
+    jobs: Sequence[BuildJob],
     seconds: float,
-    report: Callable[[Progress], None],
+    report: Callable[[BuildProgress], None],
     stop_reason: Callable[[], str],
 ) -> None:
     """Run all jobs within `seconds`, unless `stop_reason` returns a reason to stop. `report` is called in this thread.
@@ -69,22 +69,22 @@ def build(
     deadline = time.monotonic() + seconds
     waiting = list(jobs)
     done = 0
-    running: dict[Job, subprocess.Popen[bytes]] = {}
+    running: dict[BuildJob, subprocess.Popen[bytes]] = {}
     outputs = {job: BuildOutput() for job in jobs}
-    output_queue: queue.Queue[tuple[Job, str | None]] = queue.Queue(LINES_WAITING_MAX)
+    output_queue: queue.Queue[tuple[BuildJob, str | None]] = queue.Queue(LINES_WAITING_MAX)
     try:
         while waiting or running:
             if reason := stop_reason():
                 raise ComposeError(reason)
             unbuilt_images = {job.image for job in (*waiting, *running)}
-            ready_jobs = [job for job in waiting if not job.after & unbuilt_images]
+            ready_jobs = [job for job in waiting if not job.base_images & unbuilt_images]
             for job in ready_jobs[: AT_ONCE - len(running)]:
                 waiting.remove(job)
                 process = running[job] = engine.spawn(*job.arguments, folder=job.folder)
                 threading.Thread(
                     target=_read, args=(job, process, output_queue), name="coreto-build", daemon=True
                 ).start()
-                report(Progress(job.services, "building", "", done, len(jobs)))
+                report(BuildProgress(job.services, "building", "", done, len(jobs)))
             if time.monotonic() > deadline:
                 job = next(iter(running))
                 names = ", ".join(job.services)
@@ -98,17 +98,17 @@ def build(
                 continue
             if line is not None:
                 outputs[job].add(line)
-                report(Progress(job.services, "building", line, done, len(jobs)))
+                report(BuildProgress(job.services, "building", line, done, len(jobs)))
             elif running.pop(job).wait():
-                report(Progress(job.services, "failed", "", done, len(jobs)))
+                report(BuildProgress(job.services, "failed", "", done, len(jobs)))
                 sentence = _("The image of {names} could not be built or downloaded.", names=", ".join(job.services))
                 raise BuildError(sentence, job.services, outputs[job].explanation())
             else:
                 done += 1
-                report(Progress(job.services, "built", "", done, len(jobs)))
+                report(BuildProgress(job.services, "built", "", done, len(jobs)))
     finally:
         for process in running.values():
-            end(process)
+            kill_command(process)
         while running:  # the readers close the pipes, and may be waiting for room in the queue
             try:
                 job, line = output_queue.get(timeout=SLICE_SECONDS)
@@ -126,7 +126,9 @@ def read_line(stream: IO[bytes]) -> str | None:
     return without_escapes(raw.decode(errors="replace")).rstrip("\r\n") if raw else None
 
 
-def _read(job: Job, process: subprocess.Popen[bytes], output_queue: queue.Queue[tuple[Job, str | None]]) -> None:
+def _read(
+    job: BuildJob, process: subprocess.Popen[bytes], output_queue: queue.Queue[tuple[BuildJob, str | None]]
+) -> None:
     assert process.stdout is not None
     with process.stdout:
         while (line := read_line(process.stdout)) is not None:

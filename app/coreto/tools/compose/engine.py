@@ -17,7 +17,7 @@ import msgspec
 
 from coreto.launcher.supervision.spawn import detached_options
 from coreto.texts import ExplainedError, _
-from coreto.tools.compose.engine_traits import Traits, read_traits
+from coreto.tools.compose.engine_traits import EngineTraits, read_traits
 
 COMMAND_SECONDS = 120.0
 """Maximum time for a command that builds nothing; a busy laptop needs many seconds to start a container."""
@@ -25,9 +25,9 @@ PROBE_SECONDS = 30.0
 """Maximum wait for the first answer of the engine."""
 LINES_SHOWN = 15
 """The number of last lines of a failed command that an error keeps."""
-_WINDOWS_NEEDS = ("SYSTEMROOT", "PROGRAMDATA", "PROGRAMFILES")
+_WINDOWS_VARIABLES = ("SYSTEMROOT", "PROGRAMDATA", "PROGRAMFILES")
 """Docker's client finds its plugins through these variables."""
-_CLIENT_NEEDS = re.compile(
+_CLIENT_VARIABLES = re.compile(
     r"(DOCKER|CONTAINERS?|PODMAN|XDG|SSL_CERT|WSL)_\w+|(HTTPS?|ALL|NO)_PROXY|PATH|PATHEXT|HOME|USER|LOGNAME|TMPDIR|TE?MP"
     r"|SSH_AUTH_SOCK|DBUS_SESSION_BUS_ADDRESS|DISPLAY|GNUPGHOME|PASSWORD_STORE_DIR|REGISTRY_AUTH_FILE|BUILDX_CONFIG|WSLENV"
     r"|USER(PROFILE|NAME)|HOME(DRIVE|PATH)|(LOCAL)?APPDATA|SYSTEM(ROOT|DRIVE)|WINDIR|COMSPEC|PROGRAM(DATA|FILES|W6432)",
@@ -59,7 +59,7 @@ class Engine:
 
     def __init__(self, program: str) -> None:
         self._program = program
-        self.traits = Traits()
+        self.traits = EngineTraits()
         self.is_snap = "snap" in (Path(os.path.realpath(program)).name, *Path(program).parts[1:2])
         self._compose = ""
         """The program of Docker Compose, if the client is Podman's own."""
@@ -88,7 +88,7 @@ class Engine:
             except subprocess.TimeoutExpired:
                 raise ComposeError(_("Docker did not finish within {seconds} s.", seconds=round(seconds))) from None
             finally:
-                end(process)
+                kill_command(process)
         if process.returncode:
             lines = [line.strip() for line in errors.decode(errors="replace").splitlines()]
             lines = [line for line in lines if not _NO_REASON.match(line) and not line.startswith("Error: executing ")]
@@ -106,7 +106,7 @@ class Engine:
         folder: Path | None = None,
         program: str = "",
     ) -> subprocess.Popen[bytes]:
-        """Start `docker`, out of the reach of Ctrl-C. The caller reads its output and calls `end`."""
+        """Start `docker`, out of the reach of Ctrl-C. The caller reads its output and calls `kill_command`."""
         command = [program or self._program, *map(str, arguments)]
         environment = self._environment() if environment is None else environment
         try:
@@ -118,7 +118,9 @@ class Engine:
 
     def compose_without_environment(self, *arguments: str | Path, folder: Path) -> str:
         """Run a command of Compose that needs no engine, so that `${…}` finds none of the user's variables."""
-        environment = {name: os.environ[name] for name in _WINDOWS_NEEDS if name in os.environ} | {"PWD": str(folder)}
+        environment = {name: os.environ[name] for name in _WINDOWS_VARIABLES if name in os.environ} | {
+            "PWD": str(folder)
+        }
         if self._compose:
             return self.run(*arguments, environment=environment, program=self._compose)
         settings = os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker"
@@ -136,13 +138,13 @@ class Engine:
         return not platform or platform.split("/")[:2] == image_platform.strip().split("/")
 
     def _environment(self) -> dict[str, str]:
-        variables = {name: value for name, value in os.environ.items() if _CLIENT_NEEDS.fullmatch(name)}
+        variables = {name: value for name, value in os.environ.items() if _CLIENT_VARIABLES.fullmatch(name)}
         variables["DOCKER_BUILDKIT"] = str(int(self.traits.builder == "buildkit"))
         if self._compose:
             variables |= {"PODMAN_COMPOSE_PROVIDER": self._compose, "PODMAN_COMPOSE_WARNING_LOGS": "false"}
         return variables
 
-    def _ask(self, command: str) -> dict[str, Any]:
+    def _query_json(self, command: str) -> dict[str, Any]:
         answer = self.run(command, "--format", "{{json .}}", seconds=PROBE_SECONDS)
         try:
             return msgspec.json.decode(answer, type=dict[str, Any])
@@ -152,7 +154,9 @@ class Engine:
     def _probe(self) -> None:
         try:
             wants_buildkit = os.environ.get("DOCKER_BUILDKIT", "").lower() not in ("0", "false")
-            self.traits = read_traits(self._ask("version"), self._ask("info"), wants_buildkit=wants_buildkit)
+            self.traits = read_traits(
+                self._query_json("version"), self._query_json("info"), wants_buildkit=wants_buildkit
+            )
         except ComposeError as error:
             if Path(self._program).stem == "podman" or any("podman" in line.lower() for line in error.lines):
                 sentence = _("Podman does not answer: start it with `podman machine start`, or see `podman info`.")
@@ -190,7 +194,7 @@ class Engine:
             raise EngineError("stopped", sentence) from None
 
 
-def end(process: subprocess.Popen[bytes]) -> None:
+def kill_command(process: subprocess.Popen[bytes]) -> None:
     """Kill a command that still runs, together with the plugin that it has started."""
     if process.poll() is None:
         with contextlib.suppress(OSError):

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from coreto.texts import _
 from coreto.tools.compose.builds import read_line
-from coreto.tools.compose.engine import COMMAND_SECONDS, ComposeError, Engine, end
+from coreto.tools.compose.engine import COMMAND_SECONDS, ComposeError, Engine, kill_command
 
 READINGS_KEPT = 8
 RESERVE_BYTES = 2 << 30
@@ -36,7 +36,7 @@ class EngineClock:
         self._offsets: deque[float] = deque(maxlen=READINGS_KEPT)
         self._offset = time.time() - time.monotonic()
 
-    def take(self, unix: float, arrived: float) -> None:
+    def add_reading(self, unix: float, arrived: float) -> None:
         """`arrived`: the monotonic time at which the reading came."""
         self._offsets.append(unix - arrived)
         self._offset = max(self._offsets)
@@ -92,7 +92,7 @@ class Gauges:
     def close(self) -> None:
         if self._running is not None:
             process, thread = self._running
-            end(process)
+            kill_command(process)
             thread.join(COMMAND_SECONDS)
 
     def _read(self, process: subprocess.Popen[bytes], error_lines: deque[str]) -> None:
@@ -107,7 +107,7 @@ class Gauges:
                 except ValueError:
                     error_lines.append(line)
                     continue
-                self.clock.take(unix, arrived)
+                self.clock.add_reading(unix, arrived)
                 free_bytes = [int(blocks * block_bytes)]
                 with suppress(OSError):
                     free_bytes.append(shutil.disk_usage(self._workspace).free)

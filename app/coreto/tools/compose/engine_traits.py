@@ -14,14 +14,14 @@ _DETACHED_FROM = (29, 5)
 """From this version on, rootless Docker keeps its bridges in a network namespace that no container can enter."""
 
 
-class Lack(NamedTuple):
+class Limitation(NamedTuple):
     """Something that an engine cannot do, and how to fix that."""
 
-    what: str
+    description: str
     advice: str
 
 
-class Traits(msgspec.Struct, frozen=True, kw_only=True):
+class EngineTraits(msgspec.Struct, frozen=True, kw_only=True):
     """The defaults are those of today's Docker."""
 
     name: Literal["Docker", "Podman"] = "Docker"
@@ -38,43 +38,45 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
     def is_podman(self) -> bool:
         return self.name == "Podman"
 
-    def lacks(self) -> Iterator[Lack]:
+    def limitations(self) -> Iterator[Limitation]:
         """Yield what a running project would miss."""
         cgroups = _("Use a system with systemd and cgroups v2.")
         if not self.can_limit:
-            yield Lack(_("{engine} cannot limit the memory and processes of containers.", engine=self.name), cgroups)
+            yield Limitation(
+                _("{engine} cannot limit the memory and processes of containers.", engine=self.name), cgroups
+            )
         if not self.can_pause:
-            yield Lack(_("{engine} cannot pause containers, so /pause does not work.", engine=self.name), cgroups)
+            yield Limitation(_("{engine} cannot pause containers, so /pause does not work.", engine=self.name), cgroups)
         if not self.checks_health:
-            yield Lack(_("Podman runs no health checks here, so no container waits for one."), cgroups)
+            yield Limitation(_("Podman runs no health checks here, so no container waits for one."), cgroups)
         numbers = tuple(map(int, re.findall("[0-9]+", self.version)[:2]))
         if self.is_rootless and not self.is_podman and numbers >= _DETACHED_FROM:
-            yield Lack(
+            yield Limitation(
                 _("By default, this rootless Docker lets nobody capture the traffic of containers."),
                 _("Start it with DOCKERD_ROOTLESS_ROOTLESSKIT_DETACH_NETNS=false."),
             )
 
-    def builder_lack(self) -> Lack | None:
+    def builder_limitation(self) -> Limitation | None:
         if self.builder != "classic":
             return None
         if self.is_podman:
             description = _("Through Docker's client, Podman builds without `secrets` and `additional_contexts`.")
-            return Lack(
+            return Limitation(
                 description, _("To have them, let the command `docker` be Podman's own (package podman-docker).")
             )
         description = _(
             "Docker builds without BuildKit, so `RUN --mount`, `secrets` and `additional_contexts` do not work."
         )
-        return Lack(description, _("Install the plugin buildx, and do not set DOCKER_BUILDKIT=0."))
+        return Limitation(description, _("Install the plugin buildx, and do not set DOCKER_BUILDKIT=0."))
 
 
-def read_traits(version: Mapping[str, Any], info: Mapping[str, Any], *, wants_buildkit: bool) -> Traits:
+def read_traits(version: Mapping[str, Any], info: Mapping[str, Any], *, wants_buildkit: bool) -> EngineTraits:
     """Read what `docker version` and `docker info` print as JSON. Podman's own client prints other keys."""
     if host := info.get("host"):
         is_rootless = bool(host.get("security", {}).get("rootless"))
         has_systemd = host.get("cgroupManager") == "systemd"
         has_cgroups = not is_rootless or (has_systemd and host.get("cgroupVersion") == "v2")
-        return Traits(
+        return EngineTraits(
             name="Podman",
             version=info.get("version", {}).get("Version", ""),
             builder="buildah",
@@ -93,7 +95,7 @@ def read_traits(version: Mapping[str, Any], info: Mapping[str, Any], *, wants_bu
     }
     # Clients before 23 have BuildKit inside.
     has_buildkit = "buildx" in plugins or bool(re.match(r"(19|20)\.", version.get("Client", {}).get("Version", "")))
-    return Traits(
+    return EngineTraits(
         name="Podman" if is_podman else "Docker",
         version=server.get("Version", ""),
         system=server.get("Os", "linux"),

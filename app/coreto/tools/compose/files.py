@@ -10,7 +10,7 @@ from typing import IO
 
 import msgspec
 
-from coreto.tools.compose.engine import Engine, end
+from coreto.tools.compose.engine import Engine, kill_command
 
 FILES_MAX = 10_000
 SECONDS_MAX = 60.0
@@ -37,7 +37,7 @@ def read_files(engine: Engine, container: str, path: str) -> Files:
         try:
             return read_archive(process.stdout, posixpath.dirname(path))
         finally:
-            end(process)
+            kill_command(process)
 
 
 def read_archive(stream: IO[bytes], folder: str) -> Files:
@@ -54,7 +54,7 @@ def read_archive(stream: IO[bytes], folder: str) -> Files:
                     return Files(files.contents, is_whole=False)
                 if not (member.isfile() and (content := archive.extractfile(member))):
                     continue
-                data = content.read() if member.size <= FILE_BYTES_MAX else _ends(content, deadline)
+                data = content.read() if member.size <= FILE_BYTES_MAX else _both_ends(content, deadline)
                 files.contents[posixpath.join(folder, member.name)] = data
                 size += len(data)
                 files.is_whole = files.is_whole and len(data) == member.size and size <= BYTES_MAX
@@ -72,7 +72,7 @@ def changed_files(engine: Engine, container: str) -> list[str]:
     return sorted(path for path in paths if path not in folders)[:FILES_MAX]
 
 
-def _ends(content: IO[bytes], deadline: float) -> bytes:
+def _both_ends(content: IO[bytes], deadline: float) -> bytes:
     first = content.read(END_BYTES)
     last = b""
     while piece := content.read(END_BYTES):

@@ -37,7 +37,7 @@ _LIBRARIES = frozenset({"node_modules", "venv", "site-packages", "__pycache__", 
 _LITTER = frozenset({"__macosx", ".ds_store", "thumbs.db", "desktop.ini", "$recycle.bin", "system volume information"})
 
 
-class Choice(NamedTuple):
+class ChosenFile(NamedTuple):
     """One of several files that could be meant."""
 
     file: Path
@@ -52,14 +52,14 @@ class TooLargeError(Exception):
 # Finding.
 
 
-def find_compose_file(folder: Path, part: int | None = None) -> Choice:
+def find_compose_file(folder: Path, part: int | None = None) -> ChosenFile:
     """Return the compose file of the project in a folder; raise `ComposeError` if there is none."""
     if not (files := compose_files(files_in(folder))):
         raise ComposeError(
             _("There is no compose file (compose.yaml or docker-compose.yml) in {folder}.", folder=folder)
         )
     file, note = choose(files, folder, part)
-    return Choice(folder / file, note)
+    return ChosenFile(folder / file, note)
 
 
 def compose_files(files: Iterable[Path]) -> list[Path]:
@@ -85,7 +85,7 @@ def files_in(folder: Path, depth: int = DEPTH_MAX) -> Iterator[Path]:
             )
 
 
-def choose(files: Sequence[Path], folder: Path, part: int | None) -> Choice:
+def choose(files: Sequence[Path], folder: Path, part: int | None) -> ChosenFile:
     """Prefer the file for this part of the assignment, then the one nearest to the top, then the one with the most
     services, then the last. A folder with the teacher's skeleton has fewer services than the project."""
 
@@ -94,13 +94,13 @@ def choose(files: Sequence[Path], folder: Path, part: int | None) -> Choice:
             rf"(parte?|pt|entrega)[-_ ]?0?{part}(?!\d)", file.as_posix().lower()
         )
         preference = -NAMES.index(file.name) if file.name in NAMES else 0
-        services = _services(folder / file) if compose_files([file]) else 0
-        return bool(is_for_part), -len(file.parts), services, natural(file.parent.as_posix()), preference
+        services = _service_count(folder / file) if compose_files([file]) else 0
+        return bool(is_for_part), -len(file.parts), services, natural_sort_key(file.parent.as_posix()), preference
 
-    chosen = max(sorted(files, key=lambda file: natural(file.name), reverse=True), key=order)
-    other_names = listed([file.as_posix() for file in files if file != chosen])
-    note = _("{file} was used, and not {others}.", file=printable(chosen.as_posix(), 100), others=other_names)
-    return Choice(chosen, note if other_names else "")
+    chosen_file = max(sorted(files, key=lambda file: natural_sort_key(file.name), reverse=True), key=order)
+    other_names = name_list([file.as_posix() for file in files if file != chosen_file])
+    note = _("{file} was used, and not {others}.", file=printable(chosen_file.as_posix(), 100), others=other_names)
+    return ChosenFile(chosen_file, note if other_names else "")
 
 
 def is_litter(name: str) -> bool:
@@ -108,12 +108,12 @@ def is_litter(name: str) -> bool:
     return name.lower() in _LITTER or name.startswith("._")
 
 
-def natural(name: str) -> str:
+def natural_sort_key(name: str) -> str:
     """Return a key that sorts g2 before g10."""
     return re.sub(r"[0-9]+", lambda digits: digits[0].zfill(12), name.casefold())
 
 
-def listed(names: Collection[str]) -> str:
+def name_list(names: Collection[str]) -> str:
     shown_names = [printable(name, 80) for name in names][:NAMES_SHOWN]
     return ", ".join(shown_names) + (", …" if len(names) > NAMES_SHOWN else "")
 
@@ -125,7 +125,7 @@ def _is_file_in(file: Path, folder: Path) -> bool:
     return os.path.isfile(path) and not is_outside  # noqa: PTH113
 
 
-def _services(file: Path) -> int:
+def _service_count(file: Path) -> int:
     """Count the lines at the first level of indentation after `services:`."""
     with suppress(OSError), file.open("rb") as opened:
         text = opened.read(1 << 20).replace(b"\0", b"").decode("latin-1")
@@ -151,7 +151,7 @@ def copy_tree(folder: Path, copy: Path, handles_entry: Callable[[Path, Path], bo
     waiting = [folder]
     while waiting:
         source = waiting.pop()
-        target = _however_long(copy / source.relative_to(folder))
+        target = _with_long_path_prefix(copy / source.relative_to(folder))
         if source != folder and handles_entry(source, target):
             continue
         status = source.stat()
@@ -221,7 +221,7 @@ def _copy_link(link: Path, target: Path, folder: Path) -> bool:
     return True
 
 
-def _however_long(path: Path) -> Path:
+def _with_long_path_prefix(path: Path) -> Path:
     """The copy lies deeper than the original, and Windows takes a long path only with this prefix."""
     is_too_long = len(str(path)) > WINDOWS_PATH_MAX and re.fullmatch("[A-Za-z]:", path.drive)
     return type(path)(f"\\\\?\\{path}") if is_too_long else path

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 
-from coreto.tools.compose.engine_traits import Traits
+from coreto.tools.compose.engine_traits import EngineTraits
 from coreto.tools.compose.plan import IMAGE_LABEL, RUN_LABEL
 
 DOCKERFILE = f"""\
@@ -36,7 +36,7 @@ def helper_arguments(run: str, network: str, *capabilities: str) -> list[str]:
     ]
 
 
-def tcpdump_arguments(traits: Traits, run: str, bridge: str) -> list[str]:
+def tcpdump_arguments(traits: EngineTraits, run: str, bridge: str) -> list[str]:
     """Return a `docker run` of `tcpdump` on a bridge; its other options follow.
 
     A rootless engine keeps its bridges in a namespace of its own. The rights to enter it count only inside that engine.

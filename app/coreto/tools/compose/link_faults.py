@@ -13,7 +13,7 @@ from typing import NamedTuple
 from coreto.faults.links import AnyLinkFault
 from coreto.tools.compose import helper_image
 from coreto.tools.compose.engine import Engine
-from coreto.tools.compose.plan import Plan
+from coreto.tools.compose.plan import RunPlan
 
 AT_ONCE = 4
 """Containers whose rules are changed together."""
@@ -54,7 +54,7 @@ def overwrite_rules(change: Overwrite) -> list[str]:
 def write_rules(source: str, faults: Iterable[AnyLinkFault], addresses: Mapping[str, Sequence[str]]) -> list[str]:
     """Return the rules of `nft` for what one container sends."""
     return [
-        f"ip daddr {address} {_chance(fault.share)}drop"
+        f"ip daddr {address} {_probability_match(fault.share)}drop"
         for fault in faults
         if fault.source == source
         for address in addresses.get(fault.target, ())
@@ -64,7 +64,7 @@ def write_rules(source: str, faults: Iterable[AnyLinkFault], addresses: Mapping[
 class Firewalls:
     """Keeps the rules in the containers equal to the active faults."""
 
-    def __init__(self, engine: Engine, plan: Plan, run: str) -> None:
+    def __init__(self, engine: Engine, plan: RunPlan, run: str) -> None:
         self._engine = engine
         self._plan = plan
         self._run = run
@@ -79,17 +79,19 @@ class Firewalls:
         new_rules = {name: write_rules(name, faults, addresses) for name in addresses}
         changed = {name: rules for name, rules in new_rules.items() if rules != self._rules.get(name, [])}
         with ThreadPoolExecutor(AT_ONCE, "coreto-rules") as pool:
-            list(pool.map(self._put, changed, changed.values()))
+            list(pool.map(self._replace_rules, changed, changed.values()))
 
     def overwrite(self, name: str, changes: Iterable[Overwrite]) -> None:
         """Change what a container sends, until the next `apply`."""
-        self._put(name, [*self._rules.get(name, []), *(rule for change in changes for rule in overwrite_rules(change))])
+        self._replace_rules(
+            name, [*self._rules.get(name, []), *(rule for change in changes for rule in overwrite_rules(change))]
+        )
 
     def try_out(self) -> None:
         """Raise `ComposeError` if the engine's kernel cannot take our rules."""
-        self._load("none", [f"ip daddr 192.0.2.1 {_chance(0.5)}drop"])
+        self._load("none", [f"ip daddr 192.0.2.1 {_probability_match(0.5)}drop"])
 
-    def _put(self, name: str, rules: list[str]) -> None:
+    def _replace_rules(self, name: str, rules: list[str]) -> None:
         self._load(f"container:{self._plan.docker_name(name)}", rules)
         self._rules[name] = rules
 
@@ -101,5 +103,5 @@ class Firewalls:
         self._engine.run(*start, "--interactive", helper_image.IMAGE, "nft", "-f", "-", feed=script.encode())
 
 
-def _chance(share: float) -> str:
+def _probability_match(share: float) -> str:
     return "" if share >= 1 else f"meta random < {int(share * RANDOM_VALUES)} "

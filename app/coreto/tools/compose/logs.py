@@ -31,10 +31,10 @@ class Throttle:
         self._lock = threading.Lock()
         self._second = 0
         self._count = 0
-        self._held = 0
-        self._last: deque[Line] = deque(maxlen=LAST_LINES)
+        self._held_count = 0
+        self._last_lines: deque[Line] = deque(maxlen=LAST_LINES)
 
-    def take(self, text: str, moment: float) -> list[Line]:
+    def add_line(self, text: str, moment: float) -> list[Line]:
         """Return the lines to show now."""
         with self._lock:
             released_lines = []
@@ -45,8 +45,8 @@ class Throttle:
             self._count += 1
             if self._count <= FIRST_LINES:
                 return [*released_lines, (text, moment)]
-            self._held += 1
-            self._last.append((text, moment))
+            self._held_count += 1
+            self._last_lines.append((text, moment))
             return released_lines
 
     def flush(self, now: float) -> list[Line]:
@@ -55,10 +55,10 @@ class Throttle:
             return self._release() if now >= self._second + 1 else []
 
     def _release(self) -> list[Line]:
-        lines = list(self._last)
-        left_out = self._held - len(lines)
-        self._held = 0
-        self._last.clear()
+        lines = list(self._last_lines)
+        left_out = self._held_count - len(lines)
+        self._held_count = 0
+        self._last_lines.clear()
         if left_out:
             note = _("[Coreto] {count} more lines of this second were left out.", count=left_out)
             _text, first_moment = lines[0]

@@ -21,9 +21,9 @@ from coreto.net.own_address import LOOPBACK
 from coreto.net.tcp_ports import listening_socket
 from coreto.texts import _
 from coreto.tools.compose import helper_image
-from coreto.tools.compose.engine import ComposeError, Engine, end
-from coreto.tools.compose.plan import RUN_LABEL, VISITOR, Plan
-from coreto.tools.compose.podman import wall_rules
+from coreto.tools.compose.engine import ComposeError, Engine, kill_command
+from coreto.tools.compose.plan import RUN_LABEL, VISITOR, RunPlan
+from coreto.tools.compose.podman import host_firewall_rules
 
 CONNECTIONS_MAX = 64
 """Maximum connections into the project at one time; each is a process."""
@@ -54,7 +54,7 @@ _AWAIT_TABLE = 'for try in $(seq 100); do nft list table inet "$0" | grep -q dro
 class Networks:
     """Creates the networks and the visitor; the workspace removes them."""
 
-    def __init__(self, engine: Engine, plan: Plan, run: str) -> None:
+    def __init__(self, engine: Engine, plan: RunPlan, run: str) -> None:
         self._engine = engine
         self._plan = plan
         self._run = run
@@ -63,7 +63,7 @@ class Networks:
         self.visitor_addresses: dict[str, str] = {}
         """The visitor's address in each network."""
         self._closed = threading.Event()
-        self._carriers: set[subprocess.Popen[bytes]] = set()
+        self._relays: set[subprocess.Popen[bytes]] = set()
         self._threads: list[threading.Thread] = []
 
     def create(self) -> None:
@@ -98,7 +98,7 @@ class Networks:
             network: joined[self._plan.docker_name(network)]["IPAddress"] for network in self._plan.networks()
         }
         if self._engine.traits.is_podman and not self._engine.traits.is_rootless:
-            self._build_wall()
+            self._block_the_host()
 
     def forward(self, name: str, port: int, local_port: int = 0) -> int:
         """Listen on loopback for connections to a port of a container, and return the local port."""
@@ -120,10 +120,10 @@ class Networks:
         self._closed.set()
         for thread in self._threads:
             thread.join()
-        for relay in list(self._carriers):
-            end(relay)
+        for relay in list(self._relays):
+            kill_command(relay)
 
-    def _build_wall(self) -> None:
+    def _block_the_host(self) -> None:
         """Podman gives each bridge an address of the machine; a rootless one has its bridges apart from the machine."""
         table = self._run.replace("-", "_")
         name = f"{self._run}.wall"
@@ -133,7 +133,7 @@ class Networks:
             f"--name={name}",
             helper_image.IMAGE,
         ]
-        self._engine.run(*start, "sh", "-c", _HOLD_RULES, wall_rules(table, self.bridges))
+        self._engine.run(*start, "sh", "-c", _HOLD_RULES, host_firewall_rules(table, self.bridges))
         try:
             self._engine.run("exec", name, "sh", "-c", _AWAIT_TABLE, table)
         except ComposeError:
@@ -144,19 +144,19 @@ class Networks:
         command = ("exec", "--interactive", self.visitor, "socat", "-", target)
         with listening:
             while not self._closed.is_set():
-                if len(self._carriers) >= CONNECTIONS_MAX:
+                if len(self._relays) >= CONNECTIONS_MAX:
                     self._closed.wait(SLICE_SECONDS)
                 elif select.select([listening], [], [], SLICE_SECONDS)[0]:
                     with contextlib.suppress(OSError, ComposeError):  # the caller sees a closed connection
                         connection, _address = listening.accept()
                         relay = self._engine.spawn(*command, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL)
-                        self._carriers.add(relay)
+                        self._relays.add(relay)
                         ends = connection, relay
-                        threading.Thread(target=self._carry, args=ends, name="coreto-forward", daemon=True).start()
+                        threading.Thread(target=self._relay, args=ends, name="coreto-forward", daemon=True).start()
 
-    def _carry(self, connection: socket.socket, relay: subprocess.Popen[bytes]) -> None:
+    def _relay(self, connection: socket.socket, relay: subprocess.Popen[bytes]) -> None:
         assert relay.stdout is not None
-        inwards = threading.Thread(target=_carry_in, args=(connection, relay), name="coreto-forward", daemon=True)
+        inwards = threading.Thread(target=_relay_inwards, args=(connection, relay), name="coreto-forward", daemon=True)
         inwards.start()
         with connection, relay.stdout:
             with contextlib.suppress(OSError):
@@ -165,12 +165,12 @@ class Networks:
                     connection.sendall(data)
                 self._closed.wait(RETRY_SECONDS)
                 connection.shutdown(socket.SHUT_RDWR)
-            end(relay)
+            kill_command(relay)
             inwards.join()
-        self._carriers.discard(relay)
+        self._relays.discard(relay)
 
 
-def _carry_in(connection: socket.socket, relay: subprocess.Popen[bytes]) -> None:
+def _relay_inwards(connection: socket.socket, relay: subprocess.Popen[bytes]) -> None:
     assert relay.stdin is not None
     with contextlib.suppress(OSError), relay.stdin:
         while data := connection.recv(CHUNK_BYTES):

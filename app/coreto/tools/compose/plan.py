@@ -20,7 +20,7 @@ import msgspec
 
 from coreto.texts import _
 from coreto.tools.compose.engine import ComposeError
-from coreto.tools.compose.engine_traits import Traits
+from coreto.tools.compose.engine_traits import EngineTraits
 from coreto.tools.compose.safety_checks import DEFAULT_NETWORK_MODES, KEPT, is_time_zone
 
 CONTAINERS_MAX = 25
@@ -37,7 +37,7 @@ LOG_SIZE = "20m"
 Model = dict[str, Any]
 
 
-class Limits(msgspec.Struct, frozen=True, kw_only=True):
+class ProjectLimits(msgspec.Struct, frozen=True, kw_only=True):
     """What a project may use. Memory and processes (threads count too) are those of each container."""
 
     memory_mib: int = 1024
@@ -75,11 +75,17 @@ class Container(msgspec.Struct, frozen=True):
     """Which replica of the service it is."""
 
 
-class Plan:
+class RunPlan:
     """The containers of one run, and the compose file that starts them."""
 
     def __init__(
-        self, model: Model, copy: Path, run: str, origin: Path, limits: Limits, traits: Traits | None = None
+        self,
+        model: Model,
+        copy: Path,
+        run: str,
+        origin: Path,
+        limits: ProjectLimits,
+        traits: EngineTraits | None = None,
     ) -> None:
         """`origin`, the original folder, names the images: the next run of the project finds them built."""
         self._model = _normalised(model)
@@ -87,7 +93,7 @@ class Plan:
         self.copy = copy
         self._run = run
         self._limits = limits
-        self._traits = traits or Traits()
+        self._traits = traits or EngineTraits()
         self.owner = f"coreto-{hashlib.sha256(os.fsencode(origin)).hexdigest()[:16]}"
         """Names the project's own caches, in every run."""
         self.builds: dict[str, list[str]] = {}
@@ -122,7 +128,7 @@ class Plan:
             self._images[service],
             tuple(self._mount(mount) for mount in settings.get("volumes", ()) if mount["type"] != "tmpfs"),
             tuple(_port(port) for port in settings.get("ports", ()) if port.get("protocol", "tcp") == "tcp"),
-            given(settings.get("environment")),
+            variables_with_values(settings.get("environment")),
             bool(settings.get("stdin_open")),
             number,
         )
@@ -174,14 +180,14 @@ class Plan:
     def secret_file(self, name: str) -> str:
         return str(self._model["secrets"][name]["file"])
 
-    def run_file(self, resolvers: Mapping[str, str], held: Collection[str] = ()) -> str:
+    def run_file(self, resolvers: Mapping[str, str], held_back: Collection[str] = ()) -> str:
         """Return the compose file for running. `resolvers`: the address in each network that gets the questions
-        for unknown host names. No container waits for those in `held`."""
+        for unknown host names. No container waits for those in `held_back`."""
         volumes = self._model.get("volumes", {})
         return _written(
             {
                 "services": {
-                    name: self._service(container, resolvers, held) for name, container in self.containers.items()
+                    name: self._service(container, resolvers, held_back) for name, container in self.containers.items()
                 },
                 "networks": {name: {"name": self.docker_name(name), "external": True} for name in self.networks()},
                 "volumes": {name: {"labels": {RUN_LABEL: self._run}} for name in volumes},
@@ -205,7 +211,7 @@ class Plan:
         }
         return images | {name: renamed.get(image, image) for name, image in pulled_images.items()}
 
-    def _service(self, container: Container, resolvers: Mapping[str, str], held: Collection[str]) -> Model:
+    def _service(self, container: Container, resolvers: Mapping[str, str], held_back: Collection[str]) -> Model:
         settings = self.services[container.service]
         memory = self._limits.memory_mib << 20
         memory_setting = settings.get("mem_limit") or settings.get("deploy", {}).get("resources", {}).get("limits", {})
@@ -227,7 +233,7 @@ class Plan:
                 name: {"condition": self._condition(wait["condition"])}
                 for other, wait in settings.get("depends_on", {}).items()
                 for name in self._names_of(other)
-                if name not in held
+                if name not in held_back
             },
         }
         if self._traits.can_limit:
@@ -237,7 +243,7 @@ class Plan:
                 kind, _colon, other = mode.partition(":")
                 service[key] = f"{kind}:{self._first_of(other)}" if other else mode
         if settings.get("healthcheck"):
-            service["healthcheck"] = _patient(settings["healthcheck"])
+            service["healthcheck"] = _with_long_timeouts(settings["healthcheck"])
         if "network_mode" in service:
             return service
         networks = {
@@ -311,7 +317,7 @@ class Plan:
         return self._names_of(service)[0] + colon + mode
 
 
-def _patient(check: Model) -> Model:
+def _with_long_timeouts(check: Model) -> Model:
     """Give a health check at least a minute, or a busy computer makes a sound container unhealthy and Compose gives up.
     Compose writes only a minute or more with `m` or `h`."""
     short = [key for key in ("timeout", "start_period") if not re.search("m(?!s)|h", check.get(key, ""))]
@@ -328,7 +334,7 @@ def _port(port: Model) -> tuple[int, int]:
     return host_port, int(port["target"])
 
 
-def given(variables: Mapping[str, str | None] | None) -> dict[str, str]:
+def variables_with_values(variables: Mapping[str, str | None] | None) -> dict[str, str]:
     """Leave out variables without a value: Compose would take theirs from the user's environment."""
     return {name: value for name, value in (variables or {}).items() if value is not None}
 

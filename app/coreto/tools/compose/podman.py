@@ -58,7 +58,7 @@ class FollowedLines:
         return stamp > next(iter(self._counts), "")
 
 
-def wall_rules(table: str, bridges: Collection[str]) -> str:
+def host_firewall_rules(table: str, bridges: Collection[str]) -> str:
     """Return one line for `nft` that lets only questions for names pass from the bridges to the machine.
 
     The kernel removes a table with the flag `owner` when its process ends, in whatever way.

@@ -113,7 +113,7 @@ def _references(text: str, file: Path, folder: Path) -> list[tuple[str, yaml.Nod
             _check_plain(document)
         references: list[tuple[str, yaml.Node]] = []
         for document in documents:
-            for key, node in _settings(document):
+            for key, node in _file_settings(document):
                 references += _paths(key, node)
     except yaml.MarkedYAMLError as error:
         line = error.problem_mark.line + 1 if error.problem_mark else 1
@@ -125,20 +125,20 @@ def _references(text: str, file: Path, folder: Path) -> list[tuple[str, yaml.Nod
     return references
 
 
-def _settings(document: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
+def _file_settings(document: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
     """Yield the settings that name files. `extends: NAME` names a service."""
-    for key, value in _pairs(document):
+    for key, value in _mapping_entries(document):
         if key == "include":
             yield key, value
         if key != "services":
             continue
-        for _name, service in _pairs(value):
-            for setting, node in _pairs(service):
+        for _name, service in _mapping_entries(value):
+            for setting, node in _mapping_entries(service):
                 if setting in _NAMING_FILES and not (setting == "extends" and isinstance(node, yaml.ScalarNode)):
                     yield setting, node
 
 
-def _pairs(node: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
+def _mapping_entries(node: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
     """Yield the entries of a mapping, with those that it merges in from anchors."""
     if not isinstance(node, yaml.MappingNode):
         return
@@ -146,9 +146,9 @@ def _pairs(node: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
         if key.value == "<<" or key.tag.endswith(":merge"):
             merged_nodes = value.value if isinstance(value, yaml.SequenceNode) else [value]
             for merged in merged_nodes:
-                yield from _pairs(merged)
+                yield from _mapping_entries(merged)
         else:
-            yield _word(key), value
+            yield _key_text(key), value
 
 
 def _check_plain(document: yaml.Node) -> None:
@@ -171,7 +171,7 @@ def _paths(key: str, node: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
         for item in node.value:
             yield from _paths(key, item)
     elif isinstance(node, yaml.MappingNode):
-        for name, value in _pairs(node):
+        for name, value in _mapping_entries(node):
             has_several = name == "path" and isinstance(value, yaml.SequenceNode) and len(value.value) > 1
             if has_several or name == "project_directory":  # paths would start from another folder
                 raise RefusedError([_("An include with project_directory or several paths is not supported.")])
@@ -181,7 +181,7 @@ def _paths(key: str, node: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
         yield key, node
 
 
-def _word(key: yaml.Node) -> str:
+def _key_text(key: yaml.Node) -> str:
     return key.value.lower() if isinstance(key.value, str) else ""
 
 

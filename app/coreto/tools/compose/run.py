@@ -21,23 +21,23 @@ from coreto.texts.quantities import write_duration
 from coreto.tools.compose import files
 from coreto.tools.compose import helper_image as helper
 from coreto.tools.compose.build_commands import build_jobs, build_options
-from coreto.tools.compose.builds import Job, Progress, build
+from coreto.tools.compose.builds import BuildJob, BuildProgress, build
 from coreto.tools.compose.engine import ComposeError, Engine
 from coreto.tools.compose.engine_clock_and_disk import Gauges
 from coreto.tools.compose.folders import copy_project, find_compose_file
 from coreto.tools.compose.link_faults import Firewalls, Overwrite
 from coreto.tools.compose.network import Networks
-from coreto.tools.compose.plan import RUN_LABEL, VISITOR, Container, Limits, Plan
+from coreto.tools.compose.plan import RUN_LABEL, VISITOR, Container, ProjectLimits, RunPlan
 from coreto.tools.compose.project import read_project
 from coreto.tools.compose.safety_checks import is_inside
-from coreto.tools.compose.watch import Observer, State, Watch
+from coreto.tools.compose.watch import Observer, ProjectWatch, State
 from coreto.tools.compose.workspace import Workspace
 
 STOP_SECONDS = 3
 """Time between SIGTERM and SIGKILL in `stop`."""
 
 
-class Run:
+class ProjectRun:
     """A copy of a project in the user's engine. Methods block, may be called from any thread, and raise
     `ComposeError`."""
 
@@ -47,7 +47,7 @@ class Run:
         folder: Path,
         observer: Observer | None = None,
         *,
-        limits: Limits | None = None,
+        limits: ProjectLimits | None = None,
         sink: Sink = nowhere,
         file: Path | None = None,
         profiles: Sequence[str] = (),
@@ -57,7 +57,7 @@ class Run:
         self._engine = engine
         self._origin = Path(os.path.realpath(folder))
         self.observer = observer
-        self._limits = limits or Limits()
+        self._limits = limits or ProjectLimits()
         self._sink = sink
         self._file = file
         self._profiles = profiles
@@ -66,10 +66,10 @@ class Run:
         self.ended = threading.Event()
         """Set when the time is up, the disk fills or the engine is lost; `end_reason` says which."""
         self.end_reason = ""
-        self._acting = threading.RLock()
+        self._fault_lock = threading.RLock()
         """One fault at a time."""
         self._links: dict[tuple[str, str, str], AnyLinkFault] = {}
-        self._started: Watch | None = None
+        self._started_watch: ProjectWatch | None = None
         self._exits = ExitStack()
 
     # Beginning and end.
@@ -80,18 +80,20 @@ class Run:
         if not (is_inside(file, self._origin) and file.is_file()):
             raise ComposeError(_("There is no file {file} in {folder}.", file=self._file or file, folder=self._origin))
         with ExitStack() as exits:
-            self._space = Workspace.open(self._engine)
-            exits.callback(self._space.remove)
-            self.folder = self._space.path / "copy" / (self._origin.name or "project")
+            self._workspace = Workspace.open(self._engine)
+            exits.callback(self._workspace.remove)
+            self.folder = self._workspace.path / "copy" / (self._origin.name or "project")
             self.folder.parent.mkdir()
             copy_project(self._origin, self.folder)
             model = read_project(
                 self._engine, self.folder, self.folder / file.relative_to(self._origin), self._profiles
             )
-            self._plan = Plan(model, self.folder, self._space.name, self._origin, self._limits, self._engine.traits)
-            self._networks = Networks(self._engine, self._plan, self._space.name)
-            self._firewalls = Firewalls(self._engine, self._plan, self._space.name)
-            self._gauges = Gauges(self._engine, self._space.path, self._stop_all)
+            self._plan = RunPlan(
+                model, self.folder, self._workspace.name, self._origin, self._limits, self._engine.traits
+            )
+            self._networks = Networks(self._engine, self._plan, self._workspace.name)
+            self._firewalls = Firewalls(self._engine, self._plan, self._workspace.name)
+            self._gauges = Gauges(self._engine, self._workspace.path, self._stop_all)
             self._recorder = Recorder("cluster", self._sink, now=self._gauges.clock.now)
             exits.callback(self._gauges.close)
             exits.callback(self._networks.close)
@@ -104,31 +106,34 @@ class Run:
 
     def build(
         self,
-        report: Callable[[Progress], None] = lambda progress: None,
+        report: Callable[[BuildProgress], None] = lambda progress: None,
         warn: Callable[[str], None] = lambda sentence: None,
     ) -> None:
         """Create the networks, then build or pull every image; raise `BuildError` for the first that fails.
         Before that, `warn` gets a sentence for each thing that this engine cannot do."""
         traits = self._engine.traits
         seconds = self._limits.build_seconds
-        limitations = list(traits.lacks())
+        limitations = list(traits.limitations())
         for sentence in dict.fromkeys(
-            [*(limitation.what for limitation in limitations), *(limitation.advice for limitation in limitations)]
+            [
+                *(limitation.description for limitation in limitations),
+                *(limitation.advice for limitation in limitations),
+            ]
         ):
             warn(sentence)
-        jobs = build_jobs(self._plan, traits, self._space.path / "build")
+        jobs = build_jobs(self._plan, traits, self._workspace.path / "build")
         if not self._engine.has_image(helper.IMAGE):
-            context = self._space.path / "helper"
+            context = self._workspace.path / "helper"
             context.mkdir(exist_ok=True)
             (context / "Dockerfile").write_bytes(helper.DOCKERFILE.encode())
-            helper_job = Job(
+            helper_job = BuildJob(
                 (VISITOR,), ("build", *build_options(traits), f"--tag={helper.IMAGE}", context), helper.IMAGE
             )
             build(self._engine, [helper_job], seconds, report, str)
         self._networks.create()
         self._gauges.begin(self._networks.visitor)
         self._try_engine(warn)
-        build(self._engine, [*jobs, *self._pulls()], seconds, report, lambda: self.end_reason)
+        build(self._engine, [*jobs, *self._pull_jobs()], seconds, report, lambda: self.end_reason)
 
     def start(self, hold: Collection[str] = ()) -> None:
         """Begin to capture, then start the containers in the project's order; those in `hold` wait for `restart`.
@@ -140,8 +145,10 @@ class Run:
             with suppress(OSError):  # it is a file, or Docker will say what is wrong
                 path.mkdir(parents=True)
         self._raise_if_ended()
-        self._started = Watch(self._engine, self._plan, self.observer, self.lock, self._end, self._gauges.clock)
-        self._started.begin(self._space.name, self._networks.bridges)
+        self._started_watch = ProjectWatch(
+            self._engine, self._plan, self.observer, self.lock, self._end, self._gauges.clock
+        )
+        self._started_watch.begin(self._workspace.name, self._networks.bridges)
         timer = threading.Timer(self._limits.run_seconds, self._time_is_up)
         timer.name = "coreto-time-limit"
         timer.daemon = True
@@ -153,8 +160,8 @@ class Run:
 
     def finish(self) -> None:
         """Deliver what has been seen and tell the observer that this was all. The containers run on, unseen."""
-        if self._started is not None:
-            self._started.finish()
+        if self._started_watch is not None:
+            self._started_watch.finish()
 
     # What there is.
 
@@ -171,7 +178,7 @@ class Run:
         if name not in self._plan.containers:
             names = ", ".join(self.containers)
             raise ComposeError(_("There is no {name} in this project: choose from {names}.", name=name, names=names))
-        return self._started.states.get(name, "created") if self._started else "created"
+        return self._started_watch.states.get(name, "created") if self._started_watch else "created"
 
     def faults(self) -> FaultsInForce:
         states = {name: self.state(name) for name in self.containers}
@@ -230,28 +237,28 @@ class Run:
 
     def restart(self, name: str) -> None:
         """Start a container with the files that it had; if it is running, kill it first."""
-        with self._acting:
+        with self._fault_lock:
             self._raise_if_ended()
             is_alive = self.state(name) in ("running", "paused")
-            self._note(Restart(name).event())
+            self._record_event(Restart(name).event())
             if is_alive:
                 self._end_containers([name], "kill", is_noted=False)
             self._firewalls.forget(name)
             with self._watch.starting():
                 self._engine.run("start", self._plan.docker_name(name))
-            self._apply(self._links)
+            self._apply_link_faults(self._links)
 
     def join(self, service: str) -> str:
         """Start one more replica of a service, and return its name."""
-        with self._acting:
+        with self._fault_lock:
             name = self._plan.add(service).name
             self._create_and_start([name], set(self.containers) - {name})
-            self._apply(self._links)
+            self._apply_link_faults(self._links)
             return name
 
     def inject(self, faults: Iterable[AnyLinkFault]) -> None:
         """Begin cuts and loss. Each replaces the fault of its class on its link; a share of 0 ends that one."""
-        with self._acting:
+        with self._fault_lock:
             links = dict(self._links)
             for fault in faults:
                 self.state(fault.source)
@@ -259,49 +266,51 @@ class Run:
                 if fault.kind or not isinstance(fault, Partition | Drop):
                     raise ComposeError(_("Between containers, only /partition and /drop work, and without --kind."))
                 links[fault.source, fault.target, fault.code()] = fault
-            self._apply({link: fault for link, fault in links.items() if not fault.is_undo})
+            self._apply_link_faults({link: fault for link, fault in links.items() if not fault.is_undo})
 
     def overwrite(self, name: str, changes: Iterable[Overwrite]) -> None:
         """Change bytes in what a container sends, until the next restart, cut or heal."""
-        with self._acting:
-            self._admit(name)
+        with self._fault_lock:
+            self._require_running(name)
             self._firewalls.overwrite(name, changes)
 
     def heal(self, routes: Collection[tuple[str, str]] = ()) -> None:
         """End the faults on these routes, each a source and a target; or all faults."""
-        with self._acting:
+        with self._fault_lock:
             for source, target in routes:
                 self.state(source)
                 self.state(target)
-            self._apply({link: fault for link, fault in self._links.items() if routes and link[:2] not in routes})
+            self._apply_link_faults(
+                {link: fault for link, fault in self._links.items() if routes and link[:2] not in routes}
+            )
 
     # Private.
 
     @property
-    def _watch(self) -> Watch:
-        if self._started is None:
+    def _watch(self) -> ProjectWatch:
+        if self._started_watch is None:
             raise ComposeError(_("The project is no longer running."))
-        return self._started
+        return self._started_watch
 
     def _raise_if_ended(self) -> None:
         if self.end_reason:
             raise ComposeError(self.end_reason)
 
-    def _pulls(self) -> list[Job]:
+    def _pull_jobs(self) -> list[BuildJob]:
         services_by_image: dict[tuple[str, str], dict[str, None]] = {}
         for container in self.containers.values():
             if container.image not in self._plan.builds:
                 platform = self._plan.services[container.service].get("platform", "")
                 services_by_image.setdefault((container.image, platform), {})[container.service] = None
         return [
-            Job(tuple(names), ("pull", *([f"--platform={platform}"] if platform else []), "--", image), image)
+            BuildJob(tuple(names), ("pull", *([f"--platform={platform}"] if platform else []), "--", image), image)
             for (image, platform), names in services_by_image.items()
             if not self._engine.has_image(image, platform)
         ]
 
     def _try_engine(self, warn: Callable[[str], None]) -> None:
         """Try each thing that depends on the engine's machine, before minutes go into a build."""
-        run = self._space.name
+        run = self._workspace.name
         bridge = self._networks.bridges[0]
         try:
             self._engine.run(*helper.tcpdump_arguments(self._engine.traits, run, bridge), "--list-data-link-types")
@@ -319,7 +328,7 @@ class Run:
             sentence = _(
                 "The engine cannot read {folder}, so the project's folders cannot be mounted. Share that "
                 "folder with it, and use an engine on this computer.",
-                folder=self._space.path.parent,
+                folder=self._workspace.path.parent,
             )
             raise ComposeError(sentence, error.lines) from None
         try:
@@ -329,11 +338,16 @@ class Run:
 
     def _compose(self, file: str, text: str) -> tuple[str, ...]:
         """Write a compose file, and return the arguments that use it."""
-        (self._space.path / file).write_bytes(text.encode())
-        return "compose", "--ansi=never", f"--project-name={self._space.name}", f"--file={self._space.path / file}"
+        (self._workspace.path / file).write_bytes(text.encode())
+        return (
+            "compose",
+            "--ansi=never",
+            f"--project-name={self._workspace.name}",
+            f"--file={self._workspace.path / file}",
+        )
 
-    def _create_and_start(self, names: Sequence[str], held: Collection[str]) -> None:
-        compose = self._compose("run.json", self._plan.run_file(self._networks.visitor_addresses, held))
+    def _create_and_start(self, names: Sequence[str], held_back: Collection[str]) -> None:
+        compose = self._compose("run.json", self._plan.run_file(self._networks.visitor_addresses, held_back))
         seconds = self._limits.start_seconds
         self._engine.run(*compose, "create", "--no-recreate", "--", *names, seconds=seconds)
         with self.lock:
@@ -341,7 +355,7 @@ class Run:
         problem = None
         with self._watch.starting():
             try:
-                if names_to_start := [name for name in names if name not in held]:
+                if names_to_start := [name for name in names if name not in held_back]:
                     self._engine.run(*compose, "start", "--", *names_to_start, seconds=seconds)
             except ComposeError as error:
                 problem = str(error).replace(self._plan.docker_name(""), "")
@@ -350,42 +364,42 @@ class Run:
         if problem:
             raise ComposeError(_("Not every container has started. {reason}", reason=problem))
 
-    def _admit(self, name: str) -> None:
+    def _require_running(self, name: str) -> None:
         if self.state(name) not in ("running", "paused"):
             raise ComposeError(_("{name} is down: type /restart {name} to start it.", name=name))
 
     def _end_containers(self, names: Sequence[str], *command: str, is_noted: bool = True) -> None:
-        with self._acting:
+        with self._fault_lock:
             with self.lock:
                 for name in names:
-                    self._admit(name)
-                self._watch.doomed.update(names)
+                    self._require_running(name)
+                self._watch.being_killed.update(names)
                 if is_noted:
                     for name in names:
-                        self._note(Kill(name).event())
+                        self._record_event(Kill(name).event())
             try:
                 self._engine.run(*command, *map(self._plan.docker_name, names))
             except ComposeError:
                 if alive := list(filter(self._is_alive, names)):
-                    self._watch.doomed.difference_update(alive)
+                    self._watch.being_killed.difference_update(alive)
                     raise
-            self._watch.wait_until(lambda: self._watch.doomed.isdisjoint(names))
+            self._watch.wait_until(lambda: self._watch.being_killed.isdisjoint(names))
 
     def _is_alive(self, name: str) -> bool:
         """Ask the engine: a container may have exited by itself a moment ago."""
         return bool(self._engine.inspect(self._plan.docker_name(name))[0]["State"]["Running"])
 
     def _switch(self, name: str, command: str, event: Event, state: State) -> None:
-        with self._acting:
-            self._admit(name)
+        with self._fault_lock:
+            self._require_running(name)
             if self.state(name) != state:
                 self._engine.run(command, self._plan.docker_name(name))
                 with self.lock:
                     if name in self._watch.addresses:
                         self._watch.states[name] = state
-                    self._note(event)
+                    self._record_event(event)
 
-    def _apply(self, links: dict[tuple[str, str, str], AnyLinkFault]) -> None:
+    def _apply_link_faults(self, links: dict[tuple[str, str, str], AnyLinkFault]) -> None:
         with self.lock:
             addresses = dict(self._watch.addresses)
         try:
@@ -399,12 +413,12 @@ class Run:
         self._links = links
         for link, fault in old_links.items():
             if link not in links:
-                self._note(fault.event(on=False))
+                self._record_event(fault.event(on=False))
         for link, fault in links.items():
             if old_links.get(link) != fault:
-                self._note(fault.event(on=True))
+                self._record_event(fault.event(on=True))
 
-    def _note(self, event: Event) -> None:
+    def _record_event(self, event: Event) -> None:
         with self.lock:
             self._recorder.note(event)
 
@@ -418,8 +432,8 @@ class Run:
 
     def _stop_all(self, reason: str) -> None:
         self.end_reason = self.end_reason or reason
-        if self._started is not None:
-            self._started.doomed.update(self.containers)
+        if self._started_watch is not None:
+            self._started_watch.being_killed.update(self.containers)
             self._kill_all()
             self.finish()
         self.ended.set()
@@ -427,6 +441,6 @@ class Run:
     def _kill_all(self) -> None:
         """Podman kills none of the containers that it is given if one of them is not running."""
         with suppress(ComposeError):  # one has exited meanwhile
-            names = self._engine.run("ps", f"--filter=label={RUN_LABEL}={self._space.name}", "--format={{.Names}}")
+            names = self._engine.run("ps", f"--filter=label={RUN_LABEL}={self._workspace.name}", "--format={{.Names}}")
             if alive := set(names.split()) & set(map(self._plan.docker_name, self.containers)):
                 self._engine.run("kill", *alive)

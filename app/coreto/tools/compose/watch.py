@@ -24,13 +24,13 @@ from typing import IO, Any, Literal, Protocol
 from coreto.texts import _
 from coreto.tools.compose import helper_image
 from coreto.tools.compose.builds import read_line
-from coreto.tools.compose.engine import COMMAND_SECONDS, ComposeError, Engine, end
+from coreto.tools.compose.engine import COMMAND_SECONDS, ComposeError, Engine, kill_command
 from coreto.tools.compose.engine_clock_and_disk import EngineClock
 from coreto.tools.compose.logs import ERROR_LINES, Throttle, last_errors
-from coreto.tools.compose.plan import Plan
+from coreto.tools.compose.plan import RunPlan
 from coreto.tools.compose.podman import FollowedLines, OwnNamesFilter, without_inner_stamps
 
-NEWS_MAX = 2_000
+EVENTS_MAX = 2_000
 """Maximum pieces of capture and lines that wait. Then the readers wait, and `tcpdump` may lose packets."""
 CHUNK_BYTES = 64 * 1024
 BUFFER_KIB = 64 * 1024
@@ -61,13 +61,13 @@ class Observer(Protocol):
     def finish(self) -> None: ...
 
 
-class Watch:
+class ProjectWatch:
     """Follows the containers of a plan from `begin` to `finish`."""
 
     def __init__(
         self,
         engine: Engine,
-        plan: Plan,
+        plan: RunPlan,
         observer: Observer,
         lock: threading.Condition,
         on_lost: Callable[[str], None],
@@ -79,18 +79,18 @@ class Watch:
         self._plan = plan
         self._observer = observer
         self._lock = lock
-        self._lost = on_lost
+        self._on_lost = on_lost
         self._clock = clock
         self.states: dict[str, State] = {}
         """The containers that exist."""
         self.addresses: dict[str, list[str]] = {}
         """The addresses of the containers that are running or paused."""
         self.logs: dict[str, deque[str]] = {}
-        self.doomed: set[str] = set()
+        self.being_killed: set[str] = set()
         """The containers that are being ended on purpose."""
         self._throttles: dict[str, Throttle] = {}
-        self._lives: dict[str, str] = {}
-        self._ends: dict[str, str] = {}
+        self._start_stamps: dict[str, str] = {}
+        self._end_stamps: dict[str, str] = {}
         """When each container last started and ended, as the engine writes it."""
         self._starts = 0
         """How many starts are over."""
@@ -98,7 +98,7 @@ class Watch:
         """How many of them were over before the engine was last asked."""
         self._starting = 0
         """How many starts go on."""
-        self._news: queue.Queue[Callable[[], None]] = queue.Queue(NEWS_MAX)
+        self._events: queue.Queue[Callable[[], None]] = queue.Queue(EVENTS_MAX)
         self._readers: dict[subprocess.Popen[bytes], threading.Thread] = {}
         self._finished = threading.Event()
         self._thread = threading.Thread(target=self._deliver, name="coreto-watch", daemon=True)
@@ -110,7 +110,7 @@ class Watch:
             start = helper_image.tcpdump_arguments(self._engine.traits, run, bridge)
             process = self._engine.spawn(*start, *options, "tcp or udp port 53", stderr=subprocess.PIPE)
             start_result: queue.Queue[str] = queue.Queue()
-            self._read(process, partial(self._capture, process, source, start_result))
+            self._start_reader(process, partial(self._capture, process, source, start_result))
             try:
                 problem = start_result.get(timeout=COMMAND_SECONDS)
             except queue.Empty:
@@ -151,7 +151,7 @@ class Watch:
             readers = self._readers
             self._readers = {}
         for process in readers:
-            end(process)
+            kill_command(process)
         for thread in readers.values():
             thread.join(COMMAND_SECONDS)
 
@@ -166,13 +166,13 @@ class Watch:
                 self._observer.finish()
         except Exception as error:  # of any kind: a page that stands still would be wrong
             self._finished.set()
-            self._lost(str(error) if isinstance(error, ComposeError) else repr(error))
+            self._on_lost(str(error) if isinstance(error, ComposeError) else repr(error))
 
     def _deliver_waiting(self) -> None:
         batch = []
         with suppress(queue.Empty):
-            batch.append(self._news.get(timeout=SLICE_SECONDS))
-            batch += [self._news.get_nowait() for _waiting in range(self._news.qsize())]
+            batch.append(self._events.get(timeout=SLICE_SECONDS))
+            batch += [self._events.get_nowait() for _waiting in range(self._events.qsize())]
         with self._lock:
             starts = self._starts
             must_inspect = self._starting or self._starts > self._starts_seen
@@ -180,23 +180,23 @@ class Watch:
         inspections = self._engine.inspect(*map(self._plan.docker_name, names)) if must_inspect else []
         with self._lock:
             for name, details in zip(names, inspections, strict=False):
-                self._note_start(name, details)
+                self._on_start(name, details)
             self._starts_seen = starts
             for deliver in batch:
                 deliver()
-            if self._news.empty():  # else a reply that waits in the queue would count as missing
+            if self._events.empty():  # else a reply that waits in the queue would count as missing
                 now = self._clock.unix_time()
                 for name in self._throttles:
-                    self._note_held_lines(name, now)
+                    self._flush_held_lines(name, now)
                 self._observer.tick(now)
             self._lock.notify_all()
 
-    def _note_start(self, name: str, details: dict[str, Any]) -> None:
+    def _on_start(self, name: str, details: dict[str, Any]) -> None:
         started_at = details["State"]["StartedAt"]
-        if started_at.startswith("0001") or started_at == self._lives.get(name):
+        if started_at.startswith("0001") or started_at == self._start_stamps.get(name):
             return
-        since = f"--since={self._ends.get(name, 1)}"
-        self._lives[name] = started_at
+        since = f"--since={self._end_stamps.get(name, 1)}"
+        self._start_stamps[name] = started_at
         self.states[name] = "running"
         networks = details["NetworkSettings"]["Networks"] or {}
         self.addresses[name] = [network["IPAddress"] for network in networks.values() if network["IPAddress"]]
@@ -205,41 +205,41 @@ class Watch:
         self._observer.started(name, self._unix_time(started_at))
         self._throttles[name] = Throttle()
         process = self._engine.spawn("logs", "--follow", "--timestamps", since, details["Id"])
-        self._read(process, partial(self._follow, process, name, since))
+        self._start_reader(process, partial(self._follow, process, name, since))
 
-    def _note_line(self, name: str, text: str, moment: float) -> None:
+    def _on_line(self, name: str, text: str, moment: float) -> None:
         self.logs.setdefault(name, deque(maxlen=LINES_KEPT)).append(text)
         self._observer.logged(name, text, moment)
 
-    def _note_held_lines(self, name: str, now: float) -> None:
+    def _flush_held_lines(self, name: str, now: float) -> None:
         for line in self._throttles[name].flush(now):
-            self._note_line(name, *line)
+            self._on_line(name, *line)
 
-    def _note_exit(self, name: str, state: dict[str, Any], errors: list[str]) -> None:
-        self._note_held_lines(name, math.inf)
-        is_killed = name in self.doomed
+    def _on_exit(self, name: str, state: dict[str, Any], errors: list[str]) -> None:
+        self._flush_held_lines(name, math.inf)
+        is_killed = name in self.being_killed
         moment = self._unix_time(state["FinishedAt"])
-        self.doomed.discard(name)
+        self.being_killed.discard(name)
         self.states[name] = "killed" if is_killed else "down"
-        self._ends[name] = state["FinishedAt"]
+        self._end_stamps[name] = state["FinishedAt"]
         self.addresses.pop(name, None)
         if errors and errors[-1] not in list(self.logs.get(name, ()))[-ERROR_LINES:]:
             for text in (_("[Coreto] Its last lines on the error stream were:"), *errors):
-                self._note_line(name, text, moment)
+                self._on_line(name, text, moment)
         if state.get("OOMKilled"):
-            self._note_line(name, _("[Coreto] The container used more memory than it may."), moment)
+            self._on_line(name, _("[Coreto] The container used more memory than it may."), moment)
         self._observer.exited(name, state["ExitCode"], moment, killed=is_killed)
 
     # The threads that read.
 
-    def _read(self, process: subprocess.Popen[bytes], read: Callable[[], None]) -> None:
+    def _start_reader(self, process: subprocess.Popen[bytes], read: Callable[[], None]) -> None:
         def run() -> None:
             try:
                 with process:
                     read()
             except ComposeError as error:
                 if not self._finished.is_set():
-                    self._lost(str(error))
+                    self._on_lost(str(error))
             with self._lock:
                 self._readers.pop(process, None)
 
@@ -247,10 +247,10 @@ class Watch:
             thread = self._readers[process] = threading.Thread(target=run, name="coreto-watch-read", daemon=True)
             thread.start()
 
-    def _put(self, deliver: Callable[[], None]) -> None:
+    def _enqueue(self, deliver: Callable[[], None]) -> None:
         while not self._finished.is_set():
             with suppress(queue.Full):
-                return self._news.put(deliver, timeout=SLICE_SECONDS)
+                return self._events.put(deliver, timeout=SLICE_SECONDS)
         return None
 
     def _capture(self, process: subprocess.Popen[bytes], source: int, start_result: queue.Queue[str]) -> None:
@@ -263,39 +263,39 @@ class Watch:
         filter_packets = OwnNamesFilter(self._plan.host_names()).feed if self._engine.traits.is_podman else bytes
         while data := os.read(process.stdout.fileno(), CHUNK_BYTES):
             if packets := filter_packets(data):
-                self._put(partial(self._observer.feed, packets, source))
+                self._enqueue(partial(self._observer.feed, packets, source))
         raise ComposeError(_("The capture has ended, probably because Docker was stopped."))
 
     def _follow(self, process: subprocess.Popen[bytes], name: str, since_option: str) -> None:
         """`since_option` leaves out the container's earlier runs."""
         assert process.stdout is not None
-        followed = FollowedLines()
-        self._take_lines(process.stdout, name, followed.note)
+        followed_lines = FollowedLines()
+        self._read_log(process.stdout, name, followed_lines.note)
         while not self._finished.is_set():  # the log can end a moment before the container does
             state = self._engine.inspect(self._plan.docker_name(name))[0]["State"]
             if not state["Running"]:
                 if self._engine.traits.is_podman:
-                    since = f"--since={followed.since()}" if followed.since() else since_option
+                    since = f"--since={followed_lines.since()}" if followed_lines.since() else since_option
                     with self._engine.spawn(
                         "logs", "--timestamps", since, self._plan.docker_name(name)
                     ) as second_reading:
                         assert second_reading.stdout is not None
-                        self._take_lines(second_reading.stdout, name, followed.is_new)
-                has_crashed = state["ExitCode"] and name not in self.doomed
+                        self._read_log(second_reading.stdout, name, followed_lines.is_new)
+                has_crashed = state["ExitCode"] and name not in self.being_killed
                 ended = self._unix_time(state["FinishedAt"])
                 errors = last_errors(self._engine, self._plan.docker_name(name), ended) if has_crashed else []
-                self._put(partial(self._note_exit, name, state, errors))
+                self._enqueue(partial(self._on_exit, name, state, errors))
                 return
             self._finished.wait(SLICE_SECONDS)
 
-    def _take_lines(self, log: IO[bytes], name: str, is_new: Callable[[str], bool]) -> None:
+    def _read_log(self, log: IO[bytes], name: str, is_new: Callable[[str], bool]) -> None:
         throttle = self._throttles[name]
         while (line := read_line(log)) is not None:
             stamp, _space, text = line.partition(" ")
             text = without_inner_stamps(text) if self._engine.traits.is_podman else text
             if is_new(stamp):
-                for released_text, moment in throttle.take(text, self._unix_time(stamp)):
-                    self._put(partial(self._note_line, name, released_text, moment))
+                for released_text, moment in throttle.add_line(text, self._unix_time(stamp)):
+                    self._enqueue(partial(self._on_line, name, released_text, moment))
 
     def _unix_time(self, stamp: str) -> float:
         try:

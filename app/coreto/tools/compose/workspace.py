@@ -27,7 +27,7 @@ from coreto.tools.compose.plan import RUN_LABEL
 PREFIX = "coreto-"
 REMOVAL_TRIES = 20
 """A container that is just being created or removed cannot be removed."""
-REMOVAL_PAUSE = 0.5
+REMOVAL_PAUSE_SECONDS = 0.5
 """Seconds between two tries."""
 _LISTS = {"container": ("--all",), "network": (), "volume": ()}
 _REMOVALS = {"container": ("--force", "--volumes"), "network": (), "volume": ("--force",)}
@@ -82,7 +82,7 @@ class Workspace:
             except ComposeError:
                 if not tries_left:
                     raise
-                time.sleep(REMOVAL_PAUSE)
+                time.sleep(REMOVAL_PAUSE_SECONDS)
             else:
                 return
 

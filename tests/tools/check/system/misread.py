@@ -2,7 +2,7 @@
 
 from functools import cache
 
-from coreto.tools.check.classes.group import Group
+from coreto.tools.check.classes.group import GroupResults
 from coreto.tools.check.system.record import FILE, encode_record
 from coreto.tools.check.system.report import judge
 from tests.tools.check.classes import group, saved
@@ -25,7 +25,7 @@ def misread_record():
 
 def misread_class(out):
     """Return a folder of results with this system as g1, and another group with one question."""
-    own = Group("g1", system=judge(misread_record()), page="g1/report.html")
+    own = GroupResults("g1", system=judge(misread_record()), page="g1/report.html")
     saved(out, [own, group("ana", P23="wrong", P30="no verdict")])
     (out / "g1" / FILE).write_bytes(encode_record(misread_record()))
     return out

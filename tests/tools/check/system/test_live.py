@@ -5,7 +5,7 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from coreto.tools.check.classes.group import Group
+from coreto.tools.check.classes.group import GroupResults
 from coreto.tools.check.editions import read_edition
 from coreto.tools.check.system import engine_run
 from coreto.tools.check.system.report import SystemReport, SystemVerdict
@@ -17,13 +17,13 @@ def test_finished_check_is_kept_even_if_its_containers_cannot_be_removed(monkeyp
     run = MagicMock(folder=tmp_path, containers={})
     run.__enter__.return_value = run
     getattr(run, step).side_effect = ComposeError("It failed.")
-    for name, made in (("Run", run), ("Engine", None), ("SystemSteps", MagicMock())):
+    for name, made in (("ProjectRun", run), ("Engine", None), ("SystemSteps", MagicMock())):
         monkeypatch.setattr(engine_run, name, MagicMock(return_value=made))
     lines = []
     record = engine_run.record_system(
         tmp_path, engine_run.SystemSetup(edition=read_edition("2026")), lines.append, threading.Event()
     )
-    assert (record.trouble, lines) == (trouble, told)
+    assert (record.error_text, lines) == (trouble, told)
 
 
 def test_system_that_was_only_seen_to_speak_zeromq_gets_no_number():
@@ -31,4 +31,4 @@ def test_system_that_was_only_seen_to_speak_zeromq_gets_no_number():
     verdicts = [
         SystemVerdict(rule=rule, result=results[rule], title="", part="", demand="", cause="") for rule in results
     ]
-    assert Group("g", system=SystemReport(edition="2026", verdicts=tuple(verdicts))).count("wrong") is None
+    assert GroupResults("g", system=SystemReport(edition="2026", verdicts=tuple(verdicts))).count("wrong") is None

@@ -27,7 +27,7 @@ def test_crossed_seed_gets_no_false_verdict(seed):
 
 def test_each_rule_names_a_removal_that_breaks_it():
     removals = {one.name: one.breaks for one in variation.REMOVALS}
-    assert [rule.number for rule in RULES if rule.number not in removals.get(rule.habit, ())] == ["P1", "P2"]
+    assert [rule.number for rule in RULES if rule.number not in removals.get(rule.planted_defect, ())] == ["P1", "P2"]
 
 
 def test_system_without_a_coordinator_neither_asks_nor_elects_nor_announces():

@@ -9,7 +9,7 @@ from coreto.cli import main
 from coreto.tools.capture.corrections import Corrections
 from coreto.tools.check.classes.class_check import read_class
 from coreto.tools.check.classes.decisions import DecisionsError, RowCorrection, add_decisions, read_row_corrections
-from coreto.tools.check.classes.group import Group
+from coreto.tools.check.classes.group import GroupResults
 from coreto.tools.check.reports import pages, tables
 from coreto.tools.check.reports.formats import read_weights
 from coreto.tools.check.reports.gradebook import Gradebook, Outputs
@@ -79,7 +79,7 @@ def test_question_about_an_outage_shows_what_the_survivor_sent_and_printed():
 
 def test_correction_of_the_group_is_marked_for_the_teacher():
     record = msgspec.structs.replace(misread_record(), corrections=Corrections(election_topic="chefe"))
-    group = Group("g1", system=judge(record))
+    group = GroupResults("g1", system=judge(record))
     assert 'The group corrected the reading itself: election_topic = "chefe"' in tables.remarks(group)
 
 
@@ -132,5 +132,5 @@ def test_words_of_a_group_stay_text_in_the_reading():
             def words(self):
                 return {"op": "type"}, {"login": HOSTILE, "ok": HOSTILE}
 
-    page = pages.group_page(Group("g1", system=report_of(recording_of(planted(Markup, 1)))))
+    page = pages.group_page(GroupResults("g1", system=report_of(recording_of(planted(Markup, 1)))))
     assert ("&lt;img" in page, "<img" in page) == (True, False)

@@ -12,7 +12,7 @@ import zmq
 from coreto.tools.check.editions import read_edition
 from coreto.tools.check.system.record import Record, Recording
 from coreto.tools.check.system.time_shift import SHIFT_SECONDS, overwrites
-from coreto.tools.compose.run import Run
+from coreto.tools.compose.run import ProjectRun
 from tests.tools.check.system.simulation import PROJECT
 
 
@@ -37,7 +37,7 @@ def test_project_that_speaks_json_breaks_only_that_demand_and_is_judged_again_fr
 @pytest.mark.timeout(600)
 def test_time_in_a_reply_is_shifted_on_a_connection_that_is_already_open(engine):
     recording = Recording(Record(edition=read_edition("2026")))
-    with Run(engine, PROJECT, recording) as run, zmq.Context() as context, context.socket(zmq.REQ) as socket:
+    with ProjectRun(engine, PROJECT, recording) as run, zmq.Context() as context, context.socket(zmq.REQ) as socket:
         socket.linger = 0
         run.build()
         run.start(hold=set(run.containers) - {"reference"})

@@ -6,7 +6,7 @@ import re
 import msgspec
 import pytest
 
-from coreto.tools.check.classes.group import Group
+from coreto.tools.check.classes.group import GroupResults
 from coreto.tools.check.editions import read_edition
 from coreto.tools.check.reports.pages import group_page
 from coreto.tools.check.system.report import judge
@@ -177,7 +177,7 @@ def test_report_says_what_a_cut_cost():
 
 
 def test_page_of_a_group_names_its_language_and_what_a_cut_cost():
-    page = group_page(Group("g1", system=judge(recorded(""))))
+    page = group_page(GroupResults("g1", system=judge(recorded(""))))
     assert '<html lang="en">' in page
     assert "<h2>Beyond the assignment, and in no grade</h2>" in page
     assert "Cut off from the other servers" in page

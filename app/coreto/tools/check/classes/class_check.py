@@ -25,10 +25,10 @@ from coreto.tools.capture.corrections import Corrections
 from coreto.tools.check.classes import decisions
 from coreto.tools.check.classes.archives import ArchiveError
 from coreto.tools.check.classes.decisions import one_line
-from coreto.tools.check.classes.group import Group
+from coreto.tools.check.classes.group import GroupResults
 from coreto.tools.check.classes.hand_ins import (
     HandIn,
-    Project,
+    HandInProject,
     content_digest,
     find_hand_ins,
     fingerprint,
@@ -37,91 +37,103 @@ from coreto.tools.check.classes.hand_ins import (
 )
 from coreto.tools.check.classes.members import Members
 from coreto.tools.check.editions import Edition
-from coreto.tools.check.programs.report import RULES, CheckReport, Job
+from coreto.tools.check.programs.report import RULES, CheckJob, CheckReport
 from coreto.tools.check.programs.runner import run_enclosed
 from coreto.tools.check.programs.sandbox import enclosing_command
-from coreto.tools.check.programs.submission import FILE, Sort, SubmissionError, read_submission
+from coreto.tools.check.programs.submission import FILE, ProgramKind, SubmissionError, read_submission
 from coreto.tools.check.rules.rule import AnyRule, AnyVerdict, Verdict, applicable_rules, parts_of
 from coreto.tools.check.rules.system.catalogue import rules_of
 from coreto.tools.check.system.engine_run import StoppedError, SystemSetup, record_system
 from coreto.tools.check.system.record import Record
 from coreto.tools.check.system.report import SystemReport
-from coreto.tools.compose.folders import RESULTS_MARKER, listed
+from coreto.tools.compose.folders import RESULTS_MARKER, name_list
 
 JOBS_MAX = 4
 """Default maximum of groups at a time. A system has up to 25 containers."""
 STOP_SECONDS = 60.0
 """Time for the running checks to remove their containers after an interruption."""
-SAVED = "results.json"
-SAVED_CLASS = "class.json"
+GROUP_RESULTS_FILE = "results.json"
+CLASS_RESULTS_FILE = "class.json"
 PAGE = "report.html"
 SAVED_FORMAT = 2
 """Results with another number are not used: the check is repeated."""
 
-Tell = Callable[[str], None]
-Keep = Callable[[Record, Path], SystemReport]
+ReportProgress = Callable[[str], None]
+SaveRecord = Callable[[Record, Path], SystemReport]
 """Judges the record of a system, and saves it with its replay in a folder."""
 
 
-class Plan(msgspec.Struct, frozen=True, kw_only=True):
+class ClassPlan(msgspec.Struct, frozen=True, kw_only=True):
     """How to check every group."""
 
-    job: Job
+    job: CheckJob
     setup: SystemSetup
     part: int | None = None
     members: Members = Members()
 
-    def for_group(self, name: str) -> Plan:
+    def for_group(self, name: str) -> ClassPlan:
         """Return the plan without what concerns other groups, so that a change for them repeats no check here."""
         edition = self.setup.edition.with_members(self.members.of(name))
         setup = msgspec.structs.replace(self.setup, edition=edition)
         return msgspec.structs.replace(self, setup=setup, members=Members())
 
 
-class _Saved(msgspec.Struct):
+class _SavedGroup(msgspec.Struct):
     key: str
-    group: Group
+    group: GroupResults
 
 
 class _SavedClass(msgspec.Struct):
     format: int
-    groups: list[Group]
+    groups: list[GroupResults]
 
 
 class ClassCheck:
     """One check of a class. `out` gets a folder for each group."""
 
-    def __init__(self, plan: Plan, out: Path, save_record: Keep, report_progress: Tell, *, again: bool = False) -> None:
+    def __init__(
+        self,
+        plan: ClassPlan,
+        out: Path,
+        save_record: SaveRecord,
+        report_progress: ReportProgress,
+        *,
+        again: bool = False,
+    ) -> None:
         """`again`: ignore saved results."""
         self._plan = plan
         self._out = out
-        self._keep = save_record
-        self._tell = report_progress
-        self._again = again
-        self.finished: dict[str, Group] = {}
+        self._save_record = save_record
+        self._report_progress = report_progress
+        self._ignores_saved = again
+        self.finished: dict[str, GroupResults] = {}
         """The groups that have their results, also after an interruption."""
         self._stop = threading.Event()
         self._one_at_a_time = nullcontext() if enclosing_command() else threading.Lock()
         """Without namespaces, the programs of all groups want the same ports."""
 
-    def run(self, folder: Path, jobs: int | None = None) -> list[Group]:
+    def run(self, folder: Path, jobs: int | None = None) -> list[GroupResults]:
         """Check every group in a folder, or in an archive of one. Raise `SubmissionError` if there is no group."""
         with tempfile.TemporaryDirectory(prefix="coreto-class-", ignore_cleanup_errors=True) as scratch:
             stamp = fingerprint(folder) if folder.is_file() else ""
-            hand_ins, ignored_names = find_hand_ins(open_class(folder, Path(scratch), self._tell))
+            hand_ins, ignored_names = find_hand_ins(open_class(folder, Path(scratch), self._report_progress))
             prepare_results(self._out)
             if ignored_names:
-                self._tell(_("Not a group's folder or archive, and left out: {names}.", names=listed(ignored_names)))
+                self._report_progress(
+                    _("Not a group's folder or archive, and left out: {names}.", names=name_list(ignored_names))
+                )
             if absent_groups := sorted(
-                self._plan.members.named.keys() - {one_line(hand_in.name) for hand_in in hand_ins}
+                self._plan.members.count_by_group.keys() - {one_line(hand_in.name) for hand_in in hand_ins}
             ):
-                self._tell(_("--members names groups that are not in the class: {names}.", names=listed(absent_groups)))
+                self._report_progress(
+                    _("--members names groups that are not in the class: {names}.", names=name_list(absent_groups))
+                )
             groups = self._check_all(hand_ins, stamp, jobs or min(os.cpu_count() or 1, JOBS_MAX))
         self._date_decisions(groups)
         save_class(self._out, groups)
         return groups
 
-    def _date_decisions(self, groups: Sequence[Group]) -> None:
+    def _date_decisions(self, groups: Sequence[GroupResults]) -> None:
         """A decision that was written by hand names no hand-in. When other files come, note the earlier ones."""
         path = self._out / decisions.FILE
         current_digests = {group.name: group.hand_in for group in groups}
@@ -136,16 +148,16 @@ class ClassCheck:
             if dated_decisions:
                 decisions.add_decisions(path, dated_decisions)
 
-    def _check_all(self, hand_ins: Sequence[HandIn], stamp: str, jobs: int) -> list[Group]:
+    def _check_all(self, hand_ins: Sequence[HandIn], stamp: str, jobs: int) -> list[GroupResults]:
         waiting: queue.SimpleQueue[HandIn] = queue.SimpleQueue()
-        results: queue.SimpleQueue[Group] = queue.SimpleQueue()
+        results: queue.SimpleQueue[GroupResults] = queue.SimpleQueue()
         for hand_in in hand_ins:
             waiting.put(hand_in)
 
         def work() -> None:
             with suppress(queue.Empty, StoppedError):
                 while not self._stop.is_set():
-                    results.put(self._checked(waiting.get_nowait(), stamp))
+                    results.put(self._results_of(waiting.get_nowait(), stamp))
 
         workers = [threading.Thread(target=work, name="coreto-group", daemon=True) for _job in range(jobs)]
         groups = self.finished = {}
@@ -156,7 +168,7 @@ class ClassCheck:
                 with suppress(queue.Empty):  # on Windows, only a wait with a limit lets Ctrl-C through
                     group = results.get(timeout=0.5)
                     groups[group.name] = group
-                    self._tell(f"[{len(groups)}/{len(hand_ins)}] {group.name}: {group.summary()}")
+                    self._report_progress(f"[{len(groups)}/{len(hand_ins)}] {group.name}: {group.summary()}")
         finally:
             self._stop.set()
             deadline = time.monotonic() + STOP_SECONDS
@@ -165,41 +177,41 @@ class ClassCheck:
                     worker.join(max(0.0, deadline - time.monotonic()))
         return [groups[hand_in.name] for hand_in in hand_ins]
 
-    def _checked(self, hand_in: HandIn, stamp: str) -> Group:
+    def _results_of(self, hand_in: HandIn, stamp: str) -> GroupResults:
         """Return the results of a group, whatever it handed in."""
         group_folder = self._out / folder_name(hand_in.name)
         try:
             plan = msgspec.to_builtins(self._plan.for_group(hand_in.name), str_keys=True, order="deterministic")
             settings = msgspec.json.encode([__version__, SAVED_FORMAT, plan, stamp or fingerprint(hand_in.path)])
             key = hashlib.sha256(settings).hexdigest()
-            if not self._again and (saved := _read_saved(group_folder / SAVED, key)):
+            if not self._ignores_saved and (saved := _read_saved(group_folder / GROUP_RESULTS_FILE, key)):
                 return saved
             group_folder.mkdir(exist_ok=True)
             group = self._check(hand_in, group_folder)
             if self._stop.is_set():  # Ctrl-C has reached its programs too
                 raise StoppedError
-            (group_folder / SAVED).write_bytes(msgspec.json.encode(_Saved(key, group)))
+            (group_folder / GROUP_RESULTS_FILE).write_bytes(msgspec.json.encode(_SavedGroup(key, group)))
         except StoppedError:
             raise
         except Exception as error:
-            return Group(hand_in.name, notes=(_("The check failed: {reason}", reason=repr(error)),))
+            return GroupResults(hand_in.name, notes=(_("The check failed: {reason}", reason=repr(error)),))
         return group
 
-    def _check(self, hand_in: HandIn, group_folder: Path) -> Group:
+    def _check(self, hand_in: HandIn, group_folder: Path) -> GroupResults:
         page = f"{group_folder.name}/{PAGE}"
         with tempfile.TemporaryDirectory(prefix="coreto-group-", ignore_cleanup_errors=True) as scratch:
             try:
                 project = open_project(hand_in.path, Path(scratch), self._plan.part)
             except ArchiveError as error:
-                return Group(hand_in.name, notes=(str(error),), page=page)
+                return GroupResults(hand_in.name, notes=(str(error),), page=page)
             digest = content_digest(project.root)
             reports, problems = self._check_programs(project)
             system = self._check_system(hand_in.name, project, group_folder)
         if system is None and not reports and not problems:
             problems = [_("There is no compose file, and no {file} with a program.", file=FILE)]
         notes = [*problems, *_reasons(reports, system), *project.notes]
-        untried = tuple(self._untried(hand_in.name, reports, system))
-        return Group(
+        untried = tuple(self._untried_verdicts(hand_in.name, reports, system))
+        return GroupResults(
             hand_in.name,
             tuple(reports),
             tuple(notes),
@@ -210,31 +222,33 @@ class ClassCheck:
             hand_in=digest,
         )
 
-    def _untried(self, name: str, reports: Sequence[CheckReport], system: SystemReport | None) -> Iterator[AnyVerdict]:
+    def _untried_verdicts(
+        self, name: str, reports: Sequence[CheckReport], system: SystemReport | None
+    ) -> Iterator[AnyVerdict]:
         """Yield an open verdict for each rule of what could not be run. A client counts as a person's, not as a bot."""
         for report in reports:
-            if report.trouble:
+            if report.error_text:
                 edition = self._plan.job.edition
-                rules = [rule for rule in applicable_rules(RULES[report.kind], edition) if rule.only != "bot"]
-                yield from _without_verdict(rules, edition, report.trouble)
-        if system and system.trouble:
+                rules = [rule for rule in applicable_rules(RULES[report.kind], edition) if rule.only_for != "bot"]
+                yield from _without_verdict(rules, edition, report.error_text)
+        if system and system.error_text:
             edition = self._plan.for_group(name).setup.edition
-            yield from _without_verdict(rules_of(edition), edition, system.trouble)
+            yield from _without_verdict(rules_of(edition), edition, system.error_text)
 
-    def _check_programs(self, project: Project) -> tuple[list[CheckReport], list[str]]:
+    def _check_programs(self, project: HandInProject) -> tuple[list[CheckReport], list[str]]:
         try:
             submission = read_submission(project.programs) if project.programs else None
         except SubmissionError as error:
             return [], [str(error).replace(f"{project.root}{os.sep}", "")]
         reports = []
-        for kind in get_args(Sort):
+        for kind in get_args(ProgramKind):
             if submission and project.programs and (part := submission.part(kind)) and not self._stop.is_set():
                 job = msgspec.structs.replace(self._plan.job, kind=kind, program=part.recipe(project.programs))
                 with self._one_at_a_time:
                     reports.append(msgspec.structs.replace(run_enclosed(job), command=f"coreto check {kind}"))
         return reports, []
 
-    def _check_system(self, name: str, project: Project, group_folder: Path) -> SystemReport | None:
+    def _check_system(self, name: str, project: HandInProject, group_folder: Path) -> SystemReport | None:
         if project.compose is None:
             return None
         setup = msgspec.structs.replace(self._plan.for_group(name).setup, file=str(project.compose))
@@ -242,10 +256,10 @@ class ClassCheck:
             one_line(name), Corrections()
         )
         record = record_system(
-            project.root, setup, lambda step: self._tell(f"{name}: {step}"), self._stop, teacher_corrections
+            project.root, setup, lambda step: self._report_progress(f"{name}: {step}"), self._stop, teacher_corrections
         )
         record.name = name
-        return self._keep(record, group_folder)
+        return self._save_record(record, group_folder)
 
 
 def prepare_results(folder: Path) -> None:
@@ -265,17 +279,17 @@ def folder_name(group: str) -> str:
     return f"{plain_name or 'group'}-{hashlib.sha256(group.encode()).hexdigest()[:6]}"
 
 
-def save_class(folder: Path, groups: list[Group]) -> None:
+def save_class(folder: Path, groups: list[GroupResults]) -> None:
     try:
-        (folder / SAVED_CLASS).write_bytes(msgspec.json.encode(_SavedClass(SAVED_FORMAT, groups)))
+        (folder / CLASS_RESULTS_FILE).write_bytes(msgspec.json.encode(_SavedClass(SAVED_FORMAT, groups)))
     except OSError as error:
         raise SubmissionError(_("{file} cannot be written: {reason}", file=folder, reason=error.strerror)) from None
 
 
-def read_class(folder: Path) -> list[Group]:
+def read_class(folder: Path) -> list[GroupResults]:
     """Return the groups in a folder of results; raise `SubmissionError` if it has none that this version reads."""
     try:
-        saved = msgspec.json.decode((folder / SAVED_CLASS).read_bytes(), type=_SavedClass)
+        saved = msgspec.json.decode((folder / CLASS_RESULTS_FILE).read_bytes(), type=_SavedClass)
     except (OSError, msgspec.DecodeError):
         saved = None
     pages = [Path(group.page) for group in saved.groups if group.page] if saved else []
@@ -293,10 +307,10 @@ def _without_verdict(rules: Iterable[AnyRule], edition: Edition, cause: str) -> 
         yield Verdict(rule=rule.number, result="no verdict", title=_(rule.title), part=part, cause=cause)
 
 
-def _read_saved(path: Path, key: str) -> Group | None:
+def _read_saved(path: Path, key: str) -> GroupResults | None:
     """A group that could not be run is tried again: the cause may have been this computer's."""
     try:
-        saved = msgspec.json.decode(path.read_bytes(), type=_Saved)
+        saved = msgspec.json.decode(path.read_bytes(), type=_SavedGroup)
     except (OSError, msgspec.DecodeError):
         return None
     return saved.group if saved.key == key and saved.group.has_run() else None
@@ -307,12 +321,12 @@ def _reasons(reports: Sequence[CheckReport], system: SystemReport | None) -> lis
     notes = []
     for report in reports:
         causes = [verdict.cause for verdict in report.verdicts if verdict.result == "no verdict"]
-        if report.trouble:
-            notes.append(f"{report.kind}: {report.trouble}")
+        if report.error_text:
+            notes.append(f"{report.kind}: {report.error_text}")
         elif causes:
             notes.append(f"{report.kind}: {min(causes)}")
-    if system is not None and system.trouble:
-        notes.append(" ".join([system.trouble, *system.trouble_lines[-1:]]))
+    if system is not None and system.error_text:
+        notes.append(" ".join([system.error_text, *system.error_lines[-1:]]))
     elif system is not None:
         notes += [f"{verdict.rule}: {verdict.cause}" for verdict in system.verdicts if verdict.result == "no verdict"][
             :1

@@ -31,7 +31,7 @@ BYTES_MAX = 4_000_000
 """About 30,000 decisions."""
 REMARK_MAX = 1000
 
-Choice = Literal["ok", "wrong", "open"]
+DecisionResult = Literal["ok", "wrong", "open"]
 """`open` takes a decision back."""
 
 
@@ -46,7 +46,7 @@ class Decision(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     group: str
     rule: str
-    result: Choice
+    result: DecisionResult
     remark: Annotated[str, msgspec.Meta(max_length=REMARK_MAX)] = ""
     checked: Result | None = None
     """The result of the check at the time of the decision."""
@@ -125,7 +125,7 @@ def add_decisions(path: Path, decisions: Sequence[Decision | RowCorrection]) -> 
         text = f"# {heading}\nformat = {FORMAT}\n"
     if any(isinstance(entry, RowCorrection) or entry.hand_in for entry in decisions):  # format 1 has neither
         text = re.sub(r"(?m)^(\s*format\s*=\s*)1\b", rf"\g<1>{FORMAT}", text, count=1)
-    text = text.rstrip("\n") + "\n" + "".join(map(_entry, decisions))
+    text = text.rstrip("\n") + "\n" + "".join(map(_entry_text, decisions))
     _parsed(text, path)  # TOML has a way to write a list to which no table can be added
     if len(raw := text.encode()) > BYTES_MAX:
         raise DecisionsError(_("{file} is full: it may have {limit} bytes.", file=path, limit=BYTES_MAX))
@@ -135,7 +135,7 @@ def add_decisions(path: Path, decisions: Sequence[Decision | RowCorrection]) -> 
         raise DecisionsError(_("{file} cannot be written: {reason}", file=path, reason=reason_of(error))) from None
 
 
-def _entry(entry: Decision | RowCorrection) -> str:
+def _entry_text(entry: Decision | RowCorrection) -> str:
     lines = ["", "[[decision]]" if isinstance(entry, Decision) else "[[correction]]"]
     for key, value in msgspec.structs.asdict(entry).items():
         if key in ("row", "meaning") and value is not None:
@@ -167,7 +167,7 @@ def _parsed(text: str, path: Path) -> _File:
         file.refuse(
             (("correction", index, "meaning"), _("the row {row} cannot have this meaning", row=printable(entry.row)))
             for index, entry in enumerate(content.correction)
-            if not _can_be_meant(entry)
+            if not _is_valid_correction(entry)
         )
         file.refuse(
             (("decision", index, "rule"), _("There is no rule {rule}: see `coreto check list`.", rule=printable(rule)))
@@ -179,7 +179,7 @@ def _parsed(text: str, path: Path) -> _File:
     return content
 
 
-def _can_be_meant(entry: RowCorrection) -> bool:
+def _is_valid_correction(entry: RowCorrection) -> bool:
     try:
         Corrections.of_rows({} if entry.meaning is None else {entry.row: entry.meaning})
     except msgspec.ValidationError:

@@ -17,7 +17,7 @@ from coreto.tools.check.system.report import SystemReport
 Report = CheckReport | SystemReport
 
 
-class Group(msgspec.Struct, frozen=True):
+class GroupResults(msgspec.Struct, frozen=True):
     """The reports on a group's programs and on its system."""
 
     name: str
@@ -49,7 +49,7 @@ class Group(msgspec.Struct, frozen=True):
     def results(self) -> dict[str, Result]:
         return {verdict.rule: verdict.result for verdict in self.verdicts()}
 
-    def decided(self, decisions: Mapping[str, Decision]) -> Group:
+    def decided(self, decisions: Mapping[str, Decision]) -> GroupResults:
         """Return the group with the teacher's results in place of the check's."""
 
         def with_decisions(verdicts: Sequence[AnyVerdict]) -> tuple[AnyVerdict, ...]:
@@ -96,7 +96,7 @@ class Group(msgspec.Struct, frozen=True):
 
     def has_run(self) -> bool:
         """Whether everything that was handed in could be run."""
-        return self.is_whole and self.is_judged() and not any(report.trouble for report in self.every_report())
+        return self.is_whole and self.is_judged() and not any(report.error_text for report in self.every_report())
 
     def count(self, result: Result) -> int | None:
         """Return the number of rules with this result, or None if nothing was judged."""
@@ -118,7 +118,7 @@ class Group(msgspec.Struct, frozen=True):
         )
 
 
-def class_status(groups: Sequence[Group]) -> int:
+def class_status(groups: Sequence[GroupResults]) -> int:
     """Return 1 if a rule is broken; else 3 if a group or a rule has no verdict; else 0."""
     if any(group.count("wrong") for group in groups):
         return 1

@@ -21,8 +21,8 @@ from coreto.tools.compose.folders import (
     compose_files,
     files_in,
     is_litter,
-    listed,
-    natural,
+    name_list,
+    natural_sort_key,
 )
 from coreto.wire.names import printable
 
@@ -39,7 +39,7 @@ class HandIn(NamedTuple):
     path: Path
 
 
-class Project(NamedTuple):
+class HandInProject(NamedTuple):
     """What can be checked in a hand-in."""
 
     root: Path
@@ -101,10 +101,10 @@ def _is_class(folder: Path) -> bool:
     if _has_project(files_in(folder, depth=0)):
         return False
     candidates = (hand_in for hand_in in _hand_ins_or_none(folder) if not says("piece of a project", hand_in.name))
-    return sum(_promise(hand_in.path) > 0 for hand_in in candidates) > 1
+    return sum(_project_score(hand_in.path) > 0 for hand_in in candidates) > 1
 
 
-def _promise(path: Path) -> int:
+def _project_score(path: Path) -> int:
     """Return 2 if a folder or an archive has a project, 1 if it may have one, and else 0."""
     try:
         files = list(files_in(path)) if path.is_dir() else names_in(path)
@@ -122,7 +122,7 @@ def _has_project(files: Iterable[Path]) -> bool:
 def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
     """Return the hand-ins in a folder, and the names of what else it holds, except the litter of operating systems."""
     try:
-        paths = sorted(folder.iterdir(), key=lambda path: natural(path.name))
+        paths = sorted(folder.iterdir(), key=lambda path: natural_sort_key(path.name))
     except OSError:
         raise SubmissionError(
             _("{folder} is not a folder. Choose the one that has a subfolder for each group.", folder=folder)
@@ -135,26 +135,27 @@ def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
         is_folder = os.path.isdir(path) and not os.path.exists(path / RESULTS_MARKER)  # noqa: PTH110, PTH112 -- no errors
         ending = archive_ending(path) if os.path.isfile(path) else ""  # noqa: PTH113
         if (is_folder or ending) and not path.name.startswith("."):
-            hand_ins.append(HandIn(_text(path.name[: len(path.name) - len(ending)]), path))
+            hand_ins.append(HandIn(_valid_text(path.name[: len(path.name) - len(ending)]), path))
         else:
-            ignored_names.append(_text(path.name))
+            ignored_names.append(_valid_text(path.name))
     if not hand_ins:
         raise SubmissionError(_("{folder} has no subfolder for a group.", folder=folder))
     counts = Counter(hand_in.name for hand_in in hand_ins)
     with_unique_names = [
-        hand_in if counts[hand_in.name] == 1 else HandIn(_text(hand_in.path.name), hand_in.path) for hand_in in hand_ins
+        hand_in if counts[hand_in.name] == 1 else HandIn(_valid_text(hand_in.path.name), hand_in.path)
+        for hand_in in hand_ins
     ]
     return with_unique_names, ignored_names
 
 
-def open_project(path: Path, scratch: Path, part: int | None = None) -> Project:
+def open_project(path: Path, scratch: Path, part: int | None = None) -> HandInProject:
     """Find the project in a folder or an archive. Archives are unpacked into `scratch`; raise `ArchiveError` if that
     fails. Among folders for several parts of the assignment, prefer that of `part`."""
     notes: list[str] = []
     for level in range(NESTING_MAX + 1):
         if not path.is_dir():
             if links := unpack(path, scratch / str(level) / "project"):
-                notes.append(_("Links in the archive were left out: {names}.", names=listed(links)))
+                notes.append(_("Links in the archive were left out: {names}.", names=name_list(links)))
             path = scratch / str(level) / "project"
         files = list(files_in(path))
         composes = compose_files(files)
@@ -162,12 +163,12 @@ def open_project(path: Path, scratch: Path, part: int | None = None) -> Project:
         archives = [file for file in files if archive_ending(file)]
         if composes or settings or not archives or level == NESTING_MAX:
             break
-        scores = {file: _promise(path / file) for file in archives[:ARCHIVES_MAX]}
+        scores = {file: _project_score(path / file) for file in archives[:ARCHIVES_MAX]}
         likeliest = [file for file, score in scores.items() if score == max(scores.values())]
         path = path / _choose(likeliest, path, part, notes)
     compose = _choose(composes, path, part, notes) if composes else None
     programs = path / _choose(settings, path, part, notes).parent if settings else None
-    return Project(path, compose, programs, notes)
+    return HandInProject(path, compose, programs, notes)
 
 
 def fingerprint(path: Path) -> str:
@@ -197,6 +198,6 @@ def _choose(files: list[Path], folder: Path, part: int | None, notes: list[str])
     return file
 
 
-def _text(name: str) -> str:
+def _valid_text(name: str) -> str:
     """A file's name need not be valid text."""
     return name.encode("utf-8", "replace").decode()

@@ -18,11 +18,11 @@ MEMBERS_MAX = 20
 class Members(msgspec.Struct, frozen=True):
     """One number for all groups, or a number for each of some groups."""
 
-    every: int | None = msgspec.field(default=None, name="every")
-    named: dict[str, int] = msgspec.field(default_factory=dict, name="named")
+    default_count: int | None = msgspec.field(default=None, name="every")
+    count_by_group: dict[str, int] = msgspec.field(default_factory=dict, name="named")
 
     def of(self, group: str) -> int | None:
-        return self.named.get(one_line(group), self.every)
+        return self.count_by_group.get(one_line(group), self.default_count)
 
 
 def read_members(argument: str | None) -> Members:
@@ -32,9 +32,9 @@ def read_members(argument: str | None) -> Members:
     if argument.removeprefix("-").isdecimal():
         if not 1 <= float(argument) <= MEMBERS_MAX:
             raise SubmissionError(_("A group has from 1 to {limit} members.", limit=MEMBERS_MAX))
-        return Members(every=int(argument))
+        return Members(default_count=int(argument))
     try:
         counts = read_toml_file(Path(argument)).convert(dict[str, Annotated[int, msgspec.Meta(ge=1, le=MEMBERS_MAX)]])
     except TomlError as error:
         raise SubmissionError(str(error)) from None
-    return Members(named={one_line(name): count for name, count in counts.items()})
+    return Members(count_by_group={one_line(name): count for name, count in counts.items()})

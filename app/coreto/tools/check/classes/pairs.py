@@ -14,7 +14,7 @@ import msgspec
 from coreto.texts import _
 from coreto.tools.check.dialects import outcome_of
 from coreto.tools.check.program_record import body_of
-from coreto.tools.check.programs.report import CheckReport, Job, Recipe
+from coreto.tools.check.programs.report import CheckJob, CheckReport, Recipe
 from coreto.tools.check.programs.runner import run_enclosed
 from coreto.tools.check.programs.sandbox import enclosing_command
 from coreto.tools.check.programs.submission import FILE, SubmissionError, read_submission
@@ -25,21 +25,21 @@ PAIR_RULES = ("C8", "C9", "C10", "C17")
 """Rules that a client must follow with the server of another group."""
 NAME_COLUMNS = 24
 
-Tell = Callable[[str], None]
+ReportProgress = Callable[[str], None]
 
 
-class Pair(NamedTuple):
+class PairResult(NamedTuple):
     """Whether a client and a server work together."""
 
     result: Result
     problem: str = ""
 
 
-Pairs = Mapping[str, Mapping[str, Pair]]
+PairResults = Mapping[str, Mapping[str, PairResult]]
 """The results by the client's group, then by the server's group."""
 
 
-def check_pairs(folder: Path, job: Job, report_progress: Tell) -> Pairs:
+def check_pairs(folder: Path, job: CheckJob, report_progress: ReportProgress) -> PairResults:
     """Try every pair in a folder that has a subfolder for each group. Raise `SubmissionError` if there is no pair."""
     clients, servers = _recipes(folder, report_progress)
     at_once = (os.cpu_count() or 1) if enclosing_command() else 1  # without namespaces, the pairs share the ports
@@ -52,18 +52,18 @@ def check_pairs(folder: Path, job: Job, report_progress: Tell) -> Pairs:
             if not recipe.build:
                 return recipe, ""
             recipe = msgspec.structs.replace(recipe, built=tempfile.mkdtemp(dir=builds))
-            return recipe, run_enclosed(msgspec.structs.replace(job, kind="build", program=recipe)).trouble
+            return recipe, run_enclosed(msgspec.structs.replace(job, kind="build", program=recipe)).error_text
 
         built_clients = dict(zip(clients, workers.map(build, clients.values()), strict=True))
         built_servers = dict(zip(servers, workers.map(build, servers.values()), strict=True))
 
-        def check(names: tuple[str, str]) -> Pair:
+        def check(names: tuple[str, str]) -> PairResult:
             client_group, server_group = names
             client, client_problem = built_clients[client_group]
             server, server_problem = built_servers[server_group]
             pair_job = msgspec.structs.replace(job, kind="pair", program=client, server=server, only=PAIR_RULES)
             problem = client_problem or server_problem
-            pair = Pair("no verdict", problem) if problem else _try_pair(pair_job)
+            pair = PairResult("no verdict", problem) if problem else _try_pair(pair_job)
             outcome = pair.problem or _("the client and the server work together")
             report_progress(f"{client_group} → {server_group}: {outcome}")
             return pair
@@ -73,13 +73,13 @@ def check_pairs(folder: Path, job: Job, report_progress: Tell) -> Pairs:
     return {client: {server: results[client, server] for server in servers} for client in clients}
 
 
-def _try_pair(job: Job) -> Pair:
+def _try_pair(job: CheckJob) -> PairResult:
     """A pair is wrong only if it fails twice: programs with threads can lose a message by chance."""
     pair = pair_of(run_enclosed(job))
     return pair_of(run_enclosed(job)) if pair.result == "wrong" else pair
 
 
-def _recipes(folder: Path, report_progress: Tell) -> tuple[dict[str, Recipe], dict[str, Recipe]]:
+def _recipes(folder: Path, report_progress: ReportProgress) -> tuple[dict[str, Recipe], dict[str, Recipe]]:
     """Return the clients and the servers of all groups."""
     if not folder.is_dir():
         raise SubmissionError(
@@ -110,23 +110,23 @@ def _recipes(folder: Path, report_progress: Tell) -> tuple[dict[str, Recipe], di
     return clients, servers
 
 
-def pair_of(report: CheckReport) -> Pair:
+def pair_of(report: CheckReport) -> PairResult:
     """Return the result of a pair, with the first reason why the two programs do not work together."""
-    if report.trouble:
-        return Pair("no verdict", report.trouble)
-    for call in report.exchange.calls("broker"):
-        service = body_of(call.asked).service
-        if service in ("login", "publish", "message") and call.answer and outcome_of(body_of(call.answer)) is False:
-            reply = printable(body_of(call.answer).data or body_of(call.answer).fields, 120)
-            return Pair("wrong", _("The reply to '{service}' was {status}.", service=service, status=reply))
+    if report.error_text:
+        return PairResult("no verdict", report.error_text)
+    for call in report.record.calls("broker"):
+        service = body_of(call.request).service
+        if service in ("login", "publish", "message") and call.reply and outcome_of(body_of(call.reply)) is False:
+            reply = printable(body_of(call.reply).data or body_of(call.reply).fields, 120)
+            return PairResult("wrong", _("The reply to '{service}' was {status}.", service=service, status=reply))
     for result in ("wrong", "no verdict"):
         for verdict in report.verdicts:
             if verdict.result == result:
-                return Pair(verdict.result, f"{verdict.rule}: {verdict.cause}")
-    return Pair("ok")
+                return PairResult(verdict.result, f"{verdict.rule}: {verdict.cause}")
+    return PairResult("ok")
 
 
-def pair_lines(pairs: Pairs) -> Iterator[str]:
+def pair_lines(pairs: PairResults) -> Iterator[str]:
     """Yield the table of clients and servers, then the problems."""
     servers = list(next(iter(pairs.values()), {}))
     corner = _("client ↓  server →")

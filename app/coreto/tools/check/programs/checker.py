@@ -24,21 +24,21 @@ from coreto.teaching.scenarios.run import EXPLAINED
 from coreto.teaching.scenarios.stage import Stage
 from coreto.texts import _
 from coreto.tools.check.dialects import propose_dialect
-from coreto.tools.check.programs.client_steps import ClientSteps, RealCluster, world_of
+from coreto.tools.check.programs.client_steps import ClientSteps, RealCluster, chat_names_for
 from coreto.tools.check.programs.cpu_deadlines import TooSlowError, make_meter
-from coreto.tools.check.programs.launching import Launcher, built
-from coreto.tools.check.programs.network import Network, Packet, Role, listening_ports
+from coreto.tools.check.programs.launching import ProgramLauncher, build_program
+from coreto.tools.check.programs.network import CheckNetwork, ServiceRole, TcpSegment, listening_ports
 from coreto.tools.check.programs.operators import Operator, TypingOperator
 from coreto.tools.check.programs.program import Program
-from coreto.tools.check.programs.recorder import Recorder, StuckError
+from coreto.tools.check.programs.recorder import CheckRecorder, StuckError
 from coreto.tools.check.programs.reference_steps import ReferenceSteps
 from coreto.tools.check.programs.relays import Interference, PublicationTap, RequestTap
-from coreto.tools.check.programs.report import RULES, CheckReport, Job, Recipe
-from coreto.tools.check.programs.request_sender import Asker, Manner
+from coreto.tools.check.programs.report import RULES, CheckJob, CheckReport, Recipe
+from coreto.tools.check.programs.request_sender import RequestSender, RequestStyle
 from coreto.tools.check.programs.sandbox import EnclosureError, restrict_process
-from coreto.tools.check.programs.server_calls import Caller
-from coreto.tools.check.programs.server_copies import START_SECONDS, ServerCopies, Wiring
-from coreto.tools.check.programs.server_group_steps import Group
+from coreto.tools.check.programs.server_calls import ProgramCaller
+from coreto.tools.check.programs.server_copies import START_SECONDS, CopyHooks, ServerCopies
+from coreto.tools.check.programs.server_group_steps import ServerGroup
 from coreto.tools.check.programs.server_steps import ServerSteps
 from coreto.tools.check.programs.shell import CommandError
 from coreto.tools.check.programs.stand_ins import PortForwarder, StandInBroker, StandInProxy, StandInReference
@@ -53,20 +53,20 @@ OTHER_PORTS_MAX = 8
 ADDRESS_NAMES = ("{broker}", "{proxy}", "{proxy_sub}", "{reference}", "{host}", "{port}")
 """A server whose command has one of these is meant to run on the checker's host."""
 
-MakeOperator = Callable[[Recorder], Operator] | None
+MakeOperator = Callable[[CheckRecorder], Operator] | None
 
 
-class Room(NamedTuple):
+class CheckResources(NamedTuple):
     """The resources of one check, such as its ports."""
 
-    job: Job
+    job: CheckJob
     context: Context
-    recorder: Recorder
+    recorder: CheckRecorder
     exits: ExitStack
-    base: int
+    base_port: int
     """The port of the broker. The ports of the other roles follow it."""
-    launcher: Launcher
-    network: Network | None
+    launcher: ProgramLauncher
+    network: CheckNetwork | None
 
     @property
     def host(self) -> str:
@@ -74,39 +74,41 @@ class Room(NamedTuple):
         return "0.0.0.0" if self.network else LOOPBACK
 
     def binds(self, *offsets: int) -> list[str]:
-        return [f"tcp://{self.host}:{self.base + offset}" for offset in offsets]
+        return [f"tcp://{self.host}:{self.base_port + offset}" for offset in offsets]
 
     def address(self, offset: int) -> str:
-        return f"tcp://{LOOPBACK}:{self.base + offset}"
+        return f"tcp://{LOOPBACK}:{self.base_port + offset}"
 
 
-def run_check(job: Job, folder: Path, make_operator: MakeOperator = None) -> CheckReport:
+def run_check(job: CheckJob, folder: Path, make_operator: MakeOperator = None) -> CheckReport:
     """Run a check and return the report. `folder` is for the files of the programs.
 
     `make_operator` creates the object that operates the client under test; by default, a `TypingOperator`.
     """
     started_at = time.monotonic()
     meter = make_meter(enclosed=job.enclosed)
-    report = CheckReport(job.kind, job.seed, began=time.time())
+    report = CheckReport(job.kind, job.seed, start_time=time.time())
     meter.start()
-    recorder = Recorder(meter, job.patience, keeps_output=job.kind in ("client", "pair"))
+    recorder = CheckRecorder(meter, job.timeout_factor, keeps_output=job.kind in ("client", "pair"))
     error_text = ""
     restrictions: list[str] = []
     try:
         restrictions = restrict_process() if job.enclosed else [_("the network and the files of this machine")]
-        server = job.server and built(job.server, job, folder / "built-server", meter)
-        job = msgspec.structs.replace(job, program=built(job.program, job, folder / "built", meter), server=server)
+        server = job.server and build_program(job.server, job, folder / "built-server", meter)
+        job = msgspec.structs.replace(
+            job, program=build_program(job.program, job, folder / "built", meter), server=server
+        )
         if job.kind != "build":
-            with _room(job, folder, recorder) as resources:
-                _COURSES[job.kind](resources, make_operator)
+            with _open_resources(job, folder, recorder) as resources:
+                _CHECK_BY_KIND[job.kind](resources, make_operator)
     except (StuckError, TooSlowError) as error:
-        recorder.act("stuck", why=str(error))
+        recorder.record_action("stuck", why=str(error))
     except (*EXPLAINED, TooLargeError, CommandError, EnclosureError) as error:
         error_text = str(error)
     finally:
         meter.stop()
     limits = job.limits
-    exchange = recorder.exchange()
+    record = recorder.snapshot()
     restrictions += [
         f"{limits.memory_mib} MiB",
         _("{count} processes", count=limits.processes),
@@ -114,25 +116,25 @@ def run_check(job: Job, folder: Path, make_operator: MakeOperator = None) -> Che
     ]
     return msgspec.structs.replace(
         report,
-        verdicts=() if error_text else judge(RULES[job.kind], exchange, job.edition, job.only),
-        exchange=exchange,
-        dialect=propose_dialect(exchange),
-        trouble=error_text,
-        in_force=tuple(restrictions) if make_operator is None else (),
+        verdicts=() if error_text else judge(RULES[job.kind], record, job.edition, job.only),
+        record=record,
+        dialect=propose_dialect(record),
+        error_text=error_text,
+        restrictions=tuple(restrictions) if make_operator is None else (),
         seconds=round(time.monotonic() - started_at, 1),
-        stalled=round(meter.seconds, 1),
+        stalled_seconds=round(meter.seconds, 1),
     )
 
 
 @contextmanager
-def _room(job: Job, folder: Path, recorder: Recorder) -> Iterator[Room]:
-    network = Network() if job.enclosed else None
+def _open_resources(job: CheckJob, folder: Path, recorder: CheckRecorder) -> Iterator[CheckResources]:
+    network = CheckNetwork() if job.enclosed else None
     context = make_context()
     with ExitStack() as exits:
         exits.callback(end_context, context)
         base_port = _base_port()
-        launcher = Launcher(job, folder, recorder, exits, network)
-        yield Room(job, context, recorder, exits, base_port, launcher, network)
+        launcher = ProgramLauncher(job, folder, recorder, exits, network)
+        yield CheckResources(job, context, recorder, exits, base_port, launcher, network)
 
 
 def _base_port() -> int:
@@ -142,29 +144,29 @@ def _base_port() -> int:
     return free_base_port(LOOPBACK)
 
 
-def _run(resources: Room, worker: Worker) -> None:
+def _start_worker(resources: CheckResources, worker: Worker) -> None:
     worker.start()
     resources.exits.callback(worker.join)
     resources.exits.callback(worker.stop)
 
 
-def _placeholders(resources: Room, number: int, offsets: Mapping[str, int]) -> dict[str, str]:
+def _placeholders(resources: CheckResources, number: int, offsets: Mapping[str, int]) -> dict[str, str]:
     """Return the values for the placeholders in a `check.toml`, such as `{port}`. Each copy of a program gets its own
     values."""
     addresses = {name: resources.address(offset) for name, offset in offsets.items()}
-    port = str(resources.base + ports.FIRST_SERVER + number)
+    port = str(resources.base_port + ports.FIRST_SERVER + number)
     copy_values = {"name": f"servidor-{number}", "number": str(number), "port": port, "host": LOOPBACK}
-    return {**world_of(resources.job.seed).words(), **addresses, **copy_values}
+    return {**chat_names_for(resources.job.seed).placeholders(), **addresses, **copy_values}
 
 
-def _answer_any_port(resources: Room, role: Role, target: Callable[[str], int]) -> None:
+def _answer_any_port(resources: CheckResources, role: ServiceRole, target: Callable[[str], int]) -> None:
     """Forward each port at which a program looks for a role by name. The program's socket tries again by itself."""
     network = resources.network
     if network is None:
         return
     opened_ports: set[int] = set()
 
-    def on_packet(packet: Packet) -> None:
+    def on_packet(packet: TcpSegment) -> None:
         is_wanted = packet.is_opening and packet.target == network.address(role)
         if is_wanted and packet.port not in opened_ports and len(opened_ports) < OTHER_PORTS_MAX + len(DEFAULT_PORTS):
             opened_ports.add(packet.port)
@@ -176,31 +178,31 @@ def _answer_any_port(resources: Room, role: Role, target: Callable[[str], int]) 
 
 # Clients.
 
-_FOR_CLIENTS = {"broker": ports.BROKER, "proxy": ports.XPUB, "reference": ports.REFERENCE}
+_CLIENT_PORTS = {"broker": ports.BROKER, "proxy": ports.XPUB, "reference": ports.REFERENCE}
 
 
-def _check_client(resources: Room, make_operator: MakeOperator) -> None:
+def _check_client(resources: CheckResources, make_operator: MakeOperator) -> None:
     stage = resources.exits.enter_context(Stage(ClusterPart(servers=1), resources.job.language, nowhere))
     info = stage.cluster.info()
     xpub = str(info["proxy"])
     host, _colon, port = xpub.rpartition(":")
     xsub = f"{host}:{int(port) - ports.XPUB + ports.XSUB}"
     interference = Interference(resources.job.dialect)
-    _run(
+    _start_worker(
         resources,
         PublicationTap(resources.context, resources.binds(ports.XPUB), xpub, resources.recorder, interference),
     )
-    _answer_any_port(resources, "broker", lambda _source: resources.base + ports.BROKER)
-    _lead_client(resources, RealCluster(str(info["broker"]), xsub), interference, make_operator)
+    _answer_any_port(resources, "broker", lambda _source: resources.base_port + ports.BROKER)
+    _run_client_steps(resources, RealCluster(str(info["broker"]), xsub), interference, make_operator)
 
 
-def _lead_client(
-    resources: Room, cluster: RealCluster, interference: Interference, make_operator: MakeOperator
+def _run_client_steps(
+    resources: CheckResources, cluster: RealCluster, interference: Interference, make_operator: MakeOperator
 ) -> None:
     job = resources.job
     recorder = resources.recorder
-    placeholders = _placeholders(resources, 1, _FOR_CLIENTS)
-    _run(
+    placeholders = _placeholders(resources, 1, _CLIENT_PORTS)
+    _start_worker(
         resources, RequestTap(resources.context, resources.binds(ports.BROKER), cluster.broker, recorder, interference)
     )
 
@@ -217,7 +219,7 @@ def _lead_client(
 
 # Servers.
 
-_FOR_SERVERS = {
+_SERVER_PORTS = {
     "broker": ports.FOREIGN_BACKEND,
     "proxy": ports.XSUB,
     "proxy_sub": ports.XPUB,
@@ -225,14 +227,14 @@ _FOR_SERVERS = {
 }
 
 
-def _serve_others(resources: Room, xpub: int) -> StandInReference:
+def _start_reference_and_proxy(resources: CheckResources, xpub: int) -> StandInReference:
     """Run a reference and a proxy for the servers under test. `xpub` is the offset where the proxy publishes."""
     reference = StandInReference(
         resources.context, resources.binds(ports.REFERENCE_OTHER, ports.REFERENCE), resources.recorder
     )
-    _run(resources, reference)
-    _answer_any_port(resources, "reference", lambda _source: resources.base + ports.REFERENCE)
-    _run(
+    _start_worker(resources, reference)
+    _answer_any_port(resources, "reference", lambda _source: resources.base_port + ports.REFERENCE)
+    _start_worker(
         resources,
         StandInProxy(resources.context, resources.binds(ports.XSUB), resources.binds(xpub), resources.recorder),
     )
@@ -240,24 +242,26 @@ def _serve_others(resources: Room, xpub: int) -> StandInReference:
 
 
 def _server_copies(
-    resources: Room, recipe: Recipe, count: int, broker_ports: Mapping[int, int], wiring: Wiring
+    resources: CheckResources, recipe: Recipe, count: int, broker_ports: Mapping[int, int], hooks: CopyHooks
 ) -> ServerCopies:
     """Return the copies of a server. `broker_ports` has the port to which each copy's connection to the broker
     leads."""
     if resources.network is not None:
         has_addresses = any(name in word for word in (*recipe.run, *recipe.env.values()) for name in ADDRESS_NAMES)
         resources.network.copies = count
-        resources.network.are_apart = resources.network.has_hosts and not has_addresses
-    copies = ServerCopies(wiring, resources.recorder, resources.network)
+        resources.network.uses_separate_hosts = resources.network.has_hosts and not has_addresses
+    copies = ServerCopies(hooks, resources.recorder, resources.network)
     forwarder = PortForwarder(
-        resources.host, resources.base + ports.FOREIGN_BACKEND, lambda ip: broker_ports[copies.number_at(ip)]
+        resources.host, resources.base_port + ports.FOREIGN_BACKEND, lambda ip: broker_ports[copies.number_at(ip)]
     )
     resources.exits.callback(forwarder.close)
     _answer_any_port(resources, "broker", lambda ip: broker_ports[copies.number_at(ip)])
     return copies
 
 
-def _wiring(resources: Room, recipe: Recipe, broker: StandInBroker, offsets: Mapping[str, int]) -> Wiring:
+def _copy_hooks(
+    resources: CheckResources, recipe: Recipe, broker: StandInBroker, offsets: Mapping[str, int]
+) -> CopyHooks:
     def launch(number: int, disk: int) -> Program:
         name = _("copy {number}", number=number)
         placeholders = _placeholders(resources, number, offsets)
@@ -265,65 +269,69 @@ def _wiring(resources: Room, recipe: Recipe, broker: StandInBroker, offsets: Map
             recipe, name, f"server-{number}", placeholders, copy=number, disk=f"server-{disk}"
         )
 
-    return Wiring(launch, broker.is_connected, lambda number, address: broker.lines[number].socket.connect(address))
+    return CopyHooks(
+        launch, broker.is_connected, lambda number, address: broker.senders[number].socket.connect(address)
+    )
 
 
-def _manner(job: Job) -> Manner:
-    return Manner("msgpack" if "format" in job.edition.demands else "json")
+def _request_style(job: CheckJob) -> RequestStyle:
+    return RequestStyle("msgpack" if "format" in job.edition.demands else "json")
 
 
-def _check_server(resources: Room, _make_operator: MakeOperator) -> None:
+def _check_server(resources: CheckResources, _make_operator: MakeOperator) -> None:
     job = resources.job
     recorder = resources.recorder
     count = job.copies if "rank" in job.edition.demands else 1
-    reference = _serve_others(resources, ports.XPUB)
+    reference = _start_reference_and_proxy(resources, ports.XPUB)
     broker = StandInBroker(resources.context, resources.binds(ports.BROKER)[0], count, recorder)
     resources.exits.callback(broker.close)
-    for sender in broker.lines.values():
-        sender.manner = _manner(job)
-        sender.words = job.dialect.requests
+    for sender in broker.senders.values():
+        sender.style = _request_style(job)
+        sender.request_dialect = job.dialect.requests
     copies = _server_copies(
-        resources, job.program, count, broker.ports, _wiring(resources, job.program, broker, _FOR_SERVERS)
+        resources, job.program, count, broker.ports, _copy_hooks(resources, job.program, broker, _SERVER_PORTS)
     )
-    group = Group(resources.context, copies, broker, reference, recorder, job.seed)
+    group = ServerGroup(resources.context, copies, broker, reference, recorder, job.seed)
     take_steps(job, ServerSteps(group, recorder, job).steps(), recorder)
 
 
-_BESIDE_CLIENTS = {**_FOR_SERVERS, "proxy_sub": ports.VIEWS["msgpack"]}
+_PAIR_SERVER_PORTS = {**_SERVER_PORTS, "proxy_sub": ports.VIEWS["msgpack"]}
 """Ports for a server that is checked with a client."""
 
 
-def _check_pair(resources: Room, _make_operator: MakeOperator) -> None:
+def _check_pair(resources: CheckResources, _make_operator: MakeOperator) -> None:
     server = resources.job.server
     recorder = resources.recorder
-    xpub = _BESIDE_CLIENTS["proxy_sub"]
+    xpub = _PAIR_SERVER_PORTS["proxy_sub"]
     assert server is not None
-    recorder.act("pair")
-    _serve_others(resources, xpub)
+    recorder.record_action("pair")
+    _start_reference_and_proxy(resources, xpub)
     interference = Interference(translates=False)
-    _run(
+    _start_worker(
         resources,
         PublicationTap(resources.context, resources.binds(ports.XPUB), resources.address(xpub), recorder, interference),
     )
     front = resources.address(ports.BACKEND)
     broker = StandInBroker(resources.context, front, 1, recorder)
     resources.exits.callback(broker.close)
-    copies = _server_copies(resources, server, 1, broker.ports, _wiring(resources, server, broker, _BESIDE_CLIENTS))
+    copies = _server_copies(
+        resources, server, 1, broker.ports, _copy_hooks(resources, server, broker, _PAIR_SERVER_PORTS)
+    )
     copies.start(1)
-    _lead_client(resources, RealCluster(front, resources.address(ports.XSUB)), interference, None)
+    _run_client_steps(resources, RealCluster(front, resources.address(ports.XSUB)), interference, None)
 
 
 # References.
 
 
-def _check_reference(resources: Room, _make_operator: MakeOperator) -> None:
+def _check_reference(resources: CheckResources, _make_operator: MakeOperator) -> None:
     job = resources.job
     recorder = resources.recorder
     usual_ports = [
-        resources.base + offset for offset in (ports.FIRST_SERVER + 1, ports.REFERENCE, ports.REFERENCE_OTHER)
+        resources.base_port + offset for offset in (ports.FIRST_SERVER + 1, ports.REFERENCE, ports.REFERENCE_OTHER)
     ]
-    sender = Asker(resources.context.socket(zmq.DEALER), "server", "reference", recorder)
-    sender.manner = _manner(job)
+    sender = RequestSender(resources.context.socket(zmq.DEALER), "server", "reference", recorder)
+    sender.style = _request_style(job)
     resources.exits.callback(lambda: sender.socket.close())  # noqa: PLW0108 -- each start replaces the socket
 
     def ports_of(program: Program) -> list[int]:
@@ -333,9 +341,9 @@ def _check_reference(resources: Room, _make_operator: MakeOperator) -> None:
 
     def start() -> Program:
         program = resources.launcher.start(job.program, "reference", "reference", _placeholders(resources, 1, {}))
-        recorder.wait(recorder.at_least(START_SECONDS), lambda _seen: ports_of(program) or not program.is_alive)
+        recorder.wait(recorder.extended_timeout(START_SECONDS), lambda _seen: ports_of(program) or not program.is_alive)
         recorder.wait(1.0, lambda _seen: set(ports_of(program)) & set(usual_ports))  # it may open another port first
-        if exit_reason := program.why_ended():
+        if exit_reason := program.exit_reason():
             raise StuckError(_("The program exited: {reason}", reason=exit_reason))
         if not (open_ports := ports_of(program)):
             raise StuckError(_("The program does not listen on port {ports}.", ports=", ".join(map(str, usual_ports))))
@@ -344,10 +352,10 @@ def _check_reference(resources: Room, _make_operator: MakeOperator) -> None:
         sender.socket.connect(f"tcp://{LOOPBACK}:{open_ports[0]}")
         return program
 
-    take_steps(job, ReferenceSteps(Caller(sender, recorder, start), recorder).steps(), recorder)
+    take_steps(job, ReferenceSteps(ProgramCaller(sender, recorder, start), recorder).steps(), recorder)
 
 
-_COURSES: dict[str, Callable[[Room, MakeOperator], None]] = {
+_CHECK_BY_KIND: dict[str, Callable[[CheckResources, MakeOperator], None]] = {
     "client": _check_client,
     "server": _check_server,
     "reference": _check_reference,

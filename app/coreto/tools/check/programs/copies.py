@@ -10,7 +10,9 @@ from pathlib import Path
 from coreto.texts import _
 from coreto.tools.compose.folders import TooLargeError, copy_tree, is_link
 
-HEAVY = frozenset({"node_modules", ".venv", "venv", "env", ".git", "target", "__pycache__", ".gradle", ".m2", "vendor"})
+LINKED_FOLDERS = frozenset(
+    {"node_modules", ".venv", "venv", "env", ".git", "target", "__pycache__", ".gradle", ".m2", "vendor"}
+)
 """Folders of libraries and of version control, which a running program only reads."""
 BYTES_MAX = 200_000_000
 """Maximum size of the files that are copied for a program."""
@@ -19,7 +21,7 @@ SCRIPT_BYTES_MAX = 1_000_000
 
 
 def copy_folder(source: Path, target: Path, *, for_build: bool = False) -> Path:
-    """Copy a folder. The folders named in `HEAVY` are linked instead, unless a build may have to write there.
+    """Copy a folder. The folders named in `LINKED_FOLDERS` are linked instead, unless a build may have to write there.
 
     Raise `TooLargeError` if the rest is too large, or `OSError` if it cannot be copied.
     """
@@ -29,7 +31,7 @@ def copy_folder(source: Path, target: Path, *, for_build: bool = False) -> Path:
             return True
         if not path.is_dir() and os.name == "nt":  # there, a link needs special rights
             return not path.is_file()
-        is_linked = is_link(path) or (path.name in HEAVY and path.is_dir() and not for_build)
+        is_linked = is_link(path) or (path.name in LINKED_FOLDERS and path.is_dir() and not for_build)
         if is_linked:
             copy.symlink_to(_link_of(path, source), target_is_directory=path.is_dir())
         return is_linked

@@ -1,6 +1,6 @@
 """Deadlines that do not count the time that a program spends waiting for a CPU.
 
-Linux measures this wait for each thread. Every `LOOK_SECONDS`, deadlines are extended by the longest wait. On other
+Linux measures this wait for each thread. Every `SAMPLE_SECONDS`, deadlines are extended by the longest wait. On other
 systems, they are extended if a short sleep takes too long (see `StallMeter`).
 """
 
@@ -13,7 +13,7 @@ from coreto.teaching.scenarios.stage import Deadline, StallMeter
 from coreto.texts import _
 from coreto.tools.check.programs.limits import process_files
 
-LOOK_SECONDS = 0.25
+SAMPLE_SECONDS = 0.25
 """Seconds between two measurements of the threads."""
 EXTENSION_MAX = 300.0
 """A wait is extended by at most this many seconds, plus three times its length."""
@@ -23,7 +23,7 @@ class TooSlowError(Exception):
     """Raised if the computer is too busy for a verdict."""
 
 
-class Patience(Deadline):
+class CpuDeadline(Deadline):
     """A deadline for the program under test. It is extended while the computer is busy."""
 
     @property
@@ -45,9 +45,9 @@ class QueueMeter(StallMeter):
         return self.seconds
 
     def _run(self) -> None:
-        previous_waits = dict(_waits())
-        while not self._ended.wait(LOOK_SECONDS):
-            current_waits = dict(_waits())
+        previous_waits = dict(_cpu_waits())
+        while not self._ended.wait(SAMPLE_SECONDS):
+            current_waits = dict(_cpu_waits())
             self.seconds += max(
                 (waited - previous_waits.get(thread, 0.0) for thread, waited in current_waits.items()), default=0.0
             )
@@ -57,10 +57,10 @@ class QueueMeter(StallMeter):
 def make_meter(*, enclosed: bool) -> StallMeter:
     """Return an object that measures how much time one check loses because the computer is busy. `enclosed` means that
     the checker can see only the processes of this check."""
-    return QueueMeter() if enclosed and any(waited for _thread, waited in _waits()) else StallMeter()
+    return QueueMeter() if enclosed and any(waited for _thread, waited in _cpu_waits()) else StallMeter()
 
 
-def _waits() -> Iterator[tuple[str, float]]:
+def _cpu_waits() -> Iterator[tuple[str, float]]:
     """Yield each thread that the checker can see, and how many seconds the thread has waited for a CPU."""
     for pid, _name in process_files("/proc", "comm"):
         for thread, times in process_files(f"/proc/{pid}/task", "schedstat"):

@@ -15,21 +15,21 @@ from coreto.net.own_address import LOOPBACK
 from coreto.teaching.scenarios.stage import StallMeter
 from coreto.texts import _
 from coreto.tools.check.programs.copies import copy_folder
-from coreto.tools.check.programs.limits import Limits
-from coreto.tools.check.programs.network import Network
+from coreto.tools.check.programs.limits import ProgramLimits
+from coreto.tools.check.programs.network import CheckNetwork
 from coreto.tools.check.programs.program import Launch, Program, last_error
-from coreto.tools.check.programs.recorder import Recorder
-from coreto.tools.check.programs.report import Job, Recipe
-from coreto.tools.check.programs.sandbox import APP, LIBRARIES, Cell
-from coreto.tools.check.programs.shell import CommandError, program_environment, runnable
-from coreto.tools.check.programs.typed_answers import fill
+from coreto.tools.check.programs.recorder import CheckRecorder
+from coreto.tools.check.programs.report import CheckJob, Recipe
+from coreto.tools.check.programs.sandbox import APP, LIBRARIES, Sandbox
+from coreto.tools.check.programs.shell import CommandError, program_environment, runnable_command
+from coreto.tools.check.programs.typed_answers import fill_placeholders
 
 BUILD_SECONDS = 300.0
 BUILD_MEMORY_MIB = 2048
 """A compiler needs more memory than the program that it compiles."""
 
 
-def built(recipe: Recipe, job: Job, scratch: Path, meter: StallMeter) -> Recipe:
+def build_program(recipe: Recipe, job: CheckJob, scratch: Path, meter: StallMeter) -> Recipe:
     """Run a recipe's build in a copy of its folder, and return the recipe for that copy. Raise `CommandError` if the
     build fails.
 
@@ -42,26 +42,28 @@ def built(recipe: Recipe, job: Job, scratch: Path, meter: StallMeter) -> Recipe:
     if (root / APP).exists():
         return built_recipe
     copy_folder(Path(recipe.folder), root / APP, for_build=True)
-    limits = Limits(max(job.limits.memory_mib, BUILD_MEMORY_MIB), job.limits.processes, BUILD_SECONDS)
-    cell = Cell(root, "build", {}) if job.enclosed else None
-    recorder = Recorder(meter)
+    limits = ProgramLimits(max(job.limits.memory_mib, BUILD_MEMORY_MIB), job.limits.processes, BUILD_SECONDS)
+    sandbox = Sandbox(root, "build", {}) if job.enclosed else None
+    recorder = CheckRecorder(meter)
     try:
-        launch = _launch(recipe.build, recipe.env, root, cell, root / LIBRARIES, recipe.folder)
+        launch = _launch(recipe.build, recipe.env, root, sandbox, root / LIBRARIES, recipe.folder)
         program = Program("build", launch, limits, recorder, has_terminal=False)
     except CommandError as error:
         raise CommandError(_("The program did not build: {reason}", reason=error)) from None
     program.wait()
     program.kill()
     if program.status != 0:
-        reason = program.exceeded or last_error(program.screen) or _("status {status}", status=program.status)
+        reason = program.exceeded_limit or last_error(program.screen) or _("status {status}", status=program.status)
         raise CommandError(_("The program did not build: {reason}", reason=reason[:300]))
     return built_recipe
 
 
-class Launcher:
+class ProgramLauncher:
     """Starts the programs of one check, and kills them when `exits` is closed."""
 
-    def __init__(self, job: Job, folder: Path, recorder: Recorder, exits: ExitStack, network: Network | None) -> None:
+    def __init__(
+        self, job: CheckJob, folder: Path, recorder: CheckRecorder, exits: ExitStack, network: CheckNetwork | None
+    ) -> None:
         self._job = job
         self._folder = folder
         self._recorder = recorder
@@ -82,15 +84,17 @@ class Launcher:
             if self._network is not None and not os.path.lexists(root / APP / "data"):
                 (root / APP / "data").mkdir()  # where compose files mount a volume
         libraries = Path(recipe.built, LIBRARIES) if recipe.built else None
-        cell = None
+        sandbox = None
         network = self._network
         if network is not None:
-            network_namespace = network.host(copy) if copy and network.are_apart else None
+            network_namespace = network.host(copy) if copy and network.uses_separate_hosts else None
             files = network.files(host, network.address_of_copy(copy) if copy else LOOPBACK)
-            cell = Cell(root, host, files, libraries, network_namespace)
-        variables = {"HOSTNAME": host} | {key: fill(value, placeholders) for key, value in recipe.env.items()}
-        command = tuple(fill(word, placeholders) for word in recipe.run)
-        launch = _launch(command, variables, root, cell, libraries, recipe.folder)
+            sandbox = Sandbox(root, host, files, libraries, network_namespace)
+        variables = {"HOSTNAME": host} | {
+            key: fill_placeholders(value, placeholders) for key, value in recipe.env.items()
+        }
+        command = tuple(fill_placeholders(word, placeholders) for word in recipe.run)
+        launch = _launch(command, variables, root, sandbox, libraries, recipe.folder)
         program = Program(name, launch, self._job.limits, self._recorder)
         self._exits.callback(program.kill)
         return program
@@ -100,17 +104,17 @@ def _launch(
     command: tuple[str, ...],
     variables: Mapping[str, str],
     root: Path,
-    cell: Cell | None,
+    sandbox: Sandbox | None,
     libraries: Path | None,
     source: str,
 ) -> Launch:
     (root / "tmp").mkdir(exist_ok=True)
-    if cell is None:
+    if sandbox is None:
         base_environment = program_environment(str(root / "tmp"), str(libraries or ""))
     else:
         base_environment = program_environment("/tmp", f"/{LIBRARIES}" if libraries else "")
-    environment = {**base_environment, **variables, "PWD": f"/{APP}" if cell else str(root / APP)}
+    environment = {**base_environment, **variables, "PWD": f"/{APP}" if sandbox else str(root / APP)}
     links = [os.path.realpath(path) for path in (root / APP).iterdir() if path.is_symlink()]
     python = (sys.prefix, sys.base_prefix)  # a virtual environment has no standard library of its own
     texts_with_paths = (*command, *system_environment().values(), *variables.values(), source, *python, *links)
-    return Launch(runnable(command, root / APP, environment), root, environment, cell, texts_with_paths)
+    return Launch(runnable_command(command, root / APP, environment), root, environment, sandbox, texts_with_paths)

@@ -22,18 +22,18 @@ import msgspec
 
 from coreto.texts import _
 
-LOOK_SECONDS = 0.2
+POLL_SECONDS = 0.2
 """Seconds between two checks of the processes on Linux."""
-LOOK_SECONDS_PS = 0.5
+POLL_SECONDS_PS = 0.5
 """Seconds between two checks on systems where `ps` lists the processes."""
 KILL_SECONDS = 10.0
 """Maximum time for killing all processes."""
-KILL_PAUSE = 0.01
+KILL_PAUSE_SECONDS = 0.01
 """Seconds between two attempts."""
 MIB = 1024 * 1024
 
 
-class Limits(msgspec.Struct, frozen=True):
+class ProgramLimits(msgspec.Struct, frozen=True):
     """Resource limits of one program."""
 
     memory_mib: int = 512
@@ -41,7 +41,7 @@ class Limits(msgspec.Struct, frozen=True):
     seconds: float = 600.0
 
 
-class Process(NamedTuple):
+class ProcessInfo(NamedTuple):
     """A running process; its memory is in bytes."""
 
     pid: int
@@ -56,34 +56,34 @@ class ProcessTree:
     """A process and all its children. If they exceed a limit, `exceeded` is called with an explanation."""
 
     def __init__(
-        self, limits: Limits, on_exceeded: Callable[[str], None], clock: Callable[[], float] = time.monotonic
+        self, limits: ProgramLimits, on_exceeded: Callable[[str], None], clock: Callable[[], float] = time.monotonic
     ) -> None:
         """`clock` returns the seconds that count towards the time limit."""
         self._process: subprocess.Popen[bytes] | None = None
-        self._begun = threading.Event()
+        self._has_started = threading.Event()
         self._limits = limits
-        self._exceeded = on_exceeded
+        self._on_exceeded = on_exceeded
         self._clock = clock
-        self._known: set[int] = set()
+        self._known_pids: set[int] = set()
         """All processes that were ever seen in the tree and are still running."""
         self._lock = threading.Lock()
-        self._over = threading.Event()
-        self._job: _Job | None = None
+        self._is_closed = threading.Event()
+        self._job: _WindowsJob | None = None
         # Started now, because the program may use up all threads.
         threading.Thread(target=self._watch, name="coreto-limits", daemon=True).start()
 
     def follow(self, process: subprocess.Popen[bytes]) -> None:
         """Watch this process from now on."""
         self._process = process
-        self._known = {process.pid}
+        self._known_pids = {process.pid}
         if sys.platform == "win32":
-            self._job = _Job(process, self._limits)
-        self._begun.set()
+            self._job = _WindowsJob(process, self._limits)
+        self._has_started.set()
 
     def close(self) -> None:
         """Stop watching."""
-        self._over.set()
-        self._begun.set()
+        self._is_closed.set()
+        self._has_started.set()
         if self._job is not None:
             self._job.close()
 
@@ -107,22 +107,22 @@ class ProcessTree:
                 for process in members:
                     _signal(process.pid, number)
             killed_pids.update(process.pid for process in members)
-            self._over.wait(KILL_PAUSE)  # a process may have started another before it was paused
+            self._is_closed.wait(KILL_PAUSE_SECONDS)  # a process may have started another before it was paused
         for pid in killed_pids - {self._process.pid if self._process else 0}:
             with contextlib.suppress(OSError):  # in its own namespace, the checker inherits orphans
                 os.waitpid(pid, os.WNOHANG)
 
     def _watch(self) -> None:
-        self._begun.wait()
+        self._has_started.wait()
         started_at = self._clock()
-        pause = LOOK_SECONDS if sys.platform == "linux" else LOOK_SECONDS_PS
-        while not self._over.wait(pause):
-            reason = self._judge(self._clock() - started_at)
+        pause = POLL_SECONDS if sys.platform == "linux" else POLL_SECONDS_PS
+        while not self._is_closed.wait(pause):
+            reason = self._exceeded_limit(self._clock() - started_at)
             if reason:
-                self._exceeded(reason)
+                self._on_exceeded(reason)
                 return
 
-    def _judge(self, seconds: float) -> str:
+    def _exceeded_limit(self, seconds: float) -> str:
         limits = self._limits
         if seconds > limits.seconds:
             return _("it ran longer than {limit} s", limit=int(limits.seconds))
@@ -138,17 +138,17 @@ class ProcessTree:
         stats = (stat for process in self.members() for _id, stat in process_files(f"/proc/{process.pid}/task", "stat"))
         return any(stat.rpartition(b") ")[2][:1] in (b"R", b"D") for stat in stats)
 
-    def members(self) -> list[Process]:
+    def members(self) -> list[ProcessInfo]:
         """Return the processes of the tree, including those whose parent has exited."""
         table = {process.pid: process for process in process_table()}
         session = self._process.pid if self._process else -1
         with self._lock:
-            pids = self._known & set(table)
+            pids = self._known_pids & set(table)
             previous_count = -1
             while previous_count != len(pids):
                 previous_count = len(pids)
                 pids |= {row.pid for row in table.values() if row.parent in pids or row.session == session}
-            self._known = pids
+            self._known_pids = pids
         return [table[pid] for pid in pids]
 
 
@@ -168,7 +168,7 @@ def process_files(folder: str, name: str) -> Iterator[tuple[str, bytes]]:
                 yield entry, file.read(4096)
 
 
-def process_table() -> Iterator[Process]:
+def process_table() -> Iterator[ProcessInfo]:
     """Yield the processes that the checker can see."""
     if sys.platform == "linux":
         page_bytes = os.sysconf("SC_PAGE_SIZE")
@@ -176,7 +176,7 @@ def process_table() -> Iterator[Process]:
         for pid, stat in process_files("/proc", "stat"):
             fields = stat.rpartition(b")")[2].split()  # those of proc_pid_stat(5), from `state` on
             if len(fields) > 21 and fields[0] != b"Z":
-                yield Process(
+                yield ProcessInfo(
                     int(pid),
                     parent=int(fields[1]),
                     session=int(fields[3]),
@@ -190,13 +190,13 @@ def process_table() -> Iterator[Process]:
     for line in listing.stdout.splitlines():
         with contextlib.suppress(ValueError, OSError):
             pid, parent, kibibytes = map(int, line.split())
-            yield Process(pid, parent, os.getsid(pid), kibibytes * 1024)  # on macOS, `ps` shows every session as 0
+            yield ProcessInfo(pid, parent, os.getsid(pid), kibibytes * 1024)  # on macOS, `ps` shows every session as 0
 
 
-class _Job:
+class _WindowsJob:
     """A Windows job object: limits the processes of a program, and kills them when the checker exits."""
 
-    def __init__(self, process: subprocess.Popen[bytes], limits: Limits) -> None:
+    def __init__(self, process: subprocess.Popen[bytes], limits: ProgramLimits) -> None:
         import ctypes
 
         windows: Any = ctypes

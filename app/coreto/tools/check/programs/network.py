@@ -37,8 +37,8 @@ NAMES_MAX = 1000
 FIRST_COPY = 10
 """The address of copy n ends in this + n."""
 
-Role = Literal["broker", "reference"]
-_ROLES: dict[Role, tuple[int, re.Pattern[str]]] = {
+ServiceRole = Literal["broker", "reference"]
+_ROLES: dict[ServiceRole, tuple[int, re.Pattern[str]]] = {
     "reference": (3, pattern("reference host")),
     "broker": (2, pattern("broker host")),
 }
@@ -54,7 +54,7 @@ _BUFFER_BYTES = 4_000_000
 _LISTENING = "0A"
 
 
-class Packet(NamedTuple):
+class TcpSegment(NamedTuple):
     """A TCP segment."""
 
     source: str
@@ -65,39 +65,39 @@ class Packet(NamedTuple):
     source_port: int
 
 
-class Network:
+class CheckNetwork:
     """The network namespace of one check. It ends with the checker's process."""
 
     def __init__(self) -> None:
         """Move this thread, and all threads that it starts later, into a new network. Raise `EnclosureError` if the
         checker is not enclosed."""
         leave_namespaces(NETWORK)
-        _raise_loopback()
+        _bring_up_loopback()
         addresses = [f"addr add 10.77.0.{number}/24 dev hub" for number in (1, 2, 3)]
         # Without an address of its own, the bridge changes it when a copy joins, and the others lose it for seconds.
-        self.has_hosts = _ip("link add hub address 02:00:0a:4d:00:01 type bridge", *addresses, "link set hub up")
+        self.has_hosts = _run_ip("link add hub address 02:00:0a:4d:00:01 type bridge", *addresses, "link set hub up")
         """Whether copies can have hosts of their own. That takes the program `ip` (iproute2)."""
         self._prefix = "10.77.0." if self.has_hosts else "127.0.0."
         self._hosts: dict[int, int] = {}
-        self.are_apart = False
+        self.uses_separate_hosts = False
         """Whether the copies of the server run on hosts of their own."""
         self.copies = 0
-        self.asked: set[str] = set()
+        self.looked_up_names: set[str] = set()
         """The names that programs have looked up."""
-        self.watchers: list[Callable[[Packet], None]] = []
+        self.watchers: list[Callable[[TcpSegment], None]] = []
         """Called with each packet, in a separate thread."""
         dns_socket = socket.socket(type=socket.SOCK_DGRAM)
         dns_socket.bind((f"{self._prefix}1", 53))
         threading.Thread(target=self._serve_names, args=(dns_socket,), name="coreto-names", daemon=True).start()
         self.sees_packets = self._watch()
 
-    def address(self, role: Role) -> str:
+    def address(self, role: ServiceRole) -> str:
         return f"{self._prefix}{_ROLES[role][0]}"
 
     def address_of_copy(self, number: int) -> str:
-        return f"{self._prefix}{FIRST_COPY + number}" if self.are_apart else LOOPBACK
+        return f"{self._prefix}{FIRST_COPY + number}" if self.uses_separate_hosts else LOOPBACK
 
-    def is_with_reference(self, packet: Packet, ports: Collection[int]) -> bool:
+    def is_with_reference(self, packet: TcpSegment, ports: Collection[int]) -> bool:
         """Whether a packet goes to or comes from the checker's reference, which listens at `ports`. A copy with a host
         of its own may listen at these ports too."""
         checker_addresses = LOOPBACK, f"{self._prefix}1", self.address("broker")
@@ -121,21 +121,21 @@ class Network:
 
         def make() -> int:
             leave_namespaces(NETWORK)
-            _raise_loopback()
+            _bring_up_loopback()
             address = f"addr add {self._prefix}{FIRST_COPY + number}/24 dev eth0"
             route = f"route add default via {self._prefix}1"
-            _ip(f"link add eth0 type veth peer name copy{number} netns 1", address, "link set eth0 up", route)
+            _run_ip(f"link add eth0 type veth peer name copy{number} netns 1", address, "link set eth0 up", route)
             return os.open("/proc/thread-self/ns/net", os.O_RDONLY)
 
         if number not in self._hosts:
             self._hosts[number] = in_own_thread(make)
-            if not _ip(f"link set copy{number} master hub up"):
+            if not _run_ip(f"link set copy{number} master hub up"):
                 raise OSError("ip link add type veth")
         return self._hosts[number]
 
     def _resolve(self, name: str) -> list[str]:
-        if len(self.asked) < NAMES_MAX:
-            self.asked.add(name)
+        if len(self.looked_up_names) < NAMES_MAX:
+            self.looked_up_names.add(name)
         if self.copies and (match := _COPY.search(name)):
             return [self.address_of_copy(int(match[1]))]
         role = next((role for role, (_number, name_pattern) in _ROLES.items() if name_pattern.search(name)), None)
@@ -147,7 +147,7 @@ class Network:
         while True:
             with contextlib.suppress(OSError, ValueError, IndexError):
                 question, client_address = dns_socket.recvfrom(512)
-                dns_socket.sendto(answer_name(question, self._resolve), client_address)
+                dns_socket.sendto(dns_answer(question, self._resolve), client_address)
 
     def _watch(self) -> bool:
         if sys.platform != "linux":
@@ -173,10 +173,12 @@ class Network:
         source, source_port, target, port = flow
         is_opening = flags & (wire.SYN | wire.ACK) == wire.SYN
         for watcher in self.watchers:
-            watcher(Packet(wire.write_address(source), wire.write_address(target), port, is_opening, data, source_port))
+            watcher(
+                TcpSegment(wire.write_address(source), wire.write_address(target), port, is_opening, data, source_port)
+            )
 
 
-def answer_name(question: bytes, resolve: Callable[[str], list[str]]) -> bytes:
+def dns_answer(question: bytes, resolve: Callable[[str], list[str]]) -> bytes:
     """Return the answer to a DNS question (RFC 1035 §4.1). Only questions for IPv4 addresses get any records."""
     labels, end = read_name(question, 12)
     name = b".".join(labels).decode("ascii", "replace").lower()
@@ -205,7 +207,7 @@ def refused_connections(pid: int) -> int:
     return 0
 
 
-def _raise_loopback() -> None:
+def _bring_up_loopback() -> None:
     if sys.platform != "linux":
         return
     import fcntl
@@ -214,7 +216,7 @@ def _raise_loopback() -> None:
         fcntl.ioctl(any_socket, _SET_FLAGS, struct.pack("16sH14s", b"lo", _UP, b""))
 
 
-def _ip(*commands: str) -> bool:
+def _run_ip(*commands: str) -> bool:
     """Run commands of iproute2 in the network of this thread; return whether all of them worked."""
     tool = shutil.which("ip") or shutil.which("ip", path="/usr/sbin:/sbin")
     if tool is None:

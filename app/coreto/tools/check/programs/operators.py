@@ -6,15 +6,15 @@ from collections.abc import Callable
 from typing import Protocol
 
 from coreto.texts import _
-from coreto.tools.check.program_record import Act, Exchange
+from coreto.tools.check.program_record import CheckerAction, ProgramRecord
 from coreto.tools.check.programs.program import Program, last_error
-from coreto.tools.check.programs.recorder import Recorder
+from coreto.tools.check.programs.recorder import CheckRecorder
 from coreto.tools.check.programs.typed_answers import Goal, Typist, open_question
 from coreto.tools.check.rules.screen_rules import COMPLAINT, is_raw, is_shown
 
 QUIET_SECONDS = 0.15
 """An idle program that has printed nothing for this time probably waits for input."""
-DUMB_SECONDS = 1.5
+SILENT_SECONDS = 1.5
 """If a program prints nothing after a line, or is never idle, it gets the next line after this many seconds."""
 QUESTION_SECONDS = 4.0
 """A question that the typist cannot answer ends the attempt after this many seconds."""
@@ -27,7 +27,7 @@ INPUTS_MAX = 8
 class Operator(Protocol):
     """Operates the client under test."""
 
-    is_tireless: bool
+    is_automatic: bool
     """Whether the client may be restarted and its screen checked many times; False if a person has to do that."""
 
     @property
@@ -40,33 +40,35 @@ class Operator(Protocol):
     def stop(self) -> None:
         """Kill the client, if it was started."""
 
-    def pursue(self, goal: Goal, text: str, is_reached: Callable[[Exchange], object], seconds: float) -> bool:
+    def operate_until(
+        self, goal: Goal, text: str, is_reached: Callable[[ProgramRecord], object], seconds: float
+    ) -> bool:
         """Operate the client until `is_reached` returns a true value; return False if that takes too long."""
 
-    def excuse(self) -> str:
+    def failure_reason(self) -> str:
         """Return the reason why the check cannot continue."""
 
     def offers(self, goal: Goal) -> bool:
         """Whether the client lets its user do this."""
 
-    def look(self, action: Act, seconds: float) -> bool:
+    def shows_message(self, action: CheckerAction, seconds: float) -> bool:
         """Return whether the client shows a test message within `seconds`. `action` describes the message."""
 
-    def settle(self) -> None:
+    def wait_until_quiet(self) -> None:
         """Wait until the client has printed what it has to say."""
 
-    def read_complaint(self, reason: str) -> None:
+    def wait_for_complaint(self, reason: str) -> None:
         """Wait until the client has had time to show that a message was refused."""
 
 
 class TypingOperator:
     """Operates the client automatically."""
 
-    is_tireless = True
+    is_automatic = True
     _program: Program
     _typist: Typist
 
-    def __init__(self, start: Callable[[], tuple[Program, Typist]], recorder: Recorder) -> None:
+    def __init__(self, start: Callable[[], tuple[Program, Typist]], recorder: CheckRecorder) -> None:
         self._start = start
         self._recorder = recorder
         self._has_started = False
@@ -83,34 +85,36 @@ class TypingOperator:
         if self._has_started:
             self._program.kill()
 
-    def pursue(self, goal: Goal, text: str, is_reached: Callable[[Exchange], object], seconds: float) -> bool:
+    def operate_until(
+        self, goal: Goal, text: str, is_reached: Callable[[ProgramRecord], object], seconds: float
+    ) -> bool:
         program = self._program
         self._typist.has_chosen = False
         typed_lines = 0
         question_deadline = None
 
-        def is_done(record: Exchange) -> bool:
+        def is_done(record: ProgramRecord) -> bool:
             nonlocal typed_lines, question_deadline
             if is_reached(record) or not program.is_alive:
                 return True
             if not self._waits_for_input(prints_nothing=typed_lines > 0 and not program.screen):
                 question_deadline = None
-            elif not is_reached(self._recorder.exchange()):
+            elif not is_reached(self._recorder.snapshot()):
                 answer = self._typist.reply(program.screen, goal, text) if typed_lines < INPUTS_MAX else None
                 if answer is not None:
                     program.type(answer)
                     typed_lines += 1
                 elif open_question(program.screen):
-                    question_deadline = question_deadline or self._recorder.patience(QUESTION_SECONDS)
+                    question_deadline = question_deadline or self._recorder.deadline(QUESTION_SECONDS)
                     return question_deadline.is_over
             return False
 
         self._recorder.wait(seconds, is_done)
-        return bool(is_reached(self._recorder.exchange()))
+        return bool(is_reached(self._recorder.snapshot()))
 
-    def excuse(self) -> str:
+    def failure_reason(self) -> str:
         screen = self._program.screen
-        if exit_reason := self._program.why_ended():
+        if exit_reason := self._program.exit_reason():
             return _("The program exited: {reason}", reason=exit_reason)
         if question := open_question(screen):
             return _(
@@ -127,24 +131,24 @@ class TypingOperator:
         )
 
     def offers(self, goal: Goal) -> bool:
-        self.settle()
+        self.wait_until_quiet()
         return self._typist.offers(self._program.screen, goal)
 
-    def look(self, action: Act, seconds: float) -> bool:
-        def has_reacted(record: Exchange) -> bool:
-            output = record.printed(action.time)
+    def shows_message(self, action: CheckerAction, seconds: float) -> bool:
+        def has_reacted(record: ProgramRecord) -> bool:
+            output = record.output(action.time)
             return is_shown(output, action) or is_raw(output) or not self.is_alive
 
         self._recorder.wait(seconds, has_reacted)
-        return is_shown(self._recorder.exchange().printed(action.time), action)
+        return is_shown(self._recorder.snapshot().output(action.time), action)
 
-    def settle(self) -> None:
+    def wait_until_quiet(self) -> None:
         self._recorder.pause(QUIET_SECONDS)
         self._recorder.wait(
-            DUMB_SECONDS, lambda _record: not self.is_alive or self._waits_for_input(prints_nothing=False)
+            SILENT_SECONDS, lambda _record: not self.is_alive or self._waits_for_input(prints_nothing=False)
         )
 
-    def read_complaint(self, reason: str) -> None:
+    def wait_for_complaint(self, reason: str) -> None:
         program = self._program
         self._recorder.wait(
             COMPLAINT_SECONDS, lambda _record: COMPLAINT.search(program.screen) or reason in program.screen
@@ -153,5 +157,5 @@ class TypingOperator:
     def _waits_for_input(self, *, prints_nothing: bool) -> bool:
         program = self._program
         if prints_nothing:
-            return program.is_quiet(DUMB_SECONDS) and program.is_idle()
-        return program.is_quiet(QUIET_SECONDS) and (program.is_quiet(DUMB_SECONDS) or program.is_idle())
+            return program.is_quiet(SILENT_SECONDS) and program.is_idle()
+        return program.is_quiet(QUIET_SECONDS) and (program.is_quiet(SILENT_SECONDS) or program.is_idle())

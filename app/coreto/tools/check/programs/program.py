@@ -22,10 +22,10 @@ from typing import Any, BinaryIO, NamedTuple
 from coreto.launcher.supervision.spawn import detached_options
 from coreto.output.control_characters import without_escapes
 from coreto.texts import _
-from coreto.tools.check.program_record import Ended, Printed, Typed
-from coreto.tools.check.programs.limits import Limits, ProcessTree
-from coreto.tools.check.programs.recorder import Recorder
-from coreto.tools.check.programs.sandbox import APP, Cell, enter, in_own_thread
+from coreto.tools.check.program_record import Exited, PrintedText, TypedLine
+from coreto.tools.check.programs.limits import ProcessTree, ProgramLimits
+from coreto.tools.check.programs.recorder import CheckRecorder
+from coreto.tools.check.programs.sandbox import APP, Sandbox, enter_sandbox, in_own_thread
 from coreto.tools.check.programs.shell import ON_WINDOWS, CommandError
 
 READ_BYTES = 65536
@@ -37,7 +37,7 @@ COLUMNS = 200
 
 _ERROR = re.compile(r"(Exception in thread \S+ |Uncaught )?[\w.]*(Error|Exception|panic)\b.*:|.*\berror( \w+)?: ")
 """Matches a line that names an error. Node.js, Java and Go print other lines after it."""
-_LACKING = re.compile(
+_ENVIRONMENT_ERROR = re.compile(
     r"Read-only file|EROFS|Permission denied|EACCES|No such file|ENOENT|No module named|Cannot find (module|package)|"
     r"ClassNotFound|NoClassDefFound|already in use|EADDRINUSE|command not found|start new thread|No space left"
 )
@@ -51,8 +51,8 @@ class Launch(NamedTuple):
     root: Path
     """The folder with all files that the program can write. The program runs in its subfolder `APP`."""
     environment: Mapping[str, str]
-    cell: Cell | None = None
-    mentioned: Sequence[str] = ()
+    sandbox: Sandbox | None = None
+    texts_with_paths: Sequence[str] = ()
     """See `sandbox.enter`."""
 
 
@@ -60,7 +60,7 @@ class Program:
     """One process with its children."""
 
     def __init__(
-        self, name: str, launch: Launch, limits: Limits, recorder: Recorder, *, has_terminal: bool = True
+        self, name: str, launch: Launch, limits: ProgramLimits, recorder: CheckRecorder, *, has_terminal: bool = True
     ) -> None:
         """Start the program; raise `CommandError` or `EnclosureError` if it cannot be run. Without a terminal, the
         program's input is empty."""
@@ -70,12 +70,12 @@ class Program:
         """What the program has printed since the latest line was typed."""
         self.printed_at = time.monotonic()
         """The time of the latest output, in monotonic seconds."""
-        self.exceeded = ""
+        self.exceeded_limit = ""
         """The limit for which the program was killed."""
         self._recorder = recorder
-        self._wanted = False
+        self._was_stopped_by_checker = False
         """Whether the checker killed the program on purpose."""
-        self._begun = threading.Event()
+        self._has_started = threading.Event()
         self._tree = ProcessTree(limits, self._stop_for, lambda: recorder.machine_time)
         self._reader = threading.Thread(target=self._read, name=f"coreto-read-{name}", daemon=True)
         self._reader.start()
@@ -88,7 +88,7 @@ class Program:
                 _("{program} cannot be started: {reason}", program=launch.command[0], reason=reason)
             ) from None
         self._tree.follow(self._process)
-        self._begun.set()
+        self._has_started.set()
 
     @property
     def pid(self) -> int:
@@ -108,12 +108,12 @@ class Program:
         """Return the processor time that the running processes of the program have used; 0 except on Linux."""
         return sum(process.seconds for process in self._tree.members()) if sys.platform == "linux" else 0.0
 
-    def why_ended(self) -> str:
+    def exit_reason(self) -> str:
         """Return why the program has exited by itself, or an empty string if it has not."""
-        if self.is_alive or self._wanted:
+        if self.is_alive or self._was_stopped_by_checker:
             return ""
         self._reader.join(END_SECONDS)
-        return self.exceeded or self._last_words()
+        return self.exceeded_limit or self._exit_description()
 
     def is_idle(self) -> bool:
         """Whether all output has been read, and no thread of the program runs or waits for a processor."""
@@ -126,7 +126,7 @@ class Program:
         return time.monotonic() - self.printed_at >= seconds
 
     def type(self, text: str) -> None:
-        self._recorder.note(Typed(time=0.0, program=self.name, text=text))
+        self._recorder.add(TypedLine(time=0.0, program=self.name, text=text))
         self.screen = ""
         self.printed_at = time.monotonic()
         with contextlib.suppress(OSError, ValueError):
@@ -139,14 +139,14 @@ class Program:
 
     def terminate(self) -> None:
         """Ask the program to exit, as `docker stop` does, and kill it if it does not."""
-        self._wanted = True
+        self._was_stopped_by_checker = True
         self._tree.terminate()
         self._recorder.wait(END_SECONDS, lambda _seen: not self.is_alive)
         self.kill()
 
     def kill(self) -> None:
         """Kill the program and all its children."""
-        self._wanted = self._wanted or self.is_alive
+        self._was_stopped_by_checker = self._was_stopped_by_checker or self.is_alive
         self._tree.kill()
         with contextlib.suppress(subprocess.TimeoutExpired):
             self._process.wait(END_SECONDS)
@@ -157,32 +157,34 @@ class Program:
                 stream.close()
 
     def _stop_for(self, reason: str) -> None:
-        self.exceeded = reason
-        self._recorder.note(Ended(time=0.0, program=self.name, reason=reason, is_ours=True))
+        self.exceeded_limit = reason
+        self._recorder.add(Exited(time=0.0, program=self.name, reason=reason, is_check_at_fault=True))
         self._tree.kill()
 
     def _read(self) -> None:
-        self._begun.wait()
+        self._has_started.wait()
         decoder = codecs.getincrementaldecoder("utf-8")("replace")
         while raw := _read_some(self._output):
             text = without_escapes(decoder.decode(raw))
             self.screen = (self.screen + text)[-READ_BYTES:]
             self.printed_at = time.monotonic()
-            self._recorder.note(Printed(time=0.0, program=self.name, text=text))
+            self._recorder.add(PrintedText(time=0.0, program=self.name, text=text))
         with contextlib.suppress(subprocess.TimeoutExpired):
             self._process.wait(END_SECONDS)
-        if not self.exceeded:
-            reason = "" if self._wanted else self._last_words()
-            self._recorder.note(Ended(time=0.0, program=self.name, reason=reason, is_ours=is_lacking(reason)))
+        if not self.exceeded_limit:
+            reason = "" if self._was_stopped_by_checker else self._exit_description()
+            self._recorder.add(
+                Exited(time=0.0, program=self.name, reason=reason, is_check_at_fault=is_environment_error(reason))
+            )
 
-    def _last_words(self) -> str:
+    def _exit_description(self) -> str:
         last_line = last_error(self.screen)[:COLUMNS] or _("it printed nothing")
         return _("status {status}, {said}", status=self._process.returncode, said=last_line)
 
 
-def is_lacking(error: str) -> bool:
+def is_environment_error(error: str) -> bool:
     """Whether the environment of the check may have caused an error."""
-    return _LACKING.search(error) is not None
+    return _ENVIRONMENT_ERROR.search(error) is not None
 
 
 def last_error(screen: str) -> str:
@@ -194,10 +196,13 @@ def last_error(screen: str) -> str:
 
 def _start(launch: Launch, *, has_terminal: bool) -> tuple[subprocess.Popen[bytes], BinaryIO, BinaryIO]:
     """Start the process from this thread; return it with the streams for its input and its output."""
-    if launch.cell is not None:
-        enter(launch.cell, launch.mentioned)
+    if launch.sandbox is not None:
+        enter_sandbox(launch.sandbox, launch.texts_with_paths)
     command = launch.command
-    common_options: dict[str, Any] = {"cwd": f"/{APP}" if launch.cell else launch.root / APP, "env": launch.environment}
+    common_options: dict[str, Any] = {
+        "cwd": f"/{APP}" if launch.sandbox else launch.root / APP,
+        "env": launch.environment,
+    }
     if sys.platform == "win32" or not has_terminal:
         pipes: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
         process: subprocess.Popen[bytes] = subprocess.Popen(command, **pipes, **common_options, **detached_options())

@@ -19,8 +19,8 @@ from coreto.net.sockets import Context, Frames, Socket, bound_socket, connected_
 from coreto.net.worker import Worker
 from coreto.roles.role import DRAIN_MAX
 from coreto.tools.check.dialects import WRITES, learn_request_names
-from coreto.tools.check.program_record import Message, Subscribed, content_of, is_covered, number_at, topic_of
-from coreto.tools.check.programs.recorder import Recorder
+from coreto.tools.check.program_record import ProgramMessage, Subscribed, content_of, is_covered, number_at, topic_of
+from coreto.tools.check.programs.recorder import CheckRecorder
 from coreto.wire.codec import UndecodableError
 from coreto.wire.dialect import PLAIN, Dialect, write_in
 from coreto.wire.envelope import read, read_reply, write
@@ -30,7 +30,7 @@ from coreto.wire.services import Shape
 
 REQUEST_SECONDS = 0.01
 """Pause after each request, so that a bot without pauses does not fill the record."""
-LEAD = 100_000
+CLOCK_LEAD = 100_000
 """A Lamport value that the taps raise is this far ahead of all others."""
 
 
@@ -41,29 +41,29 @@ class Interference:
         self.dialect = dialect
         self.translates = translates
         """False if the client must get along with the server as both are."""
-        self.life = 0
+        self.incarnation = 0
         """How often the client was started."""
         self.hides_channels = False
         """Answer `channels` with an empty list, until the client creates a channel."""
         self.refuse_next = ""
         """Refuse the program's next message with `erro` and this sentence."""
-        self.keep_next = False
+        self.withhold_next = False
         """Never answer the program's next message."""
         self.drop = b""
         """Drop the publication that contains these bytes."""
         self.repeat = b""
         """Deliver the publication that contains these bytes twice."""
-        self.only = b""
+        self.pass_only = b""
         """Drop all publications that do not contain these bytes, until this is reset."""
         self.lead = b""
-        """Add `LEAD` to the Lamport value of the publication that contains these bytes."""
+        """Add `CLOCK_LEAD` to the Lamport value of the publication that contains these bytes."""
 
 
 class RequestTap(Worker):
     """Forwards requests from a client to the real broker, and returns the replies."""
 
     def __init__(
-        self, context: Context, binds: Sequence[str], target: str, recorder: Recorder, interference: Interference
+        self, context: Context, binds: Sequence[str], target: str, recorder: CheckRecorder, interference: Interference
     ) -> None:
         """`target` is the address of the real broker."""
         super().__init__("tap-broker", context)
@@ -71,35 +71,37 @@ class RequestTap(Worker):
         self._address = target
         self._recorder = recorder
         self._interference = interference
-        self._words = interference.dialect.requests
+        self._request_dialect = interference.dialect.requests
         """The program's names for services and fields, where they differ from Coreto's."""
-        self._lives: dict[bytes, int] = {}
-        self._creator = b""
+        self._incarnations: dict[bytes, int] = {}
+        self._channel_creator = b""
         """The connection that waits for the reply to the `channel` that `hides_channels` has caused."""
         self._shape = Shape()
 
     def open(self) -> None:
-        self._front = self.listen(bound_socket(self._context, zmq.ROUTER, self._binds, "--base-port"))
-        self._front.router_handover = 1  # a restarted client may use the same routing id
-        self._back = self.listen(connected_socket(self._context, zmq.DEALER, self._address, queue_until_connected=True))
+        self._frontend = self.listen(bound_socket(self._context, zmq.ROUTER, self._binds, "--base-port"))
+        self._frontend.router_handover = 1  # a restarted client may use the same routing id
+        self._backend = self.listen(
+            connected_socket(self._context, zmq.DEALER, self._address, queue_until_connected=True)
+        )
 
     def turn(self, ready: set[Socket], now: float) -> None:
-        for frames in self.receive(self._front, DRAIN_MAX):
+        for frames in self.receive(self._frontend, DRAIN_MAX):
             self._from_program(frames)
             time.sleep(REQUEST_SECONDS)
-        for frames in self.receive(self._back, DRAIN_MAX):
+        for frames in self.receive(self._backend, DRAIN_MAX):
             route = frames[:-1]
-            reply = self._ahead(frames[-1]) if frames[0] == self._creator else frames[-1]
+            reply = self._with_clock_ahead(frames[-1]) if frames[0] == self._channel_creator else frames[-1]
             self._reply(route, reply)
 
-    def _ahead(self, reply: bytes) -> bytes:
+    def _with_clock_ahead(self, reply: bytes) -> bytes:
         """Raise the Lamport value of a reply. A bot gets this reply once, so its next request must show whether it
         has read the value."""
-        self._creator = b""
+        self._channel_creator = b""
         service, data = read_reply(reply)
         if not isinstance(data.get("clock"), int):
             return reply
-        return write(self._shape, service, data, data["clock"] + LEAD, time.time())
+        return write(self._shape, service, data, data["clock"] + CLOCK_LEAD, time.time())
 
     def _from_program(self, frames: Frames) -> None:
         interference = self._interference
@@ -108,12 +110,12 @@ class RequestTap(Worker):
         payload_frames = frames[len(route) :]
         raw = max(payload_frames, key=len)
         if interference.translates:
-            self._words = learn_request_names(self._words, content_of(raw))
-        translated = Dialect(requests=self._words).read_request(raw)
+            self._request_dialect = learn_request_names(self._request_dialect, content_of(raw))
+        translated = Dialect(requests=self._request_dialect).read_request(raw)
         service = content_of(translated).service
-        is_withheld = service in WRITES and interference.keep_next
-        self._lives[frames[0]] = interference.life
-        self._note(
+        is_withheld = service in WRITES and interference.withhold_next
+        self._incarnations[frames[0]] = interference.incarnation
+        self._record(
             frames[0],
             payload_frames,
             sent=True,
@@ -123,17 +125,17 @@ class RequestTap(Worker):
         if interference.hides_channels and service == "channel":
             interference.hides_channels = False
             if interference.translates:  # the server is ours
-                self._creator = frames[0]
+                self._channel_creator = frames[0]
                 self._shape = read(translated).shape
         if is_withheld:
-            interference.keep_next = False
-        elif (data := self._own_answer(service)) is not None:
+            interference.withhold_next = False
+        elif (data := self._injected_answer(service)) is not None:
             clock = min(number_at(content_of(raw)) or 0, 2**62) + 1
             self._reply(route, write(read(raw).shape, service, data, clock, time.time()))
         else:
-            send(self._back, [*route, translated])
+            send(self._backend, [*route, translated])
 
-    def _own_answer(self, service: str) -> dict[str, object] | None:
+    def _injected_answer(self, service: str) -> dict[str, object] | None:
         interference = self._interference
         if service in WRITES and interference.refuse_next:
             reason = interference.refuse_next
@@ -147,30 +149,30 @@ class RequestTap(Worker):
 
     def _reply(self, route: Frames, raw: bytes) -> None:
         reply = self._interference.dialect.write_reply(raw)
-        self._note(route[0], [reply], sent=False)
-        send(self._front, [*route, reply])
+        self._record(route[0], [reply], sent=False)
+        send(self._frontend, [*route, reply])
 
-    def _note(
+    def _record(
         self, peer: bytes, frames: Frames, *, sent: bool, withheld: bool = False, translated: bytes = b""
     ) -> None:
-        connection = f"{self._lives.get(peer, 0)}:{peer.hex()}"
-        message = Message(
+        connection = f"{self._incarnations.get(peer, 0)}:{peer.hex()}"
+        message = ProgramMessage(
             time=0.0,
             hop="broker",
             sent=sent,
             frames=tuple(frames),
             connection=connection,
             withheld=withheld,
-            meant=translated,
+            translated=translated,
         )
-        self._recorder.note(message)
+        self._recorder.add(message)
 
 
 class PublicationTap(Worker):
     """Forwards publications from the real proxy to the client, if the client has subscribed to their topic."""
 
     def __init__(
-        self, context: Context, binds: Sequence[str], target: str, recorder: Recorder, interference: Interference
+        self, context: Context, binds: Sequence[str], target: str, recorder: CheckRecorder, interference: Interference
     ) -> None:
         """`target` is the address where the real proxy publishes."""
         super().__init__("tap-proxy", context)
@@ -178,46 +180,46 @@ class PublicationTap(Worker):
         self._address = target
         self._recorder = recorder
         self._interference = interference
-        self._followed: list[str] = []
+        self._subscribed_topics: list[str] = []
 
     def open(self) -> None:
-        self._front = self.listen(bound_socket(self._context, zmq.XPUB, self._binds, "--base-port"))
-        self._front.xpub_verboser = 1
-        self._back = self.listen(connected_socket(self._context, zmq.SUB, self._address))
-        self._back.subscribe(b"")
+        self._frontend = self.listen(bound_socket(self._context, zmq.XPUB, self._binds, "--base-port"))
+        self._frontend.xpub_verboser = 1
+        self._backend = self.listen(connected_socket(self._context, zmq.SUB, self._address))
+        self._backend.subscribe(b"")
 
     def turn(self, ready: set[Socket], now: float) -> None:
-        for change, *_rest in self.receive(self._front, DRAIN_MAX):
+        for change, *_rest in self.receive(self._frontend, DRAIN_MAX):
             if change[:1] in (b"\0", b"\1"):
                 self._subscribe(change[1:].decode("utf-8", "replace"), on=change[0] == 1)
-        for frames in self.receive(self._back, DRAIN_MAX):
+        for frames in self.receive(self._backend, DRAIN_MAX):
             self._publish(frames)
 
     def _subscribe(self, topic: str, *, on: bool) -> None:
         if on:
-            self._followed.append(topic)
-        elif topic in self._followed:
-            self._followed.remove(topic)
-        self._recorder.note(Subscribed(time=0.0, topic=topic, on=on))
+            self._subscribed_topics.append(topic)
+        elif topic in self._subscribed_topics:
+            self._subscribed_topics.remove(topic)
+        self._recorder.add(Subscribed(time=0.0, topic=topic, on=on))
 
     def _publish(self, frames: Frames) -> None:
         interference = self._interference
         body = frames[-1]
-        publication = Message(time=0.0, hop="proxy", sent=False, frames=self._reshaped(frames))
-        if interference.only not in body or not is_covered(topic_of(publication), self._followed):
+        publication = ProgramMessage(time=0.0, hop="proxy", sent=False, frames=self._reshaped(frames))
+        if interference.pass_only not in body or not is_covered(topic_of(publication), self._subscribed_topics):
             return
         if interference.drop and interference.drop in body:
             interference.drop = b""
-            self._recorder.note(msgspec.structs.replace(publication, withheld=True))
+            self._recorder.add(msgspec.structs.replace(publication, withheld=True))
             return
         copies = 2 if interference.repeat and interference.repeat in body else 1
         for _copy in range(copies):
-            self._recorder.note(publication)
-            send(self._front, publication.frames)
+            self._recorder.add(publication)
+            send(self._frontend, publication.frames)
 
     def _reshaped(self, frames: Frames) -> tuple[bytes, ...]:
         interference = self._interference
-        lead = LEAD if interference.lead and interference.lead in frames[-1] else 0
+        lead = CLOCK_LEAD if interference.lead and interference.lead in frames[-1] else 0
         if not lead and interference.dialect.publications == PLAIN.publications:
             return tuple(frames)
         try:

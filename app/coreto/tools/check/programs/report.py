@@ -1,4 +1,4 @@
-"""The description of a check (`Job`), and its result (`CheckReport`)."""
+"""The description of a check (`CheckJob`), and its result (`CheckReport`)."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from typing import Literal
 import msgspec
 
 from coreto.tools.check.editions import Edition, read_edition
-from coreto.tools.check.program_record import Exchange
-from coreto.tools.check.programs.limits import Limits
+from coreto.tools.check.program_record import ProgramRecord
+from coreto.tools.check.programs.limits import ProgramLimits
 from coreto.tools.check.rules.client_rules import CLIENT_RULES
 from coreto.tools.check.rules.judging import ProgramRule, ProgramVerdict
 from coreto.tools.check.rules.reference_rules import REFERENCE_RULES
@@ -50,7 +50,7 @@ class Recipe(msgspec.Struct, frozen=True):
     """A folder for the result of the build, which several checks can share. Without it, each check builds anew."""
 
 
-class Job(msgspec.Struct, frozen=True):
+class CheckJob(msgspec.Struct, frozen=True):
     """The description of one check."""
 
     kind: Kind
@@ -62,13 +62,13 @@ class Job(msgspec.Struct, frozen=True):
     only: tuple[str, ...] = ()
     """The numbers of the rules to judge. If there are none, all rules are judged."""
     language: str = "en"
-    limits: Limits = Limits()
+    limits: ProgramLimits = ProgramLimits()
     enclosed: bool = False
     """Whether the checker runs in its own namespaces (see `sandbox`)."""
     edition: Edition = msgspec.field(default_factory=lambda: read_edition(DEFAULT_EDITION))
     dialect: Dialect = PLAIN
     """The dialect in which the checker talks to the program."""
-    patience: float = msgspec.field(default=1.0, name="patience")
+    timeout_factor: float = msgspec.field(default=1.0, name="patience")
     """`--patience`: the factor for all waits whose length the assignment leaves open."""
 
 
@@ -78,15 +78,15 @@ class CheckReport(msgspec.Struct, frozen=True):
     kind: Kind
     seed: int
     verdicts: tuple[ProgramVerdict, ...] = ()
-    exchange: Exchange = msgspec.field(default=Exchange(), name="exchange")
-    trouble: str = msgspec.field(default="", name="trouble")
+    record: ProgramRecord = msgspec.field(default=ProgramRecord(), name="exchange")
+    error_text: str = msgspec.field(default="", name="trouble")
     """Why there is no verdict at all."""
-    in_force: tuple[str, ...] = msgspec.field(default=(), name="in_force")
+    restrictions: tuple[str, ...] = msgspec.field(default=(), name="in_force")
     """The restrictions that applied to the program."""
     seconds: float = 0.0
-    stalled: float = msgspec.field(default=0.0, name="stalled")
+    stalled_seconds: float = msgspec.field(default=0.0, name="stalled")
     """Seconds for which the computer was too busy."""
-    began: float = msgspec.field(default=0.0, name="began")
+    start_time: float = msgspec.field(default=0.0, name="began")
     """Start in Unix seconds."""
     command: str = ""
     """The command that repeats this check."""
@@ -103,11 +103,11 @@ def exit_status(reports: Iterable[CheckReport]) -> int:
     reports = list(reports)
     if any(report.count("wrong") for report in reports):
         return 1
-    is_judged = all(report.verdicts and not report.trouble and not report.count("no verdict") for report in reports)
+    is_judged = all(report.verdicts and not report.error_text and not report.count("no verdict") for report in reports)
     return 0 if reports and is_judged else 3
 
 
-def needed(job: Job) -> frozenset[str]:
+def needed_rules(job: CheckJob) -> frozenset[str]:
     """Return the numbers of the rules that a job judges, and of all rules that they depend on."""
     rules = {rule.number: rule for rule in applicable_rules(RULES[job.kind], job.edition)}
     numbers = set(job.only or rules) & set(rules)

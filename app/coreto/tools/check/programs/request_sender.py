@@ -10,19 +10,19 @@ from coreto.net.request_frames import DELIMITER
 from coreto.net.sockets import Frames, Socket, receive_all, send
 from coreto.roles.role import DRAIN_MAX
 from coreto.tools.check.dialects import with_synonyms
-from coreto.tools.check.program_record import Content, Hop, Message, content_of, number_at
-from coreto.tools.check.programs.recorder import LOOK_SECONDS, Recorder
+from coreto.tools.check.program_record import DecodedFrame, Hop, ProgramMessage, content_of, number_at
+from coreto.tools.check.programs.recorder import POLL_SECONDS, CheckRecorder
 from coreto.wire.codec import Encoding, encode
 from coreto.wire.dialect import Requests
 from coreto.wire.timestamps import TimestampKind, write_timestamp
 
 REPLY_SECONDS = 15.0
 """Maximum wait for a reply. A server may first wait for a dead peer, and then hold an election."""
-OURS = b"checker-"
+ROUTE_PREFIX = b"checker-"
 """The beginning of the routing frame of the checker's requests."""
 
 
-class Manner(NamedTuple):
+class RequestStyle(NamedTuple):
     """How requests are written."""
 
     encoding: Encoding = "msgpack"
@@ -31,7 +31,7 @@ class Manner(NamedTuple):
     synonyms: bool = False
     """Whether each field is also sent under the names that other programs use."""
 
-    def others(self) -> Iterator[Manner]:
+    def alternatives(self) -> Iterator[RequestStyle]:
         """Yield the styles to try if a request in this one fails."""
         if not self.synonyms:
             yield self._replace(synonyms=True)
@@ -40,15 +40,15 @@ class Manner(NamedTuple):
         yield self._replace(encoding="json" if self.encoding == "msgpack" else "msgpack")
 
 
-class Asker:
+class RequestSender:
     """Sends requests one at a time over a DEALER socket, with its own Lamport clock."""
 
-    def __init__(self, socket: Socket, hop: Hop, program: str, recorder: Recorder) -> None:
+    def __init__(self, socket: Socket, hop: Hop, program: str, recorder: CheckRecorder) -> None:
         """`program` is the name under which the messages are recorded. If it is empty, they are not recorded."""
         self.socket = socket
         self.clock = 0
-        self.manner = Manner()
-        self.words = Requests()
+        self.style = RequestStyle()
+        self.request_dialect = Requests()
         """The program's own names for services and fields."""
         self.is_alive: Callable[[], bool] = lambda: True
         """Returns whether the program is still running."""
@@ -58,53 +58,58 @@ class Asker:
         self.is_waiting = False
         self.is_fresh = True
         """Whether the program has just started. It then has twice the time for its reply."""
-        self.latest: tuple[Message, ...] = ()
+        self.last_exchange: tuple[ProgramMessage, ...] = ()
         """The latest request, and its reply if there was one."""
         self._hop: Hop = hop
         self._program = program
         self._recorder = recorder
         self._number = 0
 
-    def ask(self, service: str, /, *, jump: int = 0, **data: object) -> Content | None:
+    def ask(self, service: str, /, *, jump: int = 0, **data: object) -> DecodedFrame | None:
         """Send a request whose Lamport timestamp is `jump` higher than required; return the reply, or None if none
         arrives in time."""
         self.clock += 1 + jump
         seconds = 2 * REPLY_SECONDS if self.is_fresh else REPLY_SECONDS
         self.is_fresh = False
-        return self.ask_raw(self.written(service, data, self.clock), self._recorder.at_least(seconds))
+        return self.ask_raw(self.encode_request(service, data, self.clock), self._recorder.extended_timeout(seconds))
 
-    def written(self, service: str, data: Mapping[str, object], clock: int) -> bytes:
-        fields = with_synonyms(data) if self.manner.synonyms else dict(data)
+    def encode_request(self, service: str, data: Mapping[str, object], clock: int) -> bytes:
+        fields = with_synonyms(data) if self.style.synonyms else dict(data)
         fields |= {
-            program_name: data[our_name] for program_name, our_name in self.words.keys.items() if our_name in data
+            program_name: data[our_name]
+            for program_name, our_name in self.request_dialect.keys.items()
+            if our_name in data
         }
-        fields |= {"timestamp": write_timestamp(time.time(), self.manner.timestamp), "clock": clock}
+        fields |= {"timestamp": write_timestamp(time.time(), self.style.timestamp), "clock": clock}
         name = next(
-            (program_name for program_name, our_name in self.words.services.items() if our_name == service), service
+            (program_name for program_name, our_name in self.request_dialect.services.items() if our_name == service),
+            service,
         )
-        return encode({"service": name, "data": fields}, self.manner.encoding)
+        return encode({"service": name, "data": fields}, self.style.encoding)
 
-    def ask_raw(self, raw: bytes, seconds: float, is_hopeless: Callable[[], bool] = lambda: False) -> Content | None:
+    def ask_raw(
+        self, raw: bytes, seconds: float, is_hopeless: Callable[[], bool] = lambda: False
+    ) -> DecodedFrame | None:
         """Send raw bytes; return the reply, or None if none arrives in time, or before `is_hopeless` returns True."""
         self.collect()
         self._number += 1
-        self.latest = (self._note(raw, self._number, sent=False),)
-        route = [OURS + str(self._number).encode()] if self.forward else []
+        self.last_exchange = (self._record(raw, self._number, sent=False),)
+        route = [ROUTE_PREFIX + str(self._number).encode()] if self.forward else []
         send(self.socket, (*route, DELIMITER, raw))
         self.is_waiting = True
-        deadline = self._recorder.patience(seconds)
-        while len(self.latest) == 1:
+        deadline = self._recorder.deadline(seconds)
+        while len(self.last_exchange) == 1:
             is_over = deadline.is_over or not self.is_alive() or is_hopeless()
-            self.socket.poll(int(LOOK_SECONDS * 1000))
+            self.socket.poll(int(POLL_SECONDS * 1000))
             self.collect()
-            self._recorder.meanwhile()
+            self._recorder.on_poll()
             if is_over:
                 break
         self.is_waiting = False
-        if len(self.latest) == 1:
+        if len(self.last_exchange) == 1:
             return None
         self.is_fresh = False
-        reply = content_of(self.latest[1].frames[-1])
+        reply = content_of(self.last_exchange[1].frames[-1])
         clock = number_at(reply)
         if clock is not None and clock < 2**31:
             self.clock = max(self.clock, clock)
@@ -113,14 +118,14 @@ class Asker:
     def collect(self) -> None:
         """Take the replies that have arrived."""
         for frames in receive_all(self.socket, DRAIN_MAX):
-            number = frames[0].removeprefix(OURS)
-            if self.forward and not (frames[0].startswith(OURS) and number.isdigit()):
+            number = frames[0].removeprefix(ROUTE_PREFIX)
+            if self.forward and not (frames[0].startswith(ROUTE_PREFIX) and number.isdigit()):
                 self.forward(frames)
-            elif self.is_waiting and len(self.latest) == 1 and (not self.forward or int(number) == self._number):
-                self.latest += (self._note(frames[-1], self._number, sent=True),)
+            elif self.is_waiting and len(self.last_exchange) == 1 and (not self.forward or int(number) == self._number):
+                self.last_exchange += (self._record(frames[-1], self._number, sent=True),)
 
-    def _note(self, raw: bytes, number: int, *, sent: bool) -> Message:
-        message = Message(
+    def _record(self, raw: bytes, number: int, *, sent: bool) -> ProgramMessage:
+        message = ProgramMessage(
             time=self._recorder.now,
             program=self._program,
             hop=self._hop,
@@ -129,5 +134,5 @@ class Asker:
             connection=str(number),
         )
         if self._program:
-            self._recorder.note(message)
+            self._recorder.add(message)
         return message

@@ -11,35 +11,37 @@ import msgspec
 from coreto.launcher.supervision.spawn import run_child
 from coreto.texts import _, activate
 from coreto.tools.check.programs.checker import run_check
-from coreto.tools.check.programs.report import CheckReport, Job
+from coreto.tools.check.programs.report import CheckJob, CheckReport
 from coreto.tools.check.programs.sandbox import enclosing_command
 
-JOB = "job.json"
-REPORT = "report.json"
-LONGER = 6.0
+JOB_FILE = "job.json"
+REPORT_FILE = "report.json"
+TIME_LIMIT_FACTOR = 6.0
 """Maximum duration of a check, as a multiple of the program's time limit."""
 
 
-def run_enclosed(job: Job) -> CheckReport:
+def run_enclosed(job: CheckJob) -> CheckReport:
     """Run a check and return its report. This function never raises an error."""
     command_prefix = enclosing_command()
     job = msgspec.structs.replace(job, enclosed=bool(command_prefix))
     with tempfile.TemporaryDirectory(prefix="coreto-check-", ignore_cleanup_errors=True) as name:
         folder = Path(name)
-        (folder / JOB).write_bytes(msgspec.json.encode(job))
-        limit = job.limits.seconds * LONGER
+        (folder / JOB_FILE).write_bytes(msgspec.json.encode(job))
+        limit = job.limits.seconds * TIME_LIMIT_FACTOR
         finished = run_child(["check", "client", "--prepared", name], limit, before=command_prefix)
         if finished is None:
-            return CheckReport(job.kind, job.seed, trouble=_("The check took more than {limit} s.", limit=int(limit)))
+            return CheckReport(
+                job.kind, job.seed, error_text=_("The check took more than {limit} s.", limit=int(limit))
+            )
         with contextlib.suppress(OSError, msgspec.DecodeError):
-            return msgspec.json.decode((folder / REPORT).read_bytes(), type=CheckReport)
+            return msgspec.json.decode((folder / REPORT_FILE).read_bytes(), type=CheckReport)
         lines = finished.errors.splitlines()
-        return CheckReport(job.kind, job.seed, trouble=lines[-1] if lines else _("The checker exited."))
+        return CheckReport(job.kind, job.seed, error_text=lines[-1] if lines else _("The checker exited."))
 
 
 def run_prepared(folder: Path) -> None:
     """Run the check that is described in a folder, and write the report there."""
-    job = msgspec.json.decode((folder / JOB).read_bytes(), type=Job)
+    job = msgspec.json.decode((folder / JOB_FILE).read_bytes(), type=CheckJob)
     activate(job.language)
     report = run_check(job, folder)
-    (folder / REPORT).write_bytes(msgspec.json.encode(report))
+    (folder / REPORT_FILE).write_bytes(msgspec.json.encode(report))

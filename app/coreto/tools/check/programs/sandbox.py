@@ -54,7 +54,7 @@ _WITH_SUBMOUNTS = 0x4000  # MS_REC
 _PRIVATE = 0x40000  # MS_PRIVATE
 _MOUNT_SETATTR = 442
 """Number of the system call `mount_setattr`, the same on every architecture."""
-_HERE = -100  # AT_FDCWD
+_CURRENT_FOLDER = -100  # AT_FDCWD
 _RECURSIVE = 0x8000  # AT_RECURSIVE
 _READ_ONLY = 1  # MOUNT_ATTR_RDONLY
 _DROP_CAPABILITY = 24  # PR_CAPBSET_DROP
@@ -70,7 +70,7 @@ class EnclosureError(Exception):
     """Raised if a program cannot be isolated. The program is then not started."""
 
 
-class Cell(NamedTuple):
+class Sandbox(NamedTuple):
     """What one program sees of the computer: its root folder, its host name and its network."""
 
     root: Path
@@ -127,38 +127,38 @@ def leave_namespaces(flags: int) -> None:
         raise EnclosureError(_("The program cannot be isolated on this computer: {reason}", reason="unshare"))
 
 
-def enter(cell: Cell, texts_with_paths: Iterable[str]) -> None:
+def enter_sandbox(sandbox: Sandbox, texts_with_paths: Iterable[str]) -> None:
     """Move this thread into a program's sandbox. Raise `EnclosureError` or `OSError` if that fails.
 
     `texts_with_paths` are the texts in which the program gets paths. If such a path is in a folder of `WRITABLE`, for
     example an interpreter in `/tmp`, it stays visible.
     """
     leave_namespaces(MOUNTS | HOST_NAME)
-    if cell.network is not None:
-        _call("setns", cell.network, NETWORK)
-    _call("sethostname", cell.host.encode(), len(cell.host.encode()))
+    if sandbox.network is not None:
+        _call("setns", sandbox.network, NETWORK)
+    _call("sethostname", sandbox.host.encode(), len(sandbox.host.encode()))
     _call("mount", None, b"/", None, _PRIVATE | _WITH_SUBMOUNTS, None)
-    root = cell.root
+    root = sandbox.root
     writable_folders = {name: root / name.replace("/", "-") for name in WRITABLE} | {"usr/src/app": root / APP}
     for folder in (*writable_folders.values(), root / LIBRARIES, root / ".etc", root / ".shm"):
         folder.mkdir(exist_ok=True)
     for entry in Path("/").iterdir():
         if entry.name not in (APP, *WRITABLE):
-            _show(entry, root / entry.name)
+            _mount_read_only(entry, root / entry.name)
     for name, folder in {
         **writable_folders,
         "dev/shm": root / ".shm",
-        LIBRARIES: cell.libraries or root / LIBRARIES,
+        LIBRARIES: sandbox.libraries or root / LIBRARIES,
     }.items():
         if (root / name).is_dir() and not (root / name).is_symlink() and folder != root / name:
             _bind(folder, root / name)
     for path in _hidden_paths(texts_with_paths):
-        _show(path, root / path.relative_to("/"))
+        _mount_read_only(path, root / path.relative_to("/"))
     if sys.platform == "win32":
         raise AssertionError("only Linux has namespaces")
     os.chroot(root)
     os.chdir("/")
-    for name, text in cell.files.items():
+    for name, text in sandbox.files.items():
         replacement = Path("/.etc", Path(name).name)
         replacement.write_text(text, "utf-8")
         if Path(name).exists():
@@ -181,7 +181,7 @@ def _hidden_paths(texts_with_paths: Iterable[str]) -> list[Path]:
     )
 
 
-def _show(source: Path, target: Path) -> None:
+def _mount_read_only(source: Path, target: Path) -> None:
     """Make a file or folder of this computer visible, but read-only."""
     if source.is_symlink():
         if not target.is_symlink():
@@ -193,7 +193,13 @@ def _show(source: Path, target: Path) -> None:
         target.touch()
     _bind(source, target, _WITH_SUBMOUNTS)
     change = (ctypes.c_uint64 * 4)(_READ_ONLY, 0, 0, 0)
-    arguments = _HERE, os.fsencode(target), _RECURSIVE, ctypes.byref(change), ctypes.c_size_t(ctypes.sizeof(change))
+    arguments = (
+        _CURRENT_FOLDER,
+        os.fsencode(target),
+        _RECURSIVE,
+        ctypes.byref(change),
+        ctypes.c_size_t(ctypes.sizeof(change)),
+    )
     _call("syscall", _MOUNT_SETATTR, *arguments)
 
 

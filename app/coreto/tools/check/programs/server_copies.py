@@ -11,21 +11,21 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from coreto.texts import _
-from coreto.tools.check.programs.network import Network, listening_ports, refused_connections
+from coreto.tools.check.programs.network import CheckNetwork, listening_ports, refused_connections
 from coreto.tools.check.programs.program import Program, last_error
-from coreto.tools.check.programs.recorder import Recorder, StuckError
+from coreto.tools.check.programs.recorder import CheckRecorder, StuckError
 
 START_SECONDS = 60.0
 """Maximum wait until a copy is connected to the broker. Maven and Gradle compile before they run."""
-GONE_SECONDS = 10.0
+DISCONNECT_SECONDS = 10.0
 """Maximum wait until the connection of a killed copy has closed."""
 OWN_PORT_SECONDS = 4.0
 """A server that listens on a port of the broker, and has not connected to it after this time, serves clients itself."""
 BROKER_PORTS = (5555, 5556)
-REFUSALS = 2
+REFUSED_CONNECTIONS_MIN = 2
 
 
-class Wiring(NamedTuple):
+class CopyHooks(NamedTuple):
     """How the copies are started and reached; each function takes the number of a copy."""
 
     launch: Callable[[int, int], Program]
@@ -38,11 +38,11 @@ class Wiring(NamedTuple):
 class ServerCopies:
     """The running copies of one server."""
 
-    def __init__(self, wiring: Wiring, recorder: Recorder, network: Network | None) -> None:
+    def __init__(self, hooks: CopyHooks, recorder: CheckRecorder, network: CheckNetwork | None) -> None:
         self.network = network
         self.share_files = False
         """Whether all copies use the files of the first, like containers with one volume."""
-        self._wiring = wiring
+        self._hooks = hooks
         self._recorder = recorder
         self._starting = 1
         self._dialled: set[int] = set()
@@ -50,7 +50,7 @@ class ServerCopies:
     def number_at(self, address: str) -> int:
         """Return the copy that connects from an IP address."""
         network = self.network
-        if network and network.are_apart:
+        if network and network.uses_separate_hosts:
             for number in range(1, network.copies + 1):
                 if network.address_of_copy(number) == address:
                     return number
@@ -59,29 +59,29 @@ class ServerCopies:
     def start(self, number: int) -> Program:
         """Start a copy, and wait until it is connected to the broker; raise `StuckError` if it never is."""
         recorder = self._recorder
-        is_connected = self._wiring.is_connected
+        is_connected = self._hooks.is_connected
         self._starting = number
-        recorder.wait(GONE_SECONDS, lambda _record: not is_connected(number))
-        program = self._wiring.launch(number, 1 if self.share_files else number)
+        recorder.wait(DISCONNECT_SECONDS, lambda _record: not is_connected(number))
+        program = self._hooks.launch(number, 1 if self.share_files else number)
         dial_deadline = None
 
         def is_settled(_record: object) -> bool:
             nonlocal dial_deadline
-            if (address := self._own_address(number, program)) and number not in self._dialled:
-                dial_deadline = dial_deadline or recorder.patience(OWN_PORT_SECONDS)
+            if (address := self._listening_address(number, program)) and number not in self._dialled:
+                dial_deadline = dial_deadline or recorder.deadline(OWN_PORT_SECONDS)
                 if dial_deadline.is_over:
                     self._dialled.add(number)
-                    self._wiring.connect(number, address)
+                    self._hooks.connect(number, address)
             return is_connected(number) or not program.is_alive or self._wants_loopback(program)
 
-        recorder.wait(recorder.at_least(START_SECONDS), is_settled)
+        recorder.wait(recorder.extended_timeout(START_SECONDS), is_settled)
         if is_connected(number):
             return program
         if self.network and self._wants_loopback(program):
             program.kill()
-            self.network.are_apart = False
+            self.network.uses_separate_hosts = False
             return self.start(number)
-        if exit_reason := program.why_ended():
+        if exit_reason := program.exit_reason():
             raise StuckError(_("The program exited: {reason}", reason=exit_reason))
         last_line = last_error(program.screen)[:200] or _("it printed nothing")
         program.kill()
@@ -97,12 +97,15 @@ class ServerCopies:
     def _wants_loopback(self, program: Program) -> bool:
         network = self.network
         return bool(
-            network and network.are_apart and not network.asked and refused_connections(program.pid) >= REFUSALS
+            network
+            and network.uses_separate_hosts
+            and not network.looked_up_names
+            and refused_connections(program.pid) >= REFUSED_CONNECTIONS_MIN
         )
 
-    def _own_address(self, number: int, program: Program) -> str:
+    def _listening_address(self, number: int, program: Program) -> str:
         network = self.network
-        if network is None or not network.are_apart:
+        if network is None or not network.uses_separate_hosts:
             return ""
         ports = [port for port in listening_ports(program.pid) if port in BROKER_PORTS]
         return f"tcp://{network.address_of_copy(number)}:{ports[0]}" if ports else ""

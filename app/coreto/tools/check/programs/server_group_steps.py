@@ -14,13 +14,13 @@ from coreto.client.errors import ClientError
 from coreto.net.sockets import Context
 from coreto.texts import _
 from coreto.tools.check.dialects import coordinator_in, listed_names
-from coreto.tools.check.program_record import Exchange, Message, topic_of
+from coreto.tools.check.program_record import ProgramMessage, ProgramRecord, topic_of
 from coreto.tools.check.programs.network import refused_connections
-from coreto.tools.check.programs.recorder import Recorder, StuckError
-from coreto.tools.check.programs.report import Job
-from coreto.tools.check.programs.server_calls import Caller
+from coreto.tools.check.programs.recorder import CheckRecorder, StuckError
+from coreto.tools.check.programs.report import CheckJob
+from coreto.tools.check.programs.server_calls import ProgramCaller
 from coreto.tools.check.programs.server_copies import ServerCopies
-from coreto.tools.check.programs.stand_ins import Eavesdropper, StandInBroker, StandInReference
+from coreto.tools.check.programs.stand_ins import PacketSniffer, StandInBroker, StandInReference
 from coreto.tools.check.rules.group_rules import CLOCK_TOLERANCE_SECONDS
 from coreto.wire.publication import SERVERS_TOPIC
 
@@ -28,7 +28,7 @@ NAME_SECONDS = 2.0
 """Maximum wait until a copy has asked for its rank, before the next one starts."""
 ASK_AGAIN_SECONDS = 0.25
 """Seconds between two requests to a copy while the checker waits for something."""
-SPREAD_SECONDS = 35.0
+REPLICATION_SECONDS = 35.0
 """Maximum wait until all copies have what was sent to one of them. Some servers exchange their data every 30 s."""
 CLOCK_SECONDS = 25.0
 """Maximum wait for a message about the time. The copies may have to elect a coordinator first."""
@@ -41,14 +41,14 @@ SETTLE_SECONDS = 1.5
 """The election is over if no other name is announced for this time."""
 SETTLE_ROUNDS = 6
 """The checker waits for that at most so often."""
-CLOCK_WRONG = 5.0
+CLOCK_ERROR_SECONDS = 5.0
 """Seconds by which the checker sets a server's clock ahead."""
 FILE_BYTES_MAX = 50_000_000
 FILES_MAX = 5000
 """Larger or further files are not searched for messages."""
 
 
-class Group:
+class ServerGroup:
     """The copies of a server, and the user and channel names that the checker uses with them."""
 
     def __init__(
@@ -57,18 +57,19 @@ class Group:
         copies: ServerCopies,
         broker: StandInBroker,
         reference: StandInReference,
-        recorder: Recorder,
+        recorder: CheckRecorder,
         seed: int,
     ) -> None:
         self.context = context
         self.copies = copies
         self.reference = reference
         network = copies.network
-        self.eavesdropper = Eavesdropper(
+        self.sniffer = PacketSniffer(
             lambda packet: bool(network and network.is_with_reference(packet, reference.ports))
         )
         self.callers = {
-            number: Caller(sender, recorder, partial(copies.start, number)) for number, sender in broker.lines.items()
+            number: ProgramCaller(sender, recorder, partial(copies.start, number))
+            for number, sender in broker.senders.items()
         }
         suffix = 7300 + seed % 100  # unusual names, because groups hand in the files of their own tests
         self.user = f"ana{suffix}"
@@ -76,33 +77,35 @@ class Group:
         self.channel = f"geral{suffix}"
         self._recorder = recorder
         self._names: dict[int, str] = {}
-        self._count = 0
+        self._token_count = 0
         if network is not None:
-            network.watchers.append(self.eavesdropper.see)
+            network.watchers.append(self.sniffer.on_packet)
 
     def start_all(self) -> None:
         recorder = self._recorder
         network = self.copies.network
         if len(self.callers) > 1:
-            recorder.act("several")
+            recorder.record_action("several")
         for number, caller in list(self.callers.items()):
             try:
                 self._start(number)
             except StuckError as error:
                 if number == 1:
                     raise
-                recorder.excuse(0.0)
-                recorder.act("alone", why=_("A second copy of the server cannot run here. {reason}", reason=error))
+                recorder.mark_excused(0.0)
+                recorder.record_action(
+                    "alone", why=_("A second copy of the server cannot run here. {reason}", reason=error)
+                )
                 for other in list(self.callers)[1:]:
                     self.stop(other)
                     del self.callers[other]
                 return
-            if network and network.are_apart and any(map(_is_on_loopback, self.reference.rows.values())):
+            if network and network.uses_separate_hosts and any(map(_is_on_loopback, self.reference.rows.values())):
                 caller.kill()
-                network.are_apart = False
+                network.uses_separate_hosts = False
                 self.reference.rows = {}
                 self._start(number)
-            recorder.act("copy", name=str(number))
+            recorder.record_action("copy", name=str(number))
 
     def _start(self, number: int) -> None:
         reference = self.reference
@@ -115,8 +118,8 @@ class Group:
     def name_of(self, number: int) -> str:
         """Return the name under which a copy has asked for its rank, or an empty string if it is unknown."""
         network = self.copies.network
-        if network and network.are_apart and network.sees_packets:
-            return self.eavesdropper.name_at(network.address_of_copy(number), self._recorder.exchange())
+        if network and network.uses_separate_hosts and network.sees_packets:
+            return self.sniffer.name_at(network.address_of_copy(number), self._recorder.snapshot())
         usual_names = (name for name in (f"servidor-{number}", f"server-{number}") if name in self.reference.rows)
         return next(usual_names, self._names.get(number, ""))
 
@@ -126,63 +129,65 @@ class Group:
             program.terminate()
         elif program is not None:
             program.kill()
-        self.reference.bury(self.name_of(number))
+        self.reference.mark_dead(self.name_of(number))
 
-    def revive(self) -> None:
+    def restart_exited(self) -> None:
         for number, caller in self.callers.items():
             if not caller.is_alive:
                 self.stop(number)
                 self._start(number)
 
-    def alive(self) -> list[Caller]:
+    def live_callers(self) -> list[ProgramCaller]:
         return [caller for caller in self.callers.values() if caller.is_alive]
 
     def token(self) -> str:
         """Return a word that no message has had."""
-        self._count += 1
-        return f"caju{self._count:04}x"
+        self._token_count += 1
+        return f"caju{self._token_count:04}x"
 
-    def publish(self, caller: Caller) -> str:
+    def publish(self, caller: ProgramCaller) -> str:
         """Send a message; return its unique word, or an empty string if it was not accepted."""
         token = self.token()
         return token if caller.accepts("publish", user=self.user, channel=self.channel, message=token) else ""
 
-    def introduce(self) -> None:
+    def register_names_everywhere(self) -> None:
         """Tell every copy the user and the channel, so that it accepts messages even without replication."""
-        for caller in self.alive()[1:]:
+        for caller in self.live_callers()[1:]:
             for service, fields in (("login", {"user": self.user}), ("channel", {"channel": self.channel})):
                 caller.ask(service, **fields)
 
-    def keep_busy(self, seconds: float, condition: Callable[[Exchange], object], *, messages: int) -> bool:
+    def keep_busy(self, seconds: float, condition: Callable[[ProgramRecord], object], *, messages: int) -> bool:
         """Send messages to all copies until `condition` returns a true value, at first `messages` in a row to each.
 
         Return False if that takes longer than `seconds`.
         """
         recorder = self._recorder
         for _message in range(messages):
-            if condition(recorder.exchange()):
+            if condition(recorder.snapshot()):
                 return True
-            for caller in self.alive():
+            for caller in self.live_callers():
                 self.publish(caller)
-        deadline = recorder.patience(seconds)
+        deadline = recorder.deadline(seconds)
         while not recorder.wait(ASK_AGAIN_SECONDS, condition):
             if deadline.is_over:
                 return False
-            for caller in self.alive():
+            for caller in self.live_callers():
                 self.publish(caller)
         return True
 
-    def has_in_history(self, caller: Caller, token: str) -> bool:
+    def has_in_history(self, caller: ProgramCaller, token: str) -> bool:
         """Whether a server returns a message for `history`, a service that the assignment does not require."""
-        reply = caller.ask_odd(caller.line.written("history", {"channel": self.channel}, caller.line.clock))
+        reply = caller.ask_unspecified(
+            caller.sender.encode_request("history", {"channel": self.channel}, caller.sender.clock)
+        )
         return reply is not None and token in str(reply.fields)
 
     def refused_connections(self) -> int:
         if self.copies.network is None:
             return 0
-        return sum(refused_connections(caller.program.pid) for caller in self.alive() if caller.program)
+        return sum(refused_connections(caller.program.pid) for caller in self.live_callers() if caller.program)
 
-    def doubt(self, refused_before: int) -> str:
+    def reason_for_doubt(self, refused_before: int) -> str:
         """Return why the absence of a message proves nothing, or an empty string if it does. `refused_before` is an
         earlier result of `refused_connections`."""
         if self.refused_connections() <= refused_before:
@@ -196,62 +201,62 @@ class Group:
 class GroupSteps:
     """The steps that need several copies."""
 
-    def __init__(self, group: Group, recorder: Recorder, job: Job) -> None:
+    def __init__(self, group: ServerGroup, recorder: CheckRecorder, job: CheckJob) -> None:
         self._group = group
         self._recorder = recorder
-        self._every = job.edition.numbers.sync_messages or 10
+        self._sync_interval = job.edition.numbers.sync_messages or 10
         self._has_users = "users" in job.edition.demands
 
     # Replication.
 
-    def spread(self) -> None:
+    def test_replication(self) -> None:
         group = self._group
-        group.revive()
+        group.restart_exited()
         if len(group.callers) > 1:
             refused_before = group.refused_connections()
-            gap = self._write_and_look(list(group.callers)[1:], SPREAD_SECONDS)
-            self._recorder.act("spread", **gap, doubt=group.doubt(refused_before))
+            gap = self._write_and_find_gap(list(group.callers)[1:], REPLICATION_SECONDS)
+            self._recorder.record_action("spread", **gap, doubt=group.reason_for_doubt(refused_before))
 
     def miss_a_write(self) -> None:
         group = self._group
-        spread = self._recorder.exchange().acts("spread")
-        if spread and not spread[-1].words["missing"]:
-            group.revive()
+        spread = self._recorder.snapshot().actions("spread")
+        if spread and not spread[-1].details["missing"]:
+            group.restart_exited()
             last = max(group.callers)
             group.stop(last)
-            self._recorder.act("missed", **self._write_and_look([last], SPREAD_SECONDS / 2))
+            self._recorder.record_action("missed", **self._write_and_find_gap([last], REPLICATION_SECONDS / 2))
 
     def share_files(self) -> None:
         """If nothing was replicated, try whether the server relies on one volume for all copies."""
         group = self._group
-        spread = self._recorder.exchange().acts("spread")
-        if not spread or spread[-1].words["missing"] not in ("users", "channels"):
+        spread = self._recorder.snapshot().actions("spread")
+        if not spread or spread[-1].details["missing"] not in ("users", "channels"):
             return
         for number in list(group.callers)[1:]:
             group.stop(number)
         group.copies.share_files = True
         with contextlib.suppress(StuckError):
-            group.revive()
-            if not self._write_and_look(list(group.callers)[1:], SPREAD_SECONDS / 10)["missing"]:
-                self._recorder.act("shares files")
+            group.restart_exited()
+            if not self._write_and_find_gap(list(group.callers)[1:], REPLICATION_SECONDS / 10)["missing"]:
+                self._recorder.record_action("shares files")
 
-    def _write_and_look(self, others: Sequence[int], seconds: float) -> dict[str, str]:
+    def _write_and_find_gap(self, others: Sequence[int], seconds: float) -> dict[str, str]:
         """Write to the first copy, start the copies that are down, and return what one of `others` still lacks.
 
         A copy may miss the first write, because its SUB socket is not yet connected. So a write is repeated once.
         """
         group = self._group
         recorder = self._recorder
-        deadline = recorder.patience(recorder.allowed(seconds))
-        is_repeated = len(group.alive()) < len(group.callers)
+        deadline = recorder.deadline(recorder.scaled_timeout(seconds))
+        is_repeated = len(group.live_callers()) < len(group.callers)
         names_by_kind = self._write()
-        repeat_deadline = recorder.patience(SETTLE_SECONDS)
-        if len(group.alive()) < len(group.callers):
-            group.revive()
-            deadline = recorder.patience(recorder.allowed(seconds))
+        repeat_deadline = recorder.deadline(SETTLE_SECONDS)
+        if len(group.live_callers()) < len(group.callers):
+            group.restart_exited()
+            deadline = recorder.deadline(recorder.scaled_timeout(seconds))
         while True:
             is_over = deadline.is_over and is_repeated
-            gaps = ((number, kind) for number in others for kind in self._lacking(number, names_by_kind))
+            gaps = ((number, kind) for number in others for kind in self._missing_kinds(number, names_by_kind))
             number, kind = next(gaps, (0, ""))
             if not kind or is_over:
                 return {"missing": kind, "copy": str(number), "name": names_by_kind.get(kind, "")}
@@ -273,7 +278,7 @@ class GroupSteps:
             names_by_kind["messages"] = token
         return names_by_kind
 
-    def _lacking(self, number: int, names_by_kind: dict[str, str]) -> Iterator[str]:
+    def _missing_kinds(self, number: int, names_by_kind: dict[str, str]) -> Iterator[str]:
         caller = self._group.callers[number]
         first = self._group.callers[1]
         for kind, name in names_by_kind.items():
@@ -291,21 +296,23 @@ class GroupSteps:
         group = self._group
         recorder = self._recorder
         network = group.copies.network
-        group.revive()
+        group.restart_exited()
         if len(group.callers) < 2:
             return
-        group.introduce()
+        group.register_names_everywhere()
         refused_before = group.refused_connections()
         if network is not None and network.sees_packets:
-            time_exchange = group.eavesdropper.time_exchange
-            group.keep_busy(recorder.allowed(CLOCK_SECONDS), time_exchange, messages=3 * self._every)
-            recorder.act("time exchanged", how=time_exchange(recorder.exchange()), doubt=group.doubt(refused_before))
+            time_exchange = group.sniffer.time_exchange
+            group.keep_busy(recorder.scaled_timeout(CLOCK_SECONDS), time_exchange, messages=3 * self._sync_interval)
+            recorder.record_action(
+                "time exchanged", how=time_exchange(recorder.snapshot()), doubt=group.reason_for_doubt(refused_before)
+            )
         with contextlib.suppress(ClientError):
             self._set_clock_wrong()
 
     def _set_clock_wrong(self) -> None:
         group = self._group
-        coordinator = self._announced()
+        coordinator = self._announced_coordinator()
         rows = [group.reference.rows.get(group.name_of(number), {}) for number in group.callers]
         rows.sort(key=lambda row: row.get("name") == coordinator)  # a follower first, and the coordinator last
         addresses = [row["addr"] for row in rows if "addr" in row]
@@ -322,106 +329,115 @@ class GroupSteps:
             return follower_offset - coordinator_offset
 
         original_lead = follower_lead()
-        ask_direct(group.context, addresses[0], "clock", time=time.time() + CLOCK_WRONG)
+        ask_direct(group.context, addresses[0], "clock", time=time.time() + CLOCK_ERROR_SECONDS)
         wrong_lead = follower_lead()
-        if abs(original_lead) < CLOCK_TOLERANCE_SECONDS and abs(wrong_lead - CLOCK_WRONG) < 2 * CLOCK_TOLERANCE_SECONDS:
-            seconds = self._recorder.allowed(CLOCK_SECONDS) / 2
+        if (
+            abs(original_lead) < CLOCK_TOLERANCE_SECONDS
+            and abs(wrong_lead - CLOCK_ERROR_SECONDS) < 2 * CLOCK_TOLERANCE_SECONDS
+        ):
+            seconds = self._recorder.scaled_timeout(CLOCK_SECONDS) / 2
             is_right = group.keep_busy(
-                seconds, lambda _record: abs(follower_lead()) <= CLOCK_TOLERANCE_SECONDS, messages=2 * self._every
+                seconds,
+                lambda _record: abs(follower_lead()) <= CLOCK_TOLERANCE_SECONDS,
+                messages=2 * self._sync_interval,
             )
-            self._recorder.act(
+            self._recorder.record_action(
                 "clock", before=f"{wrong_lead:+.1f}", after="0" if is_right else f"{follower_lead():+.1f}"
             )
 
     # Election.
 
-    def end_coordinator(self) -> None:
+    def kill_coordinator(self) -> None:
         """Kill the coordinator. If it is not certain which copy that is, kill every copy once."""
         group = self._group
         recorder = self._recorder
-        group.revive()
+        group.restart_exited()
         numbers = {group.name_of(number): number for number in group.callers}
         if len(group.callers) < 2 or len(numbers) < len(group.callers) or "" in numbers:
             return
-        group.introduce()
-        group.keep_busy(SETTLE_SECONDS, lambda _record: self._announced(), messages=self._every + 1)
-        all_started_at = recorder.exchange().acts("copy")[-1].time
+        group.register_names_everywhere()
+        group.keep_busy(SETTLE_SECONDS, lambda _record: self._announced_coordinator(), messages=self._sync_interval + 1)
+        all_started_at = recorder.snapshot().actions("copy")[-1].time
         recorder.pause(max(0.0, all_started_at + NOTICE_SECONDS - SETTLE_SECONDS - recorder.now))
-        self._settle(0.0)
-        record = recorder.exchange()
-        coordinator = self._announced()
+        self._wait_for_stable_coordinator(0.0)
+        record = recorder.snapshot()
+        coordinator = self._announced_coordinator()
         all_copies = list(group.callers)
         is_certain = coordinator in numbers and bool(_announcements(record, all_started_at))
         ends = [all_copies[0], all_copies[-1]][: len(all_copies) - 1]
         victims = [numbers[coordinator]] if coordinator in numbers else ends
-        has_signs = bool(coordinator or group.eavesdropper.time_exchange(record)) or len(all_copies) == 2
+        has_signs = bool(coordinator or group.sniffer.time_exchange(record)) or len(all_copies) == 2
         killed, announcements = self._kill_and_listen(victims)
         if not announcements and not is_certain and (has_signs or group.copies.network is None):
-            group.revive()
+            group.restart_exited()
             recorder.pause(SETTLE_SECONDS)
             more_killed, announcements = self._kill_and_listen(
                 [number for number in all_copies if number not in victims]
             )
             killed += more_killed
-        doubts = [action.words["doubt"] for action in record.acts("time exchanged") + record.acts("listened")]
-        seconds = f"{recorder.allowed(ELECTION_SECONDS):.0f}"
-        recorder.act(
+        doubts = [action.details["doubt"] for action in record.actions("time exchanged") + record.actions("listened")]
+        seconds = f"{recorder.scaled_timeout(ELECTION_SECONDS):.0f}"
+        recorder.record_action(
             "election", tuple(announcements), killed=", ".join(killed), seconds=seconds, doubt=max(doubts, default="")
         )
 
-    def _kill_and_listen(self, victims: Sequence[int]) -> tuple[list[str], list[Message]]:
+    def _kill_and_listen(self, victims: Sequence[int]) -> tuple[list[str], list[ProgramMessage]]:
         """Return the names of the killed copies, and the publications that name another coordinator afterwards."""
         group = self._group
         recorder = self._recorder
         killed = [group.name_of(number) for number in victims]
         survivors = [group.name_of(number).encode() for number in group.callers if number not in victims]
-        old_coordinator = self._announced()
+        old_coordinator = self._announced_coordinator()
         since = recorder.now  # a quick server announces itself between two kills
         for number in victims:
             group.stop(number)
 
-        def has_new_coordinator(record: Exchange) -> bool:
+        def has_new_coordinator(record: ProgramRecord) -> bool:
             names = map(coordinator_in, _announcements(record, since))
             return any(name not in (*killed, old_coordinator) or name.encode() in survivors for name in names)
 
-        if group.keep_busy(recorder.allowed(ELECTION_SECONDS), has_new_coordinator, messages=2 * self._every + 1):
-            self._settle(since)
-            announcements = _announcements(recorder.exchange(), since)
+        if group.keep_busy(
+            recorder.scaled_timeout(ELECTION_SECONDS), has_new_coordinator, messages=2 * self._sync_interval + 1
+        ):
+            self._wait_for_stable_coordinator(since)
+            announcements = _announcements(recorder.snapshot(), since)
             return killed, [message for message in announcements if coordinator_in(message) not in killed]
         bare_names = [
             message
-            for message in recorder.exchange().messages("proxy", sent=True)
+            for message in recorder.snapshot().messages("proxy", sent=True)
             if message.time > since
             and topic_of(message) == SERVERS_TOPIC
             and message.frames[-1].endswith(tuple(survivors))
         ]
         return killed, bare_names[-1:]
 
-    def _settle(self, since: float) -> None:
+    def _wait_for_stable_coordinator(self, since: float) -> None:
         """Keep the copies busy until no other name is announced for a while."""
         for _round in range(SETTLE_ROUNDS):
-            coordinator = self._announced()
+            coordinator = self._announced_coordinator()
             round_start = self._recorder.now
 
-            def has_changed(record: Exchange, coordinator: str = coordinator, round_start: float = round_start) -> bool:
+            def has_changed(
+                record: ProgramRecord, coordinator: str = coordinator, round_start: float = round_start
+            ) -> bool:
                 return any(coordinator_in(message) != coordinator for message in _announcements(record, round_start))
 
-            if not self._group.keep_busy(SETTLE_SECONDS, has_changed, messages=self._every + 1 if since else 0):
+            if not self._group.keep_busy(SETTLE_SECONDS, has_changed, messages=self._sync_interval + 1 if since else 0):
                 return
 
-    def _announced(self) -> str:
+    def _announced_coordinator(self) -> str:
         """Return the coordinator that was announced last, or an empty string."""
-        announcements = _announcements(self._recorder.exchange(), 0.0)
+        announcements = _announcements(self._recorder.snapshot(), 0.0)
         return coordinator_in(announcements[-1]) if announcements else ""
 
 
-def _announcements(record: Exchange, since: float) -> list[Message]:
+def _announcements(record: ProgramRecord, since: float) -> list[ProgramMessage]:
     return [
         message for message in record.messages("proxy", sent=True) if message.time > since and coordinator_in(message)
     ]
 
 
-def _has_stored(caller: Caller, word: str) -> bool:
+def _has_stored(caller: ProgramCaller, word: str) -> bool:
     return caller.program is not None and is_on_disk(caller.program.root, word)
 
 

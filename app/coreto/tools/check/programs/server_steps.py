@@ -10,12 +10,12 @@ from collections.abc import Iterator
 
 from coreto.texts import _
 from coreto.tools.check.dialects import listed_names, outcome_of, server_name
-from coreto.tools.check.program_record import Exchange, body_of
-from coreto.tools.check.programs.program import is_lacking, last_error
-from coreto.tools.check.programs.recorder import Recorder, StuckError
-from coreto.tools.check.programs.report import Job
-from coreto.tools.check.programs.server_group_steps import Group, GroupSteps, file_sizes, is_on_disk
-from coreto.tools.check.programs.steps import Step
+from coreto.tools.check.program_record import ProgramRecord, body_of
+from coreto.tools.check.programs.program import is_environment_error, last_error
+from coreto.tools.check.programs.recorder import CheckRecorder, StuckError
+from coreto.tools.check.programs.report import CheckJob
+from coreto.tools.check.programs.server_group_steps import GroupSteps, ServerGroup, file_sizes, is_on_disk
+from coreto.tools.check.programs.steps import CheckStep
 from coreto.tools.check.rules.server_rules import BURST
 
 PUBLISHED_SECONDS = 3.0
@@ -31,27 +31,27 @@ SAVE_SECONDS = 12.0
 class ServerSteps:
     """The steps of one check."""
 
-    def __init__(self, group: Group, recorder: Recorder, job: Job) -> None:
+    def __init__(self, group: ServerGroup, recorder: CheckRecorder, job: CheckJob) -> None:
         self._group = group
         self._first = group.callers[1]
         self._recorder = recorder
         self._job = job
         self._publishes = "publish" in job.edition.demands
 
-    def steps(self) -> Iterator[Step]:
+    def steps(self) -> Iterator[CheckStep]:
         group_steps = GroupSteps(self._group, self._recorder, self._job)
-        yield Step(self._begin)
-        yield Step(self._publish, {"S2", "S3", "S5", "S6", "S12"})
-        yield Step(self._ask_the_impossible, {"S1", "S4"})
-        yield Step(group_steps.spread, {"S11"})
-        yield Step(group_steps.watch_clocks, {"S8"}, tries=1)
-        yield Step(self._hear_heartbeats, {"S7"}, tries=1)
-        yield Step(group_steps.end_coordinator, {"S9"}, tries=1)
-        yield Step(group_steps.miss_a_write, {"S11"}, tries=1)
-        yield Step(self._restart_all, {"S10"})
-        yield Step(group_steps.share_files, {"S11"}, tries=1)
-        yield Step(lambda: self._first.disturb("publish"), {"S1"})
-        yield Step(self._poison, {"S13"}, tries=1)  # afterwards, the channel may exist
+        yield CheckStep(self._begin)
+        yield CheckStep(self._publish, {"S2", "S3", "S5", "S6", "S12"})
+        yield CheckStep(self._ask_the_impossible, {"S1", "S4"})
+        yield CheckStep(group_steps.test_replication, {"S11"})
+        yield CheckStep(group_steps.watch_clocks, {"S8"}, tries=1)
+        yield CheckStep(self._wait_for_heartbeats, {"S7"}, tries=1)
+        yield CheckStep(group_steps.kill_coordinator, {"S9"}, tries=1)
+        yield CheckStep(group_steps.miss_a_write, {"S11"}, tries=1)
+        yield CheckStep(self._restart_all, {"S10"})
+        yield CheckStep(group_steps.share_files, {"S11"}, tries=1)
+        yield CheckStep(lambda: self._first.send_invalid_requests("publish"), {"S1"})
+        yield CheckStep(self._send_harmful_requests, {"S13"}, tries=1)  # afterwards, the channel may exist
 
     def _begin(self) -> None:
         """Start the copies, and send the requests on which all others build."""
@@ -65,14 +65,14 @@ class ServerSteps:
         if "direct" in self._job.edition.demands:
             requests += [("message", {"src": group.user, "dst": group.other, "message": "oi"})]
         for service, fields in requests:
-            if not first.insist(service, **fields) and service != "message":
+            if not first.ask_until_accepted(service, **fields) and service != "message":
                 raise StuckError(_("The server did not accept '{service}'.", service=service))
         for caller in group.callers.values():
-            caller.line.manner = first.line.manner
+            caller.sender.style = first.sender.style
         for service, name in (("users", group.user), ("channels", group.channel)):
             if first.ask(service) is not None:
-                self._recorder.act("listed", first.line.latest, service=service, name=name)
-        self._recorder.act("working")
+                self._recorder.record_action("listed", first.sender.last_exchange, service=service, name=name)
+        self._recorder.record_action("working")
 
     def _publish(self) -> None:
         if not self._publishes:
@@ -86,12 +86,12 @@ class ServerSteps:
         recorder.wait(PUBLISHED_SECONDS, lambda record: all(map(record.publications, reversed(tokens))))
         if tokens:
             details = {"service": "publish", "topic": group.channel, "user": group.user}
-            recorder.act("published", token=tokens[-1], tokens=",".join(tokens), **details)
+            recorder.record_action("published", token=tokens[-1], tokens=",".join(tokens), **details)
         if "direct" in self._job.edition.demands:
             token = group.token()
             if self._first.accepts("message", src=group.user, dst=group.other, message=token):
                 self._is_published(token, PUBLISHED_SECONDS)
-                recorder.act(
+                recorder.record_action(
                     "published", service="message", topic=group.other, user=group.user, token=token, tokens=token
                 )
 
@@ -117,51 +117,55 @@ class ServerSteps:
         ]
         for description, demand, service, fields in requests:
             if demand in self._job.edition.demands and self._first.ask(service, **fields) is not None:
-                self._recorder.act("impossible", self._first.line.latest, what=description, demand=demand)
-        self._recorder.act("asked everything")
+                self._recorder.record_action(
+                    "impossible", self._first.sender.last_exchange, what=description, demand=demand
+                )
+        self._recorder.record_action("asked everything")
 
-    def _hear_heartbeats(self) -> None:
+    def _wait_for_heartbeats(self) -> None:
         """Wait for two heartbeats of one server. Some servers count messages instead of seconds, so send some too."""
         group = self._group
         recorder = self._recorder
-        group.revive()
+        group.restart_exited()
         refused_before = group.refused_connections()
-        seconds = recorder.allowed(HEARTBEAT_SECONDS)
+        seconds = recorder.scaled_timeout(HEARTBEAT_SECONDS)
         group.keep_busy(seconds, _has_heartbeats, messages=3 * (self._job.edition.numbers.heartbeat_messages or 10))
-        recorder.act("listened", seconds=f"{seconds:.0f}", doubt=group.doubt(refused_before))
+        recorder.record_action("listened", seconds=f"{seconds:.0f}", doubt=group.reason_for_doubt(refused_before))
 
     def _restart_all(self) -> None:
         """Write, give the server time to save, stop all copies, and see what the first one still has."""
         group = self._group
         first = self._first
         recorder = self._recorder
-        group.revive()
+        group.restart_exited()
         assert first.program is not None
         root = first.program.root
         sizes = file_sizes(root)
         token = group.publish(first) if self._publishes else ""
         was_saved = recorder.wait(
-            recorder.allowed(SAVE_SECONDS), lambda _record: is_on_disk(root, token or group.channel)
+            recorder.scaled_timeout(SAVE_SECONDS), lambda _record: is_on_disk(root, token or group.channel)
         )
         screen = first.program.screen
         for number in group.callers:
             group.stop(number, gently=not was_saved)
         has_grown = file_sizes(root) != sizes
-        group.revive()
-        lost_kind = self._missing()
-        deadline = recorder.patience(recorder.allowed(SAVE_SECONDS) / 2)
+        group.restart_exited()
+        lost_kind = self._first_incomplete_list()
+        deadline = recorder.deadline(recorder.scaled_timeout(SAVE_SECONDS) / 2)
         while lost_kind and not deadline.is_over:
             recorder.pause(1.0)
-            lost_kind = self._missing()
-        evidence = first.line.latest
+            lost_kind = self._first_incomplete_list()
+        evidence = first.sender.last_exchange
         if not lost_kind and token and not is_on_disk(root, token) and (was_saved or not has_grown):
             lost_kind = "" if group.has_in_history(first, token) else "messages"
-        doubt = next((line for line in screen.splitlines() if is_lacking(line)), "") or _other_store(group)
-        recorder.act(
+        doubt = next((line for line in screen.splitlines() if is_environment_error(line)), "") or _looked_up_database(
+            group
+        )
+        recorder.record_action(
             "restarted", evidence, lost=lost_kind, user=group.user, channel=group.channel, doubt=last_error(doubt)
         )
 
-    def _missing(self) -> str:
+    def _first_incomplete_list(self) -> str:
         """Return the first list that lacks the name that was stored."""
         for service, name in (("users", self._group.user), ("channels", self._group.channel)):
             reply = self._first.ask(service) if service in self._job.edition.demands else None
@@ -169,26 +173,28 @@ class ServerSteps:
                 return service
         return ""
 
-    def _poison(self) -> None:
+    def _send_harmful_requests(self) -> None:
         first = self._first
-        reply = first.ask_odd(first.line.written("channel", {"channel": "servers"}, first.line.clock))
+        reply = first.ask_unspecified(
+            first.sender.encode_request("channel", {"channel": "servers"}, first.sender.clock)
+        )
         if reply is not None and outcome_of(reply):
-            self._recorder.act("reserved name", first.line.latest)
-        first.ask_odd(first.line.written("users", {}, 2**62))
-        if first.ask_odd(first.line.written("users", {}, first.line.clock)) is not None:
-            self._recorder.act("huge clock", first.line.latest[1:])
-        self._recorder.act("poisoned")
+            self._recorder.record_action("reserved name", first.sender.last_exchange)
+        first.ask_unspecified(first.sender.encode_request("users", {}, 2**62))
+        if first.ask_unspecified(first.sender.encode_request("users", {}, first.sender.clock)) is not None:
+            self._recorder.record_action("huge clock", first.sender.last_exchange[1:])
+        self._recorder.record_action("poisoned")
 
 
-def _has_heartbeats(record: Exchange) -> bool:
+def _has_heartbeats(record: ProgramRecord) -> bool:
     requests = map(body_of, record.messages("reference", sent=True))
     names = [server_name(content.data) for content in requests if content.service == "heartbeat"]
     return len(set(names)) < len(names)
 
 
-def _other_store(group: Group) -> str:
+def _looked_up_database(group: ServerGroup) -> str:
     """Return the name of a database that the server has looked for, which its compose file would have started."""
-    looked_up_names = group.copies.network.asked if group.copies.network else ()
+    looked_up_names = group.copies.network.looked_up_names if group.copies.network else ()
     return next(
         (name for name in looked_up_names if any(word in name for word in ("db", "redis", "sql", "postgres"))), ""
     )

@@ -32,7 +32,7 @@ class CommandError(Exception):
     """Raised if a command cannot be run; the message names the cause and the fix."""
 
 
-def words_of(command: str | tuple[str, ...]) -> tuple[str, ...]:
+def split_command(command: str | tuple[str, ...]) -> tuple[str, ...]:
     """Return the arguments that run a command line. Raise `CommandError` if its quotes do not match.
 
     A line with `&&`, `*` or the like is given to the system's shell. Paths and class paths from Windows are converted.
@@ -64,7 +64,7 @@ def _from_windows(line: str) -> str:
     return _PYTHON.sub(rf"\1\2{python}", "".join(pieces))
 
 
-def runnable(arguments: Sequence[str], folder: Path, environment: Mapping[str, str]) -> list[str]:
+def runnable_command(arguments: Sequence[str], folder: Path, environment: Mapping[str, str]) -> list[str]:
     """Return the arguments for a program in `folder`. Raise `CommandError` if there is no such program."""
     program, *program_arguments = arguments
     if not ON_WINDOWS and program.lower().endswith(_WINDOWS_ONLY):

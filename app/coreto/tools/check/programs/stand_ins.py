@@ -21,10 +21,10 @@ from coreto.roles.role import DRAIN_MAX
 from coreto.texts import _
 from coreto.tools.capture.meaning.words import WORDS
 from coreto.tools.check.dialects import server_name
-from coreto.tools.check.program_record import Exchange, Message, content_of, number_at
-from coreto.tools.check.programs.network import Packet
-from coreto.tools.check.programs.recorder import Recorder
-from coreto.tools.check.programs.request_sender import Asker
+from coreto.tools.check.program_record import ProgramMessage, ProgramRecord, content_of, number_at
+from coreto.tools.check.programs.network import TcpSegment
+from coreto.tools.check.programs.recorder import CheckRecorder
+from coreto.tools.check.programs.request_sender import RequestSender
 from coreto.wire.envelope import read, write
 
 SERVERS_MAX = 1000
@@ -50,7 +50,7 @@ LATE_SECONDS = 2.0
 class StandInProxy(Worker):
     """A proxy that records all publications."""
 
-    def __init__(self, context: Context, xsub: Sequence[str], xpub: Sequence[str], recorder: Recorder) -> None:
+    def __init__(self, context: Context, xsub: Sequence[str], xpub: Sequence[str], recorder: CheckRecorder) -> None:
         super().__init__("proxy", context)
         self._xsub_binds = xsub
         self._xpub_binds = xpub
@@ -63,7 +63,7 @@ class StandInProxy(Worker):
 
     def turn(self, ready: set[Socket], now: float) -> None:
         for frames in self.receive(self._xsub, DRAIN_MAX):
-            self._recorder.note(Message(time=0.0, program="server", hop="proxy", sent=True, frames=tuple(frames)))
+            self._recorder.add(ProgramMessage(time=0.0, program="server", hop="proxy", sent=True, frames=tuple(frames)))
             send(self._xpub, frames)
 
     def close(self) -> None:
@@ -77,7 +77,7 @@ class StandInReference(Worker):
     itself, such as its port, comes back in the list, as it would from the group's own reference.
     """
 
-    def __init__(self, context: Context, binds: Sequence[str], recorder: Recorder) -> None:
+    def __init__(self, context: Context, binds: Sequence[str], recorder: CheckRecorder) -> None:
         super().__init__("reference", context)
         self.rows: dict[str, dict[str, Any]] = {}
         """The entry of each server, in the order of their ranks. Other threads may read it: it is only replaced."""
@@ -99,13 +99,13 @@ class StandInReference(Worker):
                 read(raw).shape, request.service, self._serve(request.service, request.data), self._clock, time.time()
             )
             for frame, sent in ((raw, True), (reply, False)):
-                message = Message(
+                message = ProgramMessage(
                     time=0.0, program="server", hop="reference", sent=sent, frames=(frame,), connection=route[0].hex()
                 )
-                self._recorder.note(message)
+                self._recorder.add(message)
             send(self._socket, (*route, reply))
 
-    def bury(self, name: str) -> None:
+    def mark_dead(self, name: str) -> None:
         """Take a killed server off the list."""
         self._killed_at[name] = time.monotonic()
         self.dead.add(name)
@@ -138,53 +138,53 @@ class StandInBroker:
     Some servers reach each other through the broker, as clients do. Such a request goes to the next copy that is free.
     """
 
-    def __init__(self, context: Context, front: str, count: int, recorder: Recorder) -> None:
+    def __init__(self, context: Context, front: str, count: int, recorder: CheckRecorder) -> None:
         self._front = bound_socket(context, zmq.ROUTER, [front], "--base-port")
         self._turns = itertools.cycle(range(1, count + 1))
-        self.lines: dict[int, Asker] = {}
+        self.senders: dict[int, RequestSender] = {}
         self.ports: dict[int, int] = {}
         for number in range(1, count + 1):
             backend = bound_socket(context, zmq.DEALER, [f"tcp://{LOOPBACK}:*"], "")
             backend.immediate = 1  # the socket is writable only while a server is connected
             self.ports[number] = int(backend.get_string(zmq.LAST_ENDPOINT).rpartition(":")[2])
-            self.lines[number] = Asker(backend, "broker", _("copy {number}", number=number), recorder)
-            self.lines[number].forward = lambda frames: send(self._front, frames)
-        recorder.meanwhile = self._relay
+            self.senders[number] = RequestSender(backend, "broker", _("copy {number}", number=number), recorder)
+            self.senders[number].forward = lambda frames: send(self._front, frames)
+        recorder.on_poll = self._relay
 
     def is_connected(self, number: int) -> bool:
-        return bool(self.lines[number].socket.poll(0, zmq.POLLOUT))
+        return bool(self.senders[number].socket.poll(0, zmq.POLLOUT))
 
     def close(self) -> None:
-        for sender in self.lines.values():
+        for sender in self.senders.values():
             sender.socket.close()
         self._front.close()
 
     def _relay(self) -> None:
         for frames in receive_all(self._front, DRAIN_MAX):
-            for _attempt in range(len(self.lines)):
-                sender = self.lines[next(self._turns)]
+            for _attempt in range(len(self.senders)):
+                sender = self.senders[next(self._turns)]
                 if not sender.is_waiting and send(sender.socket, frames):
                     break
-        for sender in self.lines.values():
+        for sender in self.senders.values():
             sender.collect()
 
 
-class Eavesdropper:
+class PacketSniffer:
     """Keeps the packets that show which copy has which name, and whether the copies exchange the time."""
 
-    def __init__(self, is_with_reference: Callable[[Packet], bool]) -> None:
+    def __init__(self, is_with_reference: Callable[[TcpSegment], bool]) -> None:
         """The packets of the reference are known by their addresses, because they are seen before it records them."""
         self._is_with_reference = is_with_reference
-        self._ranks: list[Packet] = []
+        self._ranks: list[TcpSegment] = []
         self._times: list[bytes] = []
 
-    def see(self, packet: Packet) -> None:
+    def on_packet(self, packet: TcpSegment) -> None:
         if b"rank" in packet.payload and b"list" not in packet.payload and len(self._ranks) < PACKETS_MAX:
             self._ranks.append(packet)
         if len(self._times) < PACKETS_MAX and _is_about_time(packet.payload) and not self._is_with_reference(packet):
             self._times.append(packet.payload)
 
-    def name_at(self, address: str, record: Exchange) -> str:
+    def name_at(self, address: str, record: ProgramRecord) -> str:
         """Return the name with which the host at `address` has last asked for a rank, or an empty string."""
         payloads = [packet.payload for packet in self._ranks if packet.source == address]
         for message in reversed(record.messages("reference", sent=True)):
@@ -192,7 +192,7 @@ class Eavesdropper:
                 return server_name(content_of(message.frames[-1]).data)
         return ""
 
-    def time_exchange(self, record: Exchange) -> str:
+    def time_exchange(self, record: ProgramRecord) -> str:
         """Return `clock` if the copies exchange the time as the assignment says, `other` if they do in other words, and
         else an empty string."""
         payloads = list(self._times)

@@ -11,15 +11,15 @@ from typing import NamedTuple
 
 from coreto.texts import _
 from coreto.tools.check.programs.cpu_deadlines import TooSlowError
-from coreto.tools.check.programs.recorder import Recorder, StuckError
-from coreto.tools.check.programs.report import RULES, Job, needed
+from coreto.tools.check.programs.recorder import CheckRecorder, StuckError
+from coreto.tools.check.programs.report import RULES, CheckJob, needed_rules
 from coreto.tools.check.rules.judging import judge
 
 TRIES = 2
 """Attempts of one step on a busy computer."""
 GARBAGE = b"\xc1\xff\x00\xfe no message"
 """Bytes that are neither MessagePack nor JSON: both forbid c1 as the first byte."""
-JUMP = 1000
+CLOCK_JUMP = 1000
 """The Lamport clocks of the checker's own clients are this far ahead. This shows whose clock a program follows."""
 
 
@@ -27,7 +27,7 @@ class _OurFaultError(Exception):
     """Raised if the check's own limits or environment have ended a program."""
 
 
-class Step(NamedTuple):
+class CheckStep(NamedTuple):
     """One step of a check."""
 
     run: Callable[[], object]
@@ -36,40 +36,42 @@ class Step(NamedTuple):
     tries: int = TRIES
 
 
-def take_steps(job: Job, steps: Iterable[Step], recorder: Recorder) -> None:
+def take_steps(job: CheckJob, steps: Iterable[CheckStep], recorder: CheckRecorder) -> None:
     """Run the steps that the job's rules need. Raise `StuckError` if the check cannot go on."""
     remaining = iter(steps)
     for step in remaining:
         try:
-            _take_until_certain(job, step, recorder)
+            _run_until_certain(job, step, recorder)
         except (TooSlowError, _OurFaultError) as error:
             recorder.drop_step()
             untried = {rule for untaken_step in (step, *remaining) for rule in untaken_step.rules}
-            recorder.act("untried", rules=",".join(sorted(untried)))
+            recorder.record_action("untried", rules=",".join(sorted(untried)))
             raise StuckError(str(error)) from None
 
 
-def _take_until_certain(job: Job, step: Step, recorder: Recorder) -> None:
-    concerned = tuple(needed(job).intersection(step.rules))
+def _run_until_certain(job: CheckJob, step: CheckStep, recorder: CheckRecorder) -> None:
+    concerned = tuple(needed_rules(job).intersection(step.rules))
     if step.rules and not concerned:
         return
     for attempts_left in reversed(range(step.tries)):
-        _take(step, recorder)
+        _run_step(step, recorder)
         if not attempts_left or not concerned or not recorder.was_busy:
             break
-        verdicts = judge(RULES[job.kind], recorder.exchange(), job.edition, concerned)
+        verdicts = judge(RULES[job.kind], recorder.snapshot(), job.edition, concerned)
         if not {verdict.result for verdict in verdicts} & {"wrong", "fragile", "no verdict"}:
             break
         recorder.drop_step()
 
 
-def _take(step: Step, recorder: Recorder) -> None:
+def _run_step(step: CheckStep, recorder: CheckRecorder) -> None:
     """Run a step. If the check's own limits or environment ended a program meanwhile, the step proves nothing."""
     recorder.begin_step()
     started_at = recorder.now
     try:
         step.run()
     finally:
-        our_fault = next((ended for ended in recorder.exchange().ends(started_at) if ended.is_ours), None)
+        our_fault = next(
+            (ended for ended in recorder.snapshot().unexpected_exits(started_at) if ended.is_check_at_fault), None
+        )
         if our_fault is not None:
             raise _OurFaultError(_("The program exited: {reason}", reason=our_fault.reason))

@@ -12,19 +12,19 @@ import msgspec
 from coreto.texts import _
 from coreto.texts.toml_file import TomlError, read_toml_file
 from coreto.tools.check.programs.report import Recipe
-from coreto.tools.check.programs.shell import CommandError, words_of
+from coreto.tools.check.programs.shell import CommandError, split_command
 
 FILE = "check.toml"
 BYTES_MAX = 100_000
 
-Sort = Literal["client", "server", "reference"]
+ProgramKind = Literal["client", "server", "reference"]
 
 
 class SubmissionError(Exception):
     """Raised if a `check.toml` is invalid, or if a folder contains no programs to check."""
 
 
-class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class ProgramSection(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One program of a group."""
 
     run: str | tuple[str, ...]
@@ -37,21 +37,21 @@ class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         """Return how to run this program."""
         env = {name: str(value) for name, value in self.env.items()}
         answers = tuple(tuple(map(str, row)) for row in self.type)
-        return Recipe(words_of(self.run), str(folder), env, answers, words_of(self.build))
+        return Recipe(split_command(self.run), str(folder), env, answers, split_command(self.build))
 
 
 class Submission(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The programs of a group."""
 
-    client: Part | None = None
-    server: Part | None = None
-    reference: Part | None = None
+    client: ProgramSection | None = None
+    server: ProgramSection | None = None
+    reference: ProgramSection | None = None
     tap: dict[str, Any] = {}
     """Corrections for `coreto tap`, which reads this table itself."""
 
-    def part(self, kind: Sort) -> Part | None:
+    def part(self, kind: ProgramKind) -> ProgramSection | None:
         """Return the program of this kind, or None if the group has none."""
-        section: Part | None = getattr(self, kind)
+        section: ProgramSection | None = getattr(self, kind)
         return section
 
 
@@ -64,7 +64,7 @@ def read_submission(folder: Path) -> Submission | None:
         file = read_toml_file(path, BYTES_MAX)
         submission: Submission = file.convert(Submission)
         problems = []
-        for kind in get_args(Sort):
+        for kind in get_args(ProgramKind):
             if section := submission.part(kind):
                 problems += [((kind, key), text) for key, text in _problems(section)]
         file.refuse(problems)
@@ -73,11 +73,11 @@ def read_submission(folder: Path) -> Submission | None:
     return submission
 
 
-def _problems(part: Part) -> Iterator[tuple[str, str]]:
+def _problems(part: ProgramSection) -> Iterator[tuple[str, str]]:
     """Yield each key of a program that cannot be used, with the reason."""
     for key, command in (("run", part.run), ("build", part.build)):
         try:
-            if not any(words_of(command)) and key == "run":
+            if not any(split_command(command)) and key == "run":
                 yield key, _("write the command that starts the program")
         except CommandError as error:
             yield key, str(error)

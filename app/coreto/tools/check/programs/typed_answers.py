@@ -21,13 +21,13 @@ _COMMAND = re.compile(r"^[\s*•-]*(/[a-z_]+|[a-z_]+(?= [<\[]| {2,}-))((?: [<\[]
 _QUESTIONS = {f"{{{name}}}": pattern(f"asks for {name}") for name in ("other", "text", "channel", "user")}
 """Patterns for what a question asks for. The earliest match counts, but `{user}` counts only if nothing else
 matches."""
-_OWN = pattern("asks for oneself")
-_CHOICE = pattern("asks for a choice")
+_ASKS_FOR_ONESELF = pattern("asks for oneself")
+_ASKS_FOR_CHOICE = pattern("asks for a choice")
 _PROMPT = re.compile(r"^.{0,100}[:?>$»]$")
 _OPEN_PROMPT = re.compile(r"[>$»]$")
 
 
-def fill(text: str, placeholders: Mapping[str, str]) -> str:
+def fill_placeholders(text: str, placeholders: Mapping[str, str]) -> str:
     """Replace the placeholders in a string, and leave other braces as they are."""
     for name, value in placeholders.items():
         text = text.replace(f"{{{name}}}", value)
@@ -64,7 +64,7 @@ class Typist:
         """`script` contains the questions, each with its answers in order. `placeholders` contains the values of the
         placeholders."""
         self._script = [(question, list(answers)) for question, *answers in script if answers]
-        self._words = placeholders
+        self._placeholders = placeholders
         self._menu: dict[str, str] = {}
         """What to type for each option that the program has shown, by its description. Some show their menu once."""
         self.has_chosen = False
@@ -75,18 +75,18 @@ class Typist:
 
         `text` is the message, or the name of a new channel.
         """
-        placeholders = {**self._words, "text": text}
+        placeholders = {**self._placeholders, "text": text}
         if goal == "create":
             placeholders["channel"] = text
-        answer = self._scripted(screen) if self._script else self._guessed(screen, goal)
-        return None if answer is None else fill(answer, placeholders)
+        answer = self._scripted_answer(screen) if self._script else self._guessed_answer(screen, goal)
+        return None if answer is None else fill_placeholders(answer, placeholders)
 
     def offers(self, screen: str, goal: Goal) -> bool:
         """Whether the program has shown an option for this goal."""
         self._read_menu(screen)
         return not self._script and (self._option(goal) is not None or (goal == "direct" and not self._menu))
 
-    def _scripted(self, screen: str) -> str | None:
+    def _scripted_answer(self, screen: str) -> str | None:
         positions = [(screen.rfind(question), number) for number, (question, _answers) in enumerate(self._script)]
         position, number = max(positions)
         if position < 0:
@@ -94,17 +94,17 @@ class Typist:
         _question, answers = self._script[number]
         return answers.pop(0) if len(answers) > 1 else answers[0]
 
-    def _guessed(self, screen: str, goal: Goal) -> str | None:
+    def _guessed_answer(self, screen: str, goal: Goal) -> str | None:
         self._read_menu(screen)
         lines = [line.strip() for line in screen.splitlines() if line.strip()]
         for line in reversed(lines):  # a publication may have been printed after the question
             is_question = _PROMPT.match(line) or (line is lines[-1] and screen.endswith(" "))
             if _OPTION.match(line) or _COMMAND.match(line):
                 return self._choose(goal)
-            if is_question and (placeholder := self._asked_for(line, goal)):
-                asks_for_number = _CHOICE.search(line) or "n\u00famero" in line.lower()
+            if is_question and (placeholder := self._placeholder_for(line, goal)):
+                asks_for_number = _ASKS_FOR_CHOICE.search(line) or "n\u00famero" in line.lower()
                 return self._number_of(placeholder, lines) if asks_for_number else placeholder
-            if is_question and self._menu and (_CHOICE.search(line) or _OPEN_PROMPT.search(line)):
+            if is_question and self._menu and (_ASKS_FOR_CHOICE.search(line) or _OPEN_PROMPT.search(line)):
                 return self._choose(goal)
         if self._menu and not any(answer.isalnum() for answer in self._menu.values()):
             return self._choose(goal)  # commands can be typed at any time
@@ -130,7 +130,7 @@ class Typist:
             if match := _COMMAND.match(line):
                 arguments = re.findall(r"[<\[]([^>\]]+)", match[2])
                 goal: Goal = "direct" if says("option direct", line) else "write"
-                names = [self._asked_for(argument, goal) or "{channel}" for argument in arguments]
+                names = [self._placeholder_for(argument, goal) or "{channel}" for argument in arguments]
                 if len(names) == 1 and says("room", line):
                     names = ["{text}" if names == ["{text}"] else "{channel}"]
                 options[line.lstrip("*•- ")] = " ".join([match[1], *names]) + ("" if names else " ")
@@ -146,7 +146,7 @@ class Typist:
                 return key.strip()
         return None
 
-    def _asked_for(self, question: str, goal: Goal) -> str:
+    def _placeholder_for(self, question: str, goal: Goal) -> str:
         """Return the placeholder that answers a question, such as `{user}`, or an empty string."""
         positions = {
             name: match.start()
@@ -158,11 +158,14 @@ class Typist:
         placeholder = min(positions, key=positions.__getitem__) if positions else ""
         if placeholder == "{user}" and goal in ("create", "join") and not says("asks for a person", question):
             return "{channel}"
-        if placeholder == "{user}" and goal == "direct" and not _OWN.search(question):
+        if placeholder == "{user}" and goal == "direct" and not _ASKS_FOR_ONESELF.search(question):
             return "{other}"
         return placeholder
 
     def _number_of(self, placeholder: str, lines: Sequence[str]) -> str:
         """Return the number of the answer in a list on the screen, or the answer itself if there is no such list."""
         options = (match for line in lines if (match := _OPTION.match(line)))
-        return next((match[1] for match in options if match[2].strip() == fill(placeholder, self._words)), placeholder)
+        return next(
+            (match[1] for match in options if match[2].strip() == fill_placeholders(placeholder, self._placeholders)),
+            placeholder,
+        )

@@ -13,9 +13,9 @@ from coreto.journal.traffic_events import Message as Traced
 from coreto.journal.traffic_events import Received, Sent
 from coreto.texts import _
 from coreto.tools.check.classes.group import Report
-from coreto.tools.check.program_record import Ended, Message, body_of, number_at
+from coreto.tools.check.program_record import Exited, ProgramMessage, body_of, number_at
 from coreto.tools.check.programs.report import CheckReport
-from coreto.tools.check.reports.text_report import moment
+from coreto.tools.check.reports.text_report import time_text
 from coreto.tools.check.rules.rule import AnyVerdict
 from coreto.tools.check.system.report import SystemReport, SystemVerdict
 from coreto.views.picture.coordinates import place_diagram
@@ -41,7 +41,7 @@ AFTER_SECONDS = 30.0
 ROUNDED_SECONDS = 0.1
 """The precision of a verdict's moment."""
 MARK = "►"
-_STORY = (HostSeen, CoordinatorNamed, FaultChanged, RoleEnded, RoleStarted)
+_CONTEXT_EVENTS = (HostSeen, CoordinatorNamed, FaultChanged, RoleEnded, RoleStarted)
 
 
 def events_of(report: CheckReport) -> list[Event]:
@@ -55,7 +55,7 @@ def picture_of_verdict(verdict: AnyVerdict, report: Report) -> str:
         return report.pictures.get(verdict.rule, "")
     if not verdict.messages:
         return ""
-    times = [report.began + message.time for message in verdict.messages]
+    times = [report.start_time + message.time for message in verdict.messages]
     window = Window(min(times) - AROUND_SECONDS, max(times) + AROUND_SECONDS)
     return draw_svg(events_of(report), DiagramFilter(window=window, max_events=EVENTS_MAX), verdict.rule)
 
@@ -89,11 +89,11 @@ def _draw_moment(verdict: SystemVerdict, events: Sequence[Event], start_time: fl
         if isinstance(event, Traced):
             if event.message in shown_messages:
                 shown_events.append(_labelled(event, is_cited=event.message in cited))
-        elif isinstance(event, _STORY):
+        elif isinstance(event, _CONTEXT_EVENTS):
             shown_events.append(event)
     kinds = tuple({event.kind for event in shown_events if isinstance(event, Traced)})
     picture = picture_of(shown_events, DiagramFilter(window=window, kinds=kinds), verdict.rule)
-    subtitle = _("starting at {moment}; other messages are left out", moment=moment(window.since - start_time))
+    subtitle = _("starting at {moment}; other messages are left out", moment=time_text(window.since - start_time))
     footer = (_("{mark} marks the messages that the verdict cites.", mark=MARK),) if cited else ()
     arrows = tuple(
         replace(arrow, category="other") if arrow.category == "heartbeats" else arrow for arrow in picture.arrows
@@ -128,17 +128,17 @@ def _messages_around(cited: Sequence[str], time: float, sent: Sequence[Sent]) ->
 
 
 def _events(report: CheckReport) -> Iterator[Event]:
-    for number, entry in enumerate(report.exchange.happenings):
-        time = report.began + entry.time
-        if isinstance(entry, Message):
-            yield from _ends(entry, number, time)
-        elif isinstance(entry, Ended) and entry.reason:
+    for number, entry in enumerate(report.record.entries):
+        time = report.start_time + entry.time
+        if isinstance(entry, ProgramMessage):
+            yield from _send_and_receive_events(entry, number, time)
+        elif isinstance(entry, Exited) and entry.reason:
             yield RoleEnded(
                 role="cluster", lane="cluster", time=time, name=entry.program, reason="crashed", detail=entry.reason
             )
 
 
-def _ends(message: Message, number: int, time: float) -> Iterator[Event]:
+def _send_and_receive_events(message: ProgramMessage, number: int, time: float) -> Iterator[Event]:
     content = body_of(message)
     clock = number_at(content) or 0
     stamp = clock if 0 < clock <= CLOCK_MAX else 0

@@ -15,7 +15,7 @@ from coreto.texts.toml_file import TomlError, read_toml_file
 from coreto.texts.user_text import reason_of
 from coreto.tools.check.classes.grades import grade_of
 from coreto.tools.check.classes.group import Report
-from coreto.tools.check.program_record import Message, body_of, topic_of
+from coreto.tools.check.program_record import ProgramMessage, body_of, topic_of
 from coreto.tools.check.reports.text_report import verdict_lines
 from coreto.tools.check.rules.catalogue import EVERY_RULE
 from coreto.tools.check.rules.judging import ProgramVerdict
@@ -67,11 +67,11 @@ def report_data(report: Report) -> dict[str, Any]:
     return {
         "kind": report.kind,
         "seed": report.seed,
-        "trouble": report.trouble,
+        "trouble": report.error_text,
         "rules": [_verdict_data(verdict) for verdict in report.verdicts],
-        "limits": list(report.in_force),
+        "limits": list(report.restrictions),
         "seconds": report.seconds,
-        "stalled": report.stalled,
+        "stalled": report.stalled_seconds,
         "again": report.command,
         "dialect": report.dialect,
     }
@@ -87,7 +87,7 @@ def _verdict_data(verdict: ProgramVerdict) -> dict[str, Any]:
         "part": verdict.part,
         "demand": verdict.demand,
         "cause": verdict.cause,
-        "help": "" if verdict.result == "ok" else _(rule.do),
+        "help": "" if verdict.result == "ok" else _(rule.advice),
         "needs": list(verdict.needs),
         "messages": [_message_data(message) for message in verdict.messages],
         "checked": verdict.checked,
@@ -95,7 +95,7 @@ def _verdict_data(verdict: ProgramVerdict) -> dict[str, Any]:
     }
 
 
-def _message_data(message: Message) -> dict[str, Any]:
+def _message_data(message: ProgramMessage) -> dict[str, Any]:
     content = body_of(message)
     return {
         "time": round(message.time, 4),
@@ -132,19 +132,19 @@ def junit(reports: Iterable[tuple[str, Report]]) -> str:
     lines = ['<?xml version="1.0" encoding="UTF-8"?>', "<testsuites>"]
     for group, report in reports:
         name = xml_text(f"{group} {report.kind}".strip())
-        run_errors = 1 if report.trouble else 0
+        run_errors = 1 if report.error_text else 0
         counts = f'tests="{len(report.verdicts) + run_errors}" failures="{report.count("wrong")}"'
         counts += f' errors="{report.count("no verdict") + run_errors}" skipped="{report.count("not reached")}"'
         lines.append(f'<testsuite name="{name}" {counts} time="{report.seconds:g}">')
-        lines += [_case(verdict, report, name) for verdict in report.verdicts]
-        if report.trouble:
-            error = f'<error message="{xml_text(report.trouble)}"></error>'
+        lines += [_test_case(verdict, report, name) for verdict in report.verdicts]
+        if report.error_text:
+            error = f'<error message="{xml_text(report.error_text)}"></error>'
             lines.append(f'<testcase classname="{name}" name="{report.kind}">{error}</testcase>')
         lines.append("</testsuite>")
     return "\n".join([*lines, "</testsuites>", ""])
 
 
-def _case(verdict: AnyVerdict, report: Report, suite: str) -> str:
+def _test_case(verdict: AnyVerdict, report: Report, suite: str) -> str:
     tag = {"wrong": "failure", "no verdict": "error", "not reached": "skipped"}.get(verdict.result, "")
     explanation = xml_text(_explanation(verdict, report))
     inner = ""
@@ -192,16 +192,18 @@ def gradescope(report: Report, weights: Mapping[str, float]) -> str:
     of the other rules, and the output says so.
     """
     verdicts: Sequence[AnyVerdict] = report.verdicts
-    tests = [_graded(verdict, report, weights[verdict.rule]) for verdict in verdicts if verdict.rule in weights]
+    tests = [
+        _gradescope_test(verdict, report, weights[verdict.rule]) for verdict in verdicts if verdict.rule in weights
+    ]
     grade = grade_of({verdict.rule: verdict.result for verdict in verdicts}, weights)
     data: dict[str, Any] = {"score": grade.certain, "tests": tests, "execution_time": report.seconds}
-    if report.trouble or grade.open or not verdicts:
+    if report.error_text or grade.open or not verdicts:
         warning = _("This score is incomplete: not every rule got a verdict. A person must look at this submission.")
-        data["output"] = f"{warning}\n{report.trouble}".strip()
+        data["output"] = f"{warning}\n{report.error_text}".strip()
     return msgspec.json.format(msgspec.json.encode(data)).decode()
 
 
-def _graded(verdict: AnyVerdict, report: Report, points: float) -> dict[str, Any]:
+def _gradescope_test(verdict: AnyVerdict, report: Report, points: float) -> dict[str, Any]:
     passed = PASSED.get(verdict.result)
     output = _explanation(verdict, report)
     test: dict[str, Any] = {"number": verdict.rule, "name": verdict.title, "max_score": points, "output": output}

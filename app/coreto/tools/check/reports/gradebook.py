@@ -12,8 +12,8 @@ from coreto.texts import ExplainedError, _
 from coreto.tools.capture.corrections import Corrections
 from coreto.tools.check.classes.decisions import (
     FILE,
-    Choice,
     Decision,
+    DecisionResult,
     RowCorrection,
     add_decisions,
     corrections_with_lines,
@@ -21,12 +21,12 @@ from coreto.tools.check.classes.decisions import (
     read_decisions,
     read_row_corrections,
 )
-from coreto.tools.check.classes.group import Group
+from coreto.tools.check.classes.group import GroupResults
 from coreto.tools.check.reports import pages, tables
 from coreto.tools.check.reports.formats import write_file
 from coreto.tools.check.system import record
 from coreto.tools.check.system.report import judge
-from coreto.tools.compose.folders import listed
+from coreto.tools.compose.folders import name_list
 
 INDEX = "index.html"
 TABLE = "table.csv"
@@ -47,13 +47,13 @@ class Gradebook:
     """The groups' results with the teacher's decisions applied. The decisions are only in their file, so a teacher may
     edit that at any time."""
 
-    def __init__(self, checked_groups: Sequence[Group], outputs: Outputs) -> None:
+    def __init__(self, checked_groups: Sequence[GroupResults], outputs: Outputs) -> None:
         """Raise `DecisionsError` if the file of decisions cannot be used."""
         self.outputs = outputs
         self.path = outputs.folder / FILE
-        self._recorded = checked_groups
-        self._corrected: dict[str, tuple[Corrections, Group]] = {}
-        self._written: dict[str, Group] = {}
+        self._recorded_groups = checked_groups
+        self._corrected: dict[str, tuple[Corrections, GroupResults]] = {}
+        self._written_groups: dict[str, GroupResults] = {}
         self.read()
 
     def read(self) -> None:
@@ -61,13 +61,15 @@ class Gradebook:
         self._decisions = read_decisions(self.path)
         self._correction_lines = corrections_with_lines(self.path)
         corrections = read_row_corrections(self.path)
-        self._checked = [self._with(group, corrections.get(one_line(group.name))) for group in self._recorded]
-        self.groups = [group.decided(self._decisions.get(one_line(group.name), {})) for group in self._checked]
+        self._undecided_groups = [
+            self._with_corrections(group, corrections.get(one_line(group.name))) for group in self._recorded_groups
+        ]
+        self.groups = [group.decided(self._decisions.get(one_line(group.name), {})) for group in self._undecided_groups]
 
-    def decide(self, name: str, result: Choice, remarks: Mapping[str, str]) -> None:
+    def decide(self, name: str, result: DecisionResult, remarks: Mapping[str, str]) -> None:
         """Save a decision about the rules in `remarks`. Raise `KeyError` if there is no such group or rule, and
         `DecisionsError` if it cannot be saved."""
-        group = {group.name: group for group in self._checked}[name]
+        group = {group.name: group for group in self._undecided_groups}[name]
         checked_results = {verdict.rule: verdict.result for verdict in (*group.verdicts(), *group.untried)}
         add_decisions(
             self.path,
@@ -77,13 +79,13 @@ class Gradebook:
 
     def correct(self, name: str, key: str, meaning: str | None) -> None:
         """Save what a row of the reading means, or with None take that back. The errors are those of `decide`."""
-        system = {group.name: group.system for group in self._checked}[name]
+        system = {group.name: group.system for group in self._undecided_groups}[name]
         if system is None or meaning not in {row.key: (None, *row.choices) for row in system.reading}[key]:
             raise KeyError(meaning)
         add_decisions(self.path, [RowCorrection(name, key, meaning)])
         self.read()
 
-    def _with(self, group: Group, corrections: Corrections | None) -> Group:
+    def _with_corrections(self, group: GroupResults, corrections: Corrections | None) -> GroupResults:
         if corrections is None:
             return group
         applied_corrections, corrected_group = self._corrected.get(group.name, (None, group))
@@ -92,7 +94,7 @@ class Gradebook:
             self._corrected[group.name] = corrections, corrected_group
         return corrected_group
 
-    def _judged_again(self, group: Group, corrections: Corrections) -> Group:
+    def _judged_again(self, group: GroupResults, corrections: Corrections) -> GroupResults:
         """A verdict that changes loses its picture: drawing needs the whole replay, and the teacher is waiting."""
         if group.system is None:
             return group
@@ -114,7 +116,7 @@ class Gradebook:
         for name, group_decisions in self._decisions.items():
             unused_names += [f"{name} {rule}" for rule in group_decisions if (name, rule) not in judged_pairs]
         if unused_names:
-            names = listed(unused_names)
+            names = name_list(unused_names)
             yield _(
                 "These decisions match no group and rule of this check, and stay in {file}: {names}.",
                 file=self.path,
@@ -134,9 +136,9 @@ class Gradebook:
     def write_pages(self) -> None:
         """Write the page of each group whose results have changed; raise `FormatError` if that fails."""
         for group in self.groups:
-            if group.page and self._written.get(group.name) != group:
+            if group.page and self._written_groups.get(group.name) != group:
                 write_file(self.outputs.folder / group.page, pages.group_page(group, self.outputs.weights))
-                self._written[group.name] = group
+                self._written_groups[group.name] = group
 
     def write(self, report_progress: Callable[[str], None] | None = None) -> None:
         """Write all files; raise `FormatError` if that fails. A table comes last: a spreadsheet may have locked it."""

@@ -16,7 +16,7 @@ from coreto.tools.check.rules.system.catalogue import SYSTEM_RULES
 FAMILIES = {"C": N_("Clients"), "S": N_("Servers"), "R": N_("References"), "P": N_("Whole systems")}
 
 
-class Description(msgspec.Struct, frozen=True):
+class RuleDescription(msgspec.Struct, frozen=True):
     """A rule in the reader's language."""
 
     rule: str
@@ -29,7 +29,7 @@ class Description(msgspec.Struct, frozen=True):
     demands: list[str]
 
 
-def describe(for_programs: Edition, for_systems: Sequence[Edition], number: str = "") -> list[Description]:
+def describe(for_programs: Edition, for_systems: Sequence[Edition], number: str = "") -> list[RuleDescription]:
     """Describe the rules that apply in these editions; or the one with this number, whether it applies or not."""
     rules_by_edition: list[tuple[Edition, Sequence[AnyRule]]]
     rules_by_edition = [
@@ -45,15 +45,15 @@ def describe(for_programs: Edition, for_systems: Sequence[Edition], number: str 
     return descriptions
 
 
-def _description(rule: AnyRule, editions: Sequence[Edition], last: Edition) -> Description:
+def _description(rule: AnyRule, editions: Sequence[Edition], last: Edition) -> RuleDescription:
     demands = [edition.cite(demand) for edition in editions for demand in rule.demands if demand in edition.demands]
     why = _(rule.why) if rule.why else ""
-    fix = _(rule.do) if rule.do else ""
+    fix = _(rule.advice) if rule.advice else ""
     part = parts_of(rule.demands, last)
-    return Description(rule.number, _(rule.title), part, why, fix, rule.example, rule.result, demands)
+    return RuleDescription(rule.number, _(rule.title), part, why, fix, rule.example, rule.result, demands)
 
 
-def list_lines(rules: Sequence[Description]) -> Iterator[str]:
+def list_lines(rules: Sequence[RuleDescription]) -> Iterator[str]:
     for letter, heading in FAMILIES.items():
         if lines := [
             f"  {description.rule:<4}{description.title}"
@@ -64,7 +64,7 @@ def list_lines(rules: Sequence[Description]) -> Iterator[str]:
     yield _("Why, how and an example: coreto check list C6")
 
 
-def rule_lines(rule: Description) -> Iterator[str]:
+def rule_lines(rule: RuleDescription) -> Iterator[str]:
     yield f"{rule.rule}  {rule.title}"
     yield from (f"    {line}" for line in rule.demands or [rule.part])
     if rule.why:

@@ -10,19 +10,19 @@ from urllib.parse import quote
 from coreto.texts import N_, _
 from coreto.texts.html_page import html_start
 from coreto.tools.check.classes.grades import Grade
-from coreto.tools.check.classes.group import Group, Report
+from coreto.tools.check.classes.group import GroupResults, Report
 from coreto.tools.check.reports import reading, tables
 from coreto.tools.check.reports.drawing import picture_of_verdict
 from coreto.tools.check.reports.text_report import (
+    EXPLAINED_RESULTS,
     PROPOSAL,
-    SHOWN,
-    decided,
+    decision_sentence,
+    error_lines,
     evidence_lines,
     headline,
-    helps,
-    moment,
+    hints_for,
     summary,
-    trouble_lines,
+    time_text,
 )
 from coreto.tools.check.rules.catalogue import EVERY_RULE
 from coreto.tools.check.rules.rule import MARKS, RESULTS, AnyVerdict
@@ -54,18 +54,18 @@ def report_page(report: Report) -> str:
     return document(title, tag("h1", title) + "".join(_report(report, anchored_card)))
 
 
-def group_page(group: Group, weights: tables.Weights | None = None) -> str:
+def group_page(group: GroupResults, weights: tables.Weights | None = None) -> str:
     """Return a page that names no other group. Without `weights`, it has no points."""
     return document(group.name, _group_heading(group, weights) + group_body(group, anchored_card))
 
 
-def index_page(groups: Sequence[Group], weights: tables.Weights) -> str:
+def index_page(groups: Sequence[GroupResults], weights: tables.Weights) -> str:
     """Return the table, with a link to each group's page."""
     table = class_table(groups, weights, lambda group: quote(group.page))
     return document(_("The class"), tag("h1", _("The class")) + table + class_notes(groups))
 
 
-def folder_page(groups: Sequence[Group], weights: tables.Weights) -> str:
+def folder_page(groups: Sequence[GroupResults], weights: tables.Weights) -> str:
     """Return one document: the table, then every report."""
     parts = [tag("h1", _("The class")), class_table(groups, weights, lambda _group: ""), class_notes(groups)]
     parts += [_group_heading(group, weights) + group_body(group, card) for group in groups]
@@ -87,25 +87,25 @@ def card(
     turns an SVG document into HTML."""
     rule = EVERY_RULE[verdict.rule]
     paragraphs = [
-        tag("p", decided(verdict), "teacher"),
+        tag("p", decision_sentence(verdict), "teacher"),
         tag("p", verdict.remark and f"“{verdict.remark}”", "teacher remark"),
     ]
-    needed = (
+    needed_verdicts = (
         [needed_verdict for needed_verdict in report.verdicts if needed_verdict.rule in verdict.needs] if report else []
     )
     paragraphs += [
         tag("p", verdict.cause),
         *(
             tag("p", f"{needed_verdict.rule} ({needed_verdict.title}): {needed_verdict.cause}")
-            for needed_verdict in needed
+            for needed_verdict in needed_verdicts
         ),
     ]
     paragraphs += [tag("p", verdict.demand, "soft")]
-    hints = helps(verdict, report) if report else []
-    if verdict.result in SHOWN and rule.why:
+    hints = hints_for(verdict, report) if report else []
+    if verdict.result in EXPLAINED_RESULTS and rule.why:
         hints.insert(len(verdict.findings), (_("Why it matters:"), _(rule.why)))
     paragraphs += [f"<p>{tag('b', label)} {escape(text)}</p>" for label, text in hints]
-    if verdict.result in SHOWN:
+    if verdict.result in EXPLAINED_RESULTS:
         paragraphs.append(block(rule.example.splitlines()))
     if evidence := block(evidence_lines(verdict)):
         paragraphs += [tag("p", _("What the check saw:"), "soft"), evidence]
@@ -114,7 +114,7 @@ def card(
     is_open = verdict.result != "ok" or verdict.checked
     number = tag("b", f"{MARKS[verdict.result]}{'*' if verdict.checked else ''} {verdict.rule}")
     return (
-        f'<details class="{_class(verdict)}"{" open" if is_open else ""}{attributes}>'
+        f'<details class="{_css_class(verdict)}"{" open" if is_open else ""}{attributes}>'
         f"<summary>{number} {escape(headline(verdict))}{tag('span', verdict.part, 'soft')}</summary>"
         f'<div class="sides"><div>{"".join(paragraphs)}</div>{figure}</div>{form}</details>'
     )
@@ -134,21 +134,21 @@ def grade_sentence(grade: Grade | None) -> str:
     total = tables.number_text(grade.total)
     if not grade.open:
         return _("Proposed points: {points} of {total}.", points=certain, total=total)
-    more = tables.number_text(grade.possible - grade.certain)
+    open_points = tables.number_text(grade.possible - grade.certain)
     return _(
         "Proposed points: {points} of {total}, and {more} more for the teacher to decide.",
         points=certain,
         total=total,
-        more=more,
+        more=open_points,
     )
 
 
-def group_body(group: Group, write_card: Card, *, with_untried: bool = False) -> str:
+def group_body(group: GroupResults, write_card: Card, *, with_untried: bool = False) -> str:
     """`with_untried` also shows the rules that could not be tried, and that the teacher has not decided."""
     reports = group.every_report()
     reported_causes = []
     for report in reports:
-        causes = (report.trouble, *(verdict.cause for verdict in report.verdicts))
+        causes = (report.error_text, *(verdict.cause for verdict in report.verdicts))
         reported_causes += [" ".join(cause.split()) for cause in causes if cause]
     parts = [tag("p", note) for note in group.notes if not any(cause in note for cause in reported_causes)]
     for report in reports:
@@ -157,7 +157,7 @@ def group_body(group: Group, write_card: Card, *, with_untried: bool = False) ->
     return "".join(parts)
 
 
-def _group_heading(group: Group, weights: tables.Weights | None) -> str:
+def _group_heading(group: GroupResults, weights: tables.Weights | None) -> str:
     grade = tag("b", grade_sentence(group.grade(weights))) if weights else ""
     return f"{tag('h1', group.name)}<p>{grade} {escape(_(PROPOSAL))}</p>{_reading(group.system)}"
 
@@ -166,14 +166,17 @@ def _reading(report: SystemReport | None) -> str:
     if report is None or not report.reading:
         return ""
     table = reading_table(report.reading, lambda row: tag("code", reading.offered_line(row)))
-    return tag("h2", _("What Coreto understood")) + table + own_corrections(report) + tag("p", reading.how_to_correct())
+    return (
+        tag("h2", _("What Coreto understood")) + table + group_corrections(report) + tag("p", reading.how_to_correct())
+    )
 
 
 def reading_table(rows: Iterable[ReadingRow], correction: Callable[[ReadingRow], str]) -> str:
     """`correction` returns the HTML with which a person corrects a row. Rows in doubt come first."""
     heads = (_("message or container"), _("example"), _("taken for"), _("to correct it"))
     lines = [
-        f'<tr class="basis-{row.basis}"><td>{tag("b", reading.name_of(row))} {tag("span", reading.way_of(row), "soft")}'
+        f'<tr class="basis-{row.basis}">'
+        f"<td>{tag('b', reading.name_of(row))} {tag('span', reading.route_of(row), 'soft')}"
         f"<td>{tag('code', reading.example_of(row))}"
         f"<td>{tag('b', reading.meaning_text(row, row.meaning))} {tag('div', _(reading.BASES[row.basis]), 'soft')}"
         f"<td>{correction(row)}"
@@ -183,15 +186,15 @@ def reading_table(rows: Iterable[ReadingRow], correction: Callable[[ReadingRow],
     return f'<div class="reading" tabindex="0">{table}</div>'
 
 
-def own_corrections(report: SystemReport) -> str:
+def group_corrections(report: SystemReport) -> str:
     lines = "; ".join(report.corrections)
     return tag("p", lines and _("The group corrected the reading itself: {lines}", lines=lines), "notice")
 
 
 def _report(report: Report, write_card: Card) -> Iterator[str]:
     yield tag("p", summary(report))
-    if report.trouble:
-        yield block(trouble_lines(report))
+    if report.error_text:
+        yield block(error_lines(report))
         return
     if isinstance(report, SystemReport):
         yield from (tag("p", remark) for remark in report.remarks)
@@ -204,13 +207,13 @@ def _report(report: Report, write_card: Card) -> Iterator[str]:
             yield from (tag("h2", _(heading)), *cards)
     if isinstance(report, SystemReport):
         yield from _system_end(report)
-    elif report.in_force:
-        yield tag("p", _("Limits during the check: {limits}.", limits=", ".join(report.in_force)))
+    elif report.restrictions:
+        yield tag("p", _("Limits during the check: {limits}.", limits=", ".join(report.restrictions)))
 
 
 def stops(report: SystemReport) -> str:
     return "".join(
-        f'<div class="stop">{tag("b", moment(stop.time))} {escape(stop.text)}{block(stop.lines)}</div>'
+        f'<div class="stop">{tag("b", time_text(stop.time))} {escape(stop.text)}{block(stop.lines)}</div>'
         for stop in report.stops
     )
 
@@ -223,7 +226,7 @@ def _system_end(report: SystemReport) -> Iterator[str]:
         yield tag("h2", _("Beyond the assignment, and in no grade"))
         yield from (tag("p", line) for line in report.fault_costs)
     yield tag("h2", _("What happened"))
-    yield block(f"{moment(time)}  {text}" for time, text in report.events)
+    yield block(f"{time_text(time)}  {text}" for time, text in report.events)
     replay = _("To see every message, run this in the folder of this page. The times above count from its beginning.")
     yield tag("p", replay) + block([f"coreto open {REPLAY}"])
 
@@ -231,7 +234,7 @@ def _system_end(report: SystemReport) -> Iterator[str]:
 # A class.
 
 
-def class_table(groups: Sequence[Group], weights: tables.Weights, link: Callable[[Group], str]) -> str:
+def class_table(groups: Sequence[GroupResults], weights: tables.Weights, link: Callable[[GroupResults], str]) -> str:
     """Return the points and results of all groups. Programs and systems get a table each, so that both fit a laptop's
     screen. `link` gives the address of a group's page, or an empty string."""
     rules = tables.rules_in(groups)
@@ -244,12 +247,14 @@ def class_table(groups: Sequence[Group], weights: tables.Weights, link: Callable
     return f'{"".join(parts)}<ul class="legend">{legend}</ul>'
 
 
-def class_notes(groups: Sequence[Group]) -> str:
+def class_notes(groups: Sequence[GroupResults]) -> str:
     notes = [f"<li>{tag('b', group.name)}: {escape(note)}" for group in groups for note in tables.remarks(group)]
     return "".join(tag("p", line) for line in tables.subject_lines(groups)) + f"<ul>{''.join(notes)}</ul>"
 
 
-def _table(groups: Sequence[Group], rules: Sequence[str], weights: tables.Weights, link: Callable[[Group], str]) -> str:
+def _table(
+    groups: Sequence[GroupResults], rules: Sequence[str], weights: tables.Weights, link: Callable[[GroupResults], str]
+) -> str:
     heads = [f'<th scope="col">{escape(head)}' for head in (_("group"), _("points"), _("wrong"), _("to decide"))]
     heads += [
         f'<th scope="col" class="rule"><abbr title="{escape(_(EVERY_RULE[rule].title))}">{rule}</abbr>'
@@ -277,11 +282,11 @@ def _table(groups: Sequence[Group], rules: Sequence[str], weights: tables.Weight
 def _cell(verdict: AnyVerdict | None, address: str) -> str:
     if verdict is None:
         return '<td class="mark">'
-    hint = escape(f"{verdict.rule} {verdict.title}: {decided(verdict) or _(RESULTS[verdict.result])}")
+    hint = escape(f"{verdict.rule} {verdict.title}: {decision_sentence(verdict) or _(RESULTS[verdict.result])}")
     mark = MARKS[verdict.result] + ("*" if verdict.checked else "")
     # A keyboard would need a thousand steps to get past the table.
     mark = f'<a href="{escape(address)}#{verdict.rule}" tabindex="-1">{mark}</a>' if address else mark
-    return f'<td class="mark {_class(verdict)}{" decided" if verdict.checked else ""}" title="{hint}">{mark}'
+    return f'<td class="mark {_css_class(verdict)}{" decided" if verdict.checked else ""}" title="{hint}">{mark}'
 
 
 # Elements.
@@ -297,5 +302,5 @@ def block(lines: Iterable[str]) -> str:
     return tag("pre", "\n".join(lines))
 
 
-def _class(verdict: AnyVerdict) -> str:
+def _css_class(verdict: AnyVerdict) -> str:
     return verdict.result.replace(" ", "-")

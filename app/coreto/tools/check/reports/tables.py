@@ -11,7 +11,7 @@ from coreto.output.control_characters import visible, width
 from coreto.output.spreadsheet import table_csv
 from coreto.texts import N_, _, language
 from coreto.tools.check.classes.grades import Grade, grade_of
-from coreto.tools.check.classes.group import Group
+from coreto.tools.check.classes.group import GroupResults
 from coreto.tools.check.programs.report import CheckReport
 from coreto.tools.check.reports.formats import junit, report_data
 from coreto.tools.check.reports.text_report import PROPOSAL
@@ -37,14 +37,14 @@ class Subject(NamedTuple):
     groups_judged: int
 
 
-def _numbers(**last: int) -> frozenset[str]:
+def _rule_numbers(**last: int) -> frozenset[str]:
     return frozenset(f"{letter}{number + 1}" for letter, count in last.items() for number in range(count))
 
 
-OLDER_FIRST_RULES = _numbers(C=16, S=13, R=4)
-FIRST_RULES = _numbers(C=17, S=13, R=4, P=33)
+OLDER_FIRST_RULES = _rule_numbers(C=16, S=13, R=4)
+FIRST_RULES = _rule_numbers(C=17, S=13, R=4, P=33)
 """The rules whose CSV columns come before `wrong`. Scripts count columns, so every later rule is appended."""
-_HEADS = {
+_HEADINGS = {
     "group": N_("group"),
     "wrong": N_("wrong"),
     "fragile": N_("fragile"),
@@ -58,7 +58,7 @@ _HEADS = {
 }
 
 
-def folder_lines(groups: Sequence[Group], weights: Weights) -> Iterator[str]:
+def folder_lines(groups: Sequence[GroupResults], weights: Weights) -> Iterator[str]:
     """Yield the table of all groups, their remarks, and the rules that many groups broke."""
     rows = [(_("group"), _("points"), _("rules that are not ok"))]
     rows += [(_shortened(group.name), points_text(group.grade(weights)), _not_ok(group)) for group in groups]
@@ -87,7 +87,7 @@ def number_text(number: float) -> str:
     return f"{number:.10g}".replace(".", "," if language() == "pt" else ".")
 
 
-def subjects(groups: Sequence[Group]) -> list[Subject]:
+def subjects(groups: Sequence[GroupResults]) -> list[Subject]:
     """Return the rules that many groups broke, most frequent first."""
     broken_rules = []
     results_per_group = [group.results() for group in groups]
@@ -98,20 +98,20 @@ def subjects(groups: Sequence[Group]) -> list[Subject]:
     return sorted(broken_rules, key=lambda subject: -subject.groups_wrong)
 
 
-def folder_csv(groups: Sequence[Group], weights: Weights, *, excel: bool = False, older: bool = False) -> str:
+def folder_csv(groups: Sequence[GroupResults], weights: Weights, *, excel: bool = False, older: bool = False) -> str:
     """Return the table as CSV. With `excel` it is for people, and its headings are in their language. `older` gives
     the columns and the numbers of the first release that had this table."""
     rules = rules_in(groups)
     first_rules = OLDER_FIRST_RULES if older else FIRST_RULES
-    name, *totals = _HEADS
+    name, *totals = _HEADINGS
     columns = [name, *(rule for rule in rules if rule in first_rules), *totals]
     columns += [rule for rule in rules if rule not in first_rules]
-    heads = [_(_HEADS[column]) if excel and column in _HEADS else column for column in columns]
+    heads = [_(_HEADINGS[column]) if excel and column in _HEADINGS else column for column in columns]
     cells = [_cells(group, weights) | (_older_cells(group, weights) if older else {}) for group in groups]
     return table_csv([heads, *([row.get(column) for column in columns] for row in cells)], excel=excel)
 
 
-def _cells(group: Group, weights: Weights) -> dict[str, Cell]:
+def _cells(group: GroupResults, weights: Weights) -> dict[str, Cell]:
     decisions = (
         f"{verdict.rule} {verdict.result}: {verdict.remark}" for verdict in group.verdicts() if verdict.checked
     )
@@ -129,7 +129,7 @@ def _cells(group: Group, weights: Weights) -> dict[str, Cell]:
     return cells
 
 
-def _older_cells(group: Group, weights: Weights) -> dict[str, Cell]:
+def _older_cells(group: GroupResults, weights: Weights) -> dict[str, Cell]:
     """That release had a number in every row, and counted only the rules that it had."""
     results = {rule: result for rule, result in group.results().items() if rule != "C17"}
     all_results = list(results.values())
@@ -140,14 +140,14 @@ def _older_cells(group: Group, weights: Weights) -> dict[str, Cell]:
     }
 
 
-def folder_data(groups: Sequence[Group], weights: Weights) -> dict[str, Any]:
+def folder_data(groups: Sequence[GroupResults], weights: Weights) -> dict[str, Any]:
     return {
         "groups": [_group_data(group, weights) for group in groups],
         "subjects": [{"rule": subject.rule, "groups": subject.groups_wrong} for subject in subjects(groups)],
     }
 
 
-def _group_data(group: Group, weights: Weights) -> dict[str, Any]:
+def _group_data(group: GroupResults, weights: Weights) -> dict[str, Any]:
     grade = group.grade(weights)
     return {
         "group": group.name,
@@ -166,26 +166,26 @@ def _group_data(group: Group, weights: Weights) -> dict[str, Any]:
     }
 
 
-def folder_junit(groups: Sequence[Group]) -> str:
+def folder_junit(groups: Sequence[GroupResults]) -> str:
     """A group of which nothing could be run is a suite with one error."""
     empty = [group for group in groups if not group.is_whole or not group.every_report()]
     return junit(
         [
             *((group.name, report) for group in groups for report in group.reports),
-            *((group.name, CheckReport("client", 0, trouble=" ".join(group.notes))) for group in empty),
+            *((group.name, CheckReport("client", 0, error_text=" ".join(group.notes))) for group in empty),
             *((group.name, group.system) for group in groups if group.system),
         ]
     )
 
 
-def legend(groups: Sequence[Group]) -> Iterator[str]:
+def legend(groups: Sequence[GroupResults]) -> Iterator[str]:
     used = {result for group in groups for result in group.results().values()}
     yield from (f"{MARKS[result]} {_(meaning)}" for result, meaning in RESULTS.items() if result in used)
     if any(verdict.checked for group in groups for verdict in group.verdicts()):
         yield "* " + _("decided by the teacher")
 
 
-def remarks(group: Group) -> list[str]:
+def remarks(group: GroupResults) -> list[str]:
     """Return a group's notes, without those that explain a rule which the teacher has since decided."""
     decided_prefixes = tuple(f"{verdict.rule}: " for verdict in group.verdicts() if verdict.checked)
     notes = list(group.notes) if group.is_judged() else [group.summary(), *group.notes[1:]]
@@ -196,23 +196,23 @@ def remarks(group: Group) -> list[str]:
     return notes
 
 
-def subject_lines(groups: Sequence[Group]) -> Iterator[str]:
-    for rule, count, judged in subjects(groups):
+def subject_lines(groups: Sequence[GroupResults]) -> Iterator[str]:
+    for rule, groups_wrong, groups_judged in subjects(groups):
         yield _(
             "{count} of {groups} groups broke {rule}. A subject for the next lesson: {title}",
             rule=rule,
-            count=count,
-            groups=judged,
+            count=groups_wrong,
+            groups=groups_judged,
             title=_(EVERY_RULE[rule].title),
         )
 
 
-def rules_in(groups: Sequence[Group]) -> list[str]:
+def rules_in(groups: Sequence[GroupResults]) -> list[str]:
     judged_rules = {rule for group in groups for rule in group.results()}
     return [rule for rule in EVERY_RULE if rule in judged_rules]
 
 
-def _not_ok(group: Group) -> str:
+def _not_ok(group: GroupResults) -> str:
     """List the rules by their result. One that is `ok` is listed only if the teacher says so."""
     lists = []
     for result in sorted(RESULTS, key=lambda result: result == "ok"):
@@ -220,8 +220,8 @@ def _not_ok(group: Group) -> str:
             verdict for verdict in group.verdicts() if verdict.result == result and (result != "ok" or verdict.checked)
         )
         if rules := [verdict.rule + ("*" if verdict.checked else "") for verdict in verdicts]:
-            more = f" +{len(rules) - RULES_SHOWN}" if len(rules) > RULES_SHOWN else ""
-            lists.append(f"{MARKS[result]} {' '.join(rules[:RULES_SHOWN])}{more}")
+            overflow = f" +{len(rules) - RULES_SHOWN}" if len(rules) > RULES_SHOWN else ""
+            lists.append(f"{MARKS[result]} {' '.join(rules[:RULES_SHOWN])}{overflow}")
     return "  ".join(lists)
 
 

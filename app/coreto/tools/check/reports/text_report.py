@@ -8,7 +8,7 @@ import msgpack
 
 from coreto.texts import N_, _
 from coreto.tools.check.classes.group import Report
-from coreto.tools.check.program_record import Message, body_of
+from coreto.tools.check.program_record import ProgramMessage, body_of
 from coreto.tools.check.programs.report import CheckReport
 from coreto.tools.check.reports.reading import reading_lines
 from coreto.tools.check.rules.catalogue import EVERY_RULE
@@ -17,10 +17,10 @@ from coreto.tools.check.rules.rule import MARKS, RESULTS, AnyVerdict, Result
 from coreto.tools.check.system.report import EvidenceMessage, SystemReport
 from coreto.wire.names import printable
 
-SHOWN = ("wrong", "fragile", "differs")
+EXPLAINED_RESULTS = ("wrong", "fragile", "differs")
 """Results that are explained, the worst first."""
 INDENT = "      "
-HEADLINE = 70
+HEADLINE_COLUMNS = 70
 """Width of a headline in columns."""
 BYTES_SHOWN = 24
 BUSY_SHARE = 0.1
@@ -39,14 +39,14 @@ _COUNTS: dict[Result, str] = {
 
 def report_lines(report: Report, journal: str = "") -> Iterator[str]:
     """Yield the lines of a report. `journal` is the name of the file with the record of the check."""
-    if report.trouble:
+    if report.error_text:
         yield summary(report)
-        yield from (f"{INDENT}{line}" for line in trouble_lines(report))
+        yield from (f"{INDENT}{line}" for line in error_lines(report))
         return
     if isinstance(report, SystemReport):
         yield from reading_lines(report)
         yield from _stop_lines(report)
-    for result in SHOWN:
+    for result in EXPLAINED_RESULTS:
         for verdict in report.verdicts:
             if verdict.result == result:
                 yield from verdict_lines(verdict, report, journal)
@@ -59,8 +59,8 @@ def report_lines(report: Report, journal: str = "") -> Iterator[str]:
 
 
 def summary(report: Report) -> str:
-    if report.trouble:
-        return _("There is no verdict: {reason}", reason=report.trouble)
+    if report.error_text:
+        return _("There is no verdict: {reason}", reason=report.error_text)
     phrases = []
     for result in RESULTS:
         if rules := [verdict.rule for verdict in report.verdicts if verdict.result == result]:
@@ -72,16 +72,18 @@ def summary(report: Report) -> str:
     return f"{counts}. {report.seconds:g} s."
 
 
-def trouble_lines(report: Report) -> tuple[str, ...]:
-    return report.trouble_lines if isinstance(report, SystemReport) else ()
+def error_lines(report: Report) -> tuple[str, ...]:
+    return report.error_lines if isinstance(report, SystemReport) else ()
 
 
 def verdict_lines(verdict: AnyVerdict, report: Report, journal: str = "") -> Iterator[str]:
     """Yield the lines about one rule."""
-    yield f"{MARKS[verdict.result]} {verdict.rule:<4}{headline(verdict):<{HEADLINE}} {verdict.part}".rstrip()
+    yield f"{MARKS[verdict.result]} {verdict.rule:<4}{headline(verdict):<{HEADLINE_COLUMNS}} {verdict.part}".rstrip()
     demand = verdict.demand if verdict.result == "wrong" else ""
-    yield from (f"{INDENT}{line}" for line in (decided(verdict), verdict.remark, verdict.cause, demand) if line)
-    for lines in (list(evidence_lines(verdict)), _labelled(helps(verdict, report, journal))):
+    yield from (
+        f"{INDENT}{line}" for line in (decision_sentence(verdict), verdict.remark, verdict.cause, demand) if line
+    )
+    for lines in (list(evidence_lines(verdict)), _labelled(hints_for(verdict, report, journal))):
         if lines:
             yield ""
             yield from (f"{INDENT}{line}" for line in lines)
@@ -91,10 +93,10 @@ def headline(verdict: AnyVerdict) -> str:
     """A headline that accuses is for what the check has proved."""
     rule = EVERY_RULE[verdict.rule]
     is_broken = verdict.result in ("wrong", "fragile") and verdict.checked in (None, "wrong", "fragile")
-    return _(rule.broken if is_broken and rule.broken else rule.title)
+    return _(rule.failure_title if is_broken and rule.failure_title else rule.title)
 
 
-def decided(verdict: AnyVerdict) -> str:
+def decision_sentence(verdict: AnyVerdict) -> str:
     """Return the sentence that marks a result as the teacher's, or an empty string if it is the check's."""
     if verdict.checked is None:
         return ""
@@ -104,14 +106,14 @@ def decided(verdict: AnyVerdict) -> str:
     return _("The teacher decided: no points. The result before: {result}.", result=checked)
 
 
-def helps(verdict: AnyVerdict, report: Report, journal: str = "") -> list[tuple[str, str]]:
+def hints_for(verdict: AnyVerdict, report: Report, journal: str = "") -> list[tuple[str, str]]:
     """Return what leads from a verdict to its fix, each with a label."""
     hints = [(_("Tap:"), finding) for finding in verdict.findings]
-    if verdict.result in SHOWN:
-        if advice := EVERY_RULE[verdict.rule].do:
+    if verdict.result in EXPLAINED_RESULTS:
+        if advice := EVERY_RULE[verdict.rule].advice:
             hints.append((_("Fix:"), verdict.fix or _(advice)))
         if isinstance(report, CheckReport):
-            hints.append((_("Retry:"), again(report, verdict.rule)))
+            hints.append((_("Retry:"), retry_command(report, verdict.rule)))
         if journal:
             hints.append((_("See:"), f"coreto open {journal}"))
     return hints
@@ -120,19 +122,19 @@ def helps(verdict: AnyVerdict, report: Report, journal: str = "") -> list[tuple[
 def evidence_lines(verdict: AnyVerdict) -> Iterator[str]:
     """Yield the messages and other lines that show a verdict. A system's messages come with their bytes only if
     the rule is about those."""
-    if verdict.messages and isinstance(verdict.messages[0], Message):
+    if verdict.messages and isinstance(verdict.messages[0], ProgramMessage):
         yield from _field_lines(verdict)
     for message in verdict.messages:
         if isinstance(message, EvidenceMessage):
             topic = f"[{message.topic}] " if message.topic else ""
-            route = f"{moment(message.time)}  {message.sender} → {message.receiver}"
+            route = f"{time_text(message.time)}  {message.sender} → {message.receiver}"
             yield f"{route}  {topic}{message.content or message.hex}"
             if message.content and "format" in EVERY_RULE[verdict.rule].demands:
                 yield f"        {message.hex}"
     yield from verdict.lines
 
 
-def moment(seconds: float) -> str:
+def time_text(seconds: float) -> str:
     """Return a time since the start of a system as minutes and seconds."""
     tenths = max(0, round(seconds * 10))
     return f"{tenths // 600}:{tenths % 600 / 10:04.1f}"
@@ -147,7 +149,7 @@ def _stop_lines(report: SystemReport) -> Iterator[str]:
     if report.stops:
         yield _("What stopped, and when")
         for stop in report.stops:
-            yield f"  {moment(stop.time)}  {stop.text}"
+            yield f"  {time_text(stop.time)}  {stop.text}"
             yield from (f"{INDENT}    {stop.name} | {line}" for line in stop.lines)
         yield ""
 
@@ -167,7 +169,7 @@ def _open_lines(report: Report) -> Iterator[str]:
                 lines = (
                     line
                     for open_verdict in verdicts
-                    for line in (*evidence_lines(open_verdict), *_labelled(helps(open_verdict, report)))
+                    for line in (*evidence_lines(open_verdict), *_labelled(hints_for(open_verdict, report)))
                 )
                 yield from (f"{INDENT}{line}" for line in dict.fromkeys(lines))
             yield ""
@@ -200,7 +202,7 @@ def _dialect_lines(report: CheckReport) -> Iterator[str]:
         yield ""
 
 
-def again(report: CheckReport, rule: str) -> str:
+def retry_command(report: CheckReport, rule: str) -> str:
     """Return the command that repeats the check for this rule only."""
     before, dashes, command = report.command.partition(" -- ")
     return f"{before} --only {rule} --seed {report.seed}{dashes}{command}"
@@ -208,7 +210,7 @@ def again(report: CheckReport, rule: str) -> str:
 
 def _field_lines(verdict: ProgramVerdict) -> Iterator[str]:
     """Yield the messages that led to a verdict, each with the bytes and the value of the field in question."""
-    rows = [(_way(message), _label(message), *_piece(message, verdict.key)) for message in verdict.messages]
+    rows = [(_direction(message), _label(message), *_field_forms(message, verdict.key)) for message in verdict.messages]
     direction_width, label_width, octets_width = (max(len(row[column]) for row in rows) for column in range(3))
     for index, (direction, label, octets, letters, meaning) in enumerate(rows):
         is_last = index == len(rows) - 1
@@ -219,11 +221,11 @@ def _field_lines(verdict: ProgramVerdict) -> Iterator[str]:
             yield f"{'':<{direction_width}}  {'':<{label_width}}  {letters}"
 
 
-def _way(message: Message) -> str:
+def _direction(message: ProgramMessage) -> str:
     return _("sent") if message.sent else _("got")
 
 
-def _label(message: Message) -> str:
+def _label(message: ProgramMessage) -> str:
     content = body_of(message)
     service = printable(content.service) or "?"
     if message.hop == "proxy":
@@ -232,19 +234,19 @@ def _label(message: Message) -> str:
     return _("reply to {service}", service=service) if is_reply else service
 
 
-def _piece(message: Message, key: str) -> tuple[str, str, str]:
+def _field_forms(message: ProgramMessage, key: str) -> tuple[str, str, str]:
     """Return a field in three forms: its bytes in hexadecimal, their printable characters, and the decoded value."""
     raw = message.frames[-1] if message.frames else b""
     content = body_of(message)
     value = content.data.get(key, content.fields.get(key))
-    meaning = f'"{key}": {printable(value, 60)}' if key and value is not None else _whole(message)
+    meaning = f'"{key}": {printable(value, 60)}' if key and value is not None else _whole_content(message)
     name = msgpack.packb(key) if key else b""
     offset = raw.find(name) if name and content.encoding == "msgpack" else -1
     if offset < 0:
         piece = raw[:BYTES_SHOWN]
     else:
         value_offset = offset + len(name)
-        piece = raw[offset : value_offset + _length(raw[value_offset:])]
+        piece = raw[offset : value_offset + _value_length(raw[value_offset:])]
     before = "… " if offset > 0 else ""
     after = " …" if len(piece) > BYTES_SHOWN or offset < 0 else ""
     piece = piece[:BYTES_SHOWN]
@@ -252,7 +254,7 @@ def _piece(message: Message, key: str) -> tuple[str, str, str]:
     return f"{before}{piece.hex(' ')}{after}", f"{' ' * len(before)}{letters}".rstrip(), meaning
 
 
-def _length(raw: bytes) -> int:
+def _value_length(raw: bytes) -> int:
     """Return how many bytes the first MessagePack value takes."""
     reader = msgpack.Unpacker(strict_map_key=False)
     reader.feed(raw)
@@ -263,13 +265,13 @@ def _length(raw: bytes) -> int:
     return int(reader.tell())
 
 
-def _whole(message: Message) -> str:
+def _whole_content(message: ProgramMessage) -> str:
     content = body_of(message)
     return printable(content.fields, 100) if content.fields else ""
 
 
 def _conditions(report: CheckReport) -> Iterator[str]:
-    if report.in_force:
-        yield _("Limits during the check: {limits}.", limits=", ".join(report.in_force))
-    if report.stalled > BUSY_SHARE * report.seconds:
-        yield _("The machine was busy: programs waited {seconds} s for a processor.", seconds=report.stalled)
+    if report.restrictions:
+        yield _("Limits during the check: {limits}.", limits=", ".join(report.restrictions))
+    if report.stalled_seconds > BUSY_SHARE * report.seconds:
+        yield _("The machine was busy: programs waited {seconds} s for a processor.", seconds=report.stalled_seconds)

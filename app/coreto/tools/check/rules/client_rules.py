@@ -7,8 +7,16 @@ from itertools import groupby, pairwise
 
 from coreto.texts import N_, _
 from coreto.tools.check.dialects import FIELDS, WRITES, outcome_of
-from coreto.tools.check.program_record import Call, Exchange, Message, body_of, is_covered, meaning_of, number_at
-from coreto.tools.check.rules.judging import Finding, NotApplicableError, NotSeenError
+from coreto.tools.check.program_record import (
+    ProgramMessage,
+    ProgramRecord,
+    RequestAndReply,
+    body_of,
+    is_covered,
+    meaning_of,
+    number_at,
+)
+from coreto.tools.check.rules.judging import NotApplicableError, NotSeenError, Violation
 from coreto.tools.check.rules.rule import Rule
 from coreto.tools.check.rules.screen_rules import C10, C11, C12, C13, C14, C15, COMPLAINT
 from coreto.wire.limits import CLOCK_MAX
@@ -20,8 +28,8 @@ ROUNDS_TO_ONE_MAX = 6
 million."""
 
 
-def _requests(exchange: Exchange) -> list[Message]:
-    requests = exchange.messages("broker", sent=True)
+def _requests(record: ProgramRecord) -> list[ProgramMessage]:
+    requests = record.messages("broker", sent=True)
     if not requests:
         raise NotSeenError
     return requests
@@ -30,33 +38,33 @@ def _requests(exchange: Exchange) -> list[Message]:
 # What each request looks like.
 
 
-def _is_one_map(exchange: Exchange) -> Iterator[Finding]:
-    for message in _requests(exchange):
+def _is_one_map(record: ProgramRecord) -> Iterator[Violation]:
+    for message in _requests(record):
         content = body_of(message)
         if len(message.frames) != 1:
-            yield Finding(_("A request had {count} frames instead of one.", count=len(message.frames)), (message,))
+            yield Violation(_("A request had {count} frames instead of one.", count=len(message.frames)), (message,))
         elif not content.encoding:
-            yield Finding(_("A request was neither MessagePack nor JSON."), (message,))
+            yield Violation(_("A request was neither MessagePack nor JSON."), (message,))
         elif "service" not in content.fields or not isinstance(content.fields.get("data", {}), dict):
-            yield Finding(_("A request was not a map with 'service' and 'data'."), (message,))
+            yield Violation(_("A request was not a map with 'service' and 'data'."), (message,))
         elif content.encoding == "json":
-            yield Finding(_("A request was in JSON, not in MessagePack."), (message,), demand="format", blocks=False)
+            yield Violation(_("A request was in JSON, not in MessagePack."), (message,), demand="format", blocks=False)
 
 
 C1 = Rule(
     number="C1",
     demands=("envelope", "format"),
     title=N_("Each request is one frame: a MessagePack map with 'service' and 'data'"),
-    broken=N_("Your requests have the wrong format."),
+    failure_title=N_("Your requests have the wrong format."),
     why=N_("The server of another group can read a request only if both sides agree on its format."),
-    do=N_("send each request as a single frame that contains only the MessagePack map"),
+    advice=N_("send each request as a single frame that contains only the MessagePack map"),
     example='socket.send(msgpack.packb({"service": "login", "data": {"user": "ana", "timestamp": t, "clock": 1}}))',
     judge=_is_one_map,
 )
 
 
-def _names_fields(exchange: Exchange) -> Iterator[Finding]:
-    requests = _requests(exchange)
+def _names_fields(record: ProgramRecord) -> Iterator[Violation]:
+    requests = _requests(record)
     used_services = {body_of(message).service for message in requests}
     for message in requests:
         service = body_of(message).service
@@ -67,17 +75,17 @@ def _names_fields(exchange: Exchange) -> Iterator[Finding]:
                 right=intended_service,
                 service=printable(service),
             )
-            yield Finding(sentence, (message,), "service")
+            yield Violation(sentence, (message,), "service")
         elif service not in READERS:
             sentence = _(
                 "The assignment has no service '{service}': the servers of other groups do not know it.",
                 service=printable(service),
             )
-            yield Finding(sentence, (message,), "service", "differs")
+            yield Violation(sentence, (message,), "service", "differs")
         yield from _field_problems(message)
 
 
-def _field_problems(message: Message) -> Iterator[Finding]:
+def _field_problems(message: ProgramMessage) -> Iterator[Violation]:
     service = body_of(message).service
     data = body_of(message).data
     for field in FIELDS.get(service, ()):
@@ -89,7 +97,7 @@ def _field_problems(message: Message) -> Iterator[Finding]:
                 field=field,
                 there=sent_fields,
             )
-            yield Finding(sentence, (message,), "data")
+            yield Violation(sentence, (message,), "data")
         elif not isinstance(data[field], str):
             sentence = _(
                 "The field '{field}' of '{service}' must be text, but it is {kind}.",
@@ -97,82 +105,82 @@ def _field_problems(message: Message) -> Iterator[Finding]:
                 service=service,
                 kind=type(data[field]).__name__,
             )
-            yield Finding(sentence, (message,), field)
+            yield Violation(sentence, (message,), field)
 
 
 C2 = Rule(
     number="C2",
     demands=("envelope",),
     title=N_("Services and fields are named as in the assignment; user names, channel names and messages are text"),
-    broken=N_("A service or a field has the wrong name or type."),
+    failure_title=N_("A service or a field has the wrong name or type."),
     why=N_("A server looks up the fields by name. It does not find 'username' where it expects 'user'."),
-    do=N_("use the names from the assignment; in C and Java, pack text as strings, not as binary data"),
+    advice=N_("use the names from the assignment; in C and Java, pack text as strings, not as binary data"),
     example='{"service": "publish", "data": {"user": "ana", "channel": "geral", "message": "oi", …}}',
     judge=_names_fields,
     needs=("C1",),
 )
 
 
-def _has_timestamp_and_clock(exchange: Exchange) -> Iterator[Finding]:
-    for message in _requests(exchange):
+def _has_timestamp_and_clock(record: ProgramRecord) -> Iterator[Violation]:
+    for message in _requests(record):
         content = body_of(message)
         for field, demand in (("timestamp", "timestamp"), ("clock", "clock-field")):
             if content.data.get(field) is None:
                 sentence = _(
                     "The request '{service}' has no '{field}' in 'data'.", service=content.service, field=field
                 )
-                has_clock = any(number_at(body_of(other)) is not None for other in _requests(exchange))
-                yield Finding(sentence, (message,), "data", demand=demand, blocks=not has_clock)
+                has_clock = any(number_at(body_of(other)) is not None for other in _requests(record))
+                yield Violation(sentence, (message,), "data", demand=demand, blocks=not has_clock)
 
 
 C3 = Rule(
     number="C3",
     demands=("timestamp", "clock-field"),
     title=N_("Every request has 'timestamp' and 'clock' in its data"),
-    broken=N_("A request has no timestamp or no logical clock."),
+    failure_title=N_("A request has no timestamp or no logical clock."),
     why=N_("Without these two values, nobody can put the messages of several machines in order."),
-    do=N_("send every request through one function, and add 'timestamp' and 'clock' there"),
+    advice=N_("send every request through one function, and add 'timestamp' and 'clock' there"),
     example='data["timestamp"] = time.time(); data["clock"] = clock',
     judge=_has_timestamp_and_clock,
     needs=("C1",),
 )
 
 
-def _has_whole_clock(exchange: Exchange) -> Iterator[Finding]:
-    for message in _requests(exchange):
+def _has_whole_clock(record: ProgramRecord) -> Iterator[Violation]:
+    for message in _requests(record):
         value = body_of(message).data.get("clock")
         number = number_at(body_of(message))
         if value is not None and (isinstance(value, str | bool) or number is None or not 0 <= number <= CLOCK_MAX):
             sentence = _(
                 "In a request, 'clock' was {value}.", value=repr(value) if isinstance(value, str) else printable(value)
             )
-            yield Finding(sentence, (message,), "clock")
+            yield Violation(sentence, (message,), "clock")
 
 
 C4 = Rule(
     number="C4",
     demands=("clock-field",),
     title=N_("The logical clock is a whole number, zero or greater"),
-    broken=N_("Your logical clock is not a whole number."),
+    failure_title=N_("Your logical clock is not a whole number."),
     why=N_(
         "If a clock value is text or NaN instead of a number, max() fails or returns a wrong result in every program "
         "that receives it."
     ),
-    do=N_("start at 0; then only add 1, or take the larger of your own value and the received one"),
+    advice=N_("start at 0; then only add 1, or take the larger of your own value and the received one"),
     example="clock = 0",
     judge=_has_whole_clock,
     needs=("C3",),
 )
 
 
-def _increments_clock(exchange: Exchange) -> Iterator[Finding]:
-    calls = exchange.calls("broker")
+def _increments_clock(record: ProgramRecord) -> Iterator[Violation]:
+    calls = record.calls("broker")
     pairs = [pair for pair in pairwise(calls) if _is_in_order(*pair)] or list(_next_on_connection(calls))
     if not pairs:
         raise NotSeenError
     for earlier, later in pairs:
-        before = earlier.asked
-        after = later.asked
+        before = earlier.request
+        after = later.request
         first = number_at(body_of(before))
         second = number_at(body_of(after))
         if first is not None and second is not None and second <= first:
@@ -180,19 +188,19 @@ def _increments_clock(exchange: Exchange) -> Iterator[Finding]:
                 "One request had the clock value {first}, and the next one had {second}.", first=first, second=second
             )
             is_repeated = before.withheld and before.frames == after.frames
-            yield Finding(sentence, (before, after), "clock", "differs" if is_repeated else None)
+            yield Violation(sentence, (before, after), "clock", "differs" if is_repeated else None)
     # Only the first reply is certainly far ahead. Later, a client that ignores replies may hit their value by chance.
     for earlier, later in list(_next_on_connection(calls))[:1]:
-        request_clock = number_at(body_of(later.asked))
-        if earlier.answer and request_clock is not None and request_clock == number_at(body_of(earlier.answer)):
+        request_clock = number_at(body_of(later.request))
+        if earlier.reply and request_clock is not None and request_clock == number_at(body_of(earlier.reply)):
             sentence = _("A reply had the clock value {value}, and so had your next request.", value=request_clock)
-            yield Finding(sentence, (earlier.answer, later.asked), "clock")
+            yield Violation(sentence, (earlier.reply, later.request), "clock")
 
 
-def _is_in_order(before: Call, after: Call) -> bool:
+def _is_in_order(before: RequestAndReply, after: RequestAndReply) -> bool:
     """Whether one process certainly sent these requests in this order. Two threads with a socket each may overtake."""
-    first = before.asked
-    second = after.asked
+    first = before.request
+    second = after.request
     is_one_process = first.connection.partition(":")[0] == second.connection.partition(":")[0]
     return first.connection == second.connection or (is_one_process and first.withheld)
 
@@ -201,53 +209,53 @@ C5 = Rule(
     number="C5",
     demands=("clock-send",),
     title=N_("The logical clock increases with every request"),
-    broken=N_("Your logical clock does not increase."),
+    failure_title=N_("Your logical clock does not increase."),
     why=N_("Two messages with the same clock value cannot be put in order."),
-    do=N_("add 1 before each message that you send, and send the new value"),
+    advice=N_("add 1 before each message that you send, and send the new value"),
     example="clock += 1; send(clock)",
     judge=_increments_clock,
     needs=("C4", "C17"),
 )
 
 
-def _follows_replies(exchange: Exchange) -> Iterator[Finding]:
-    calls = exchange.calls("broker")
+def _follows_replies(record: ProgramRecord) -> Iterator[Violation]:
+    calls = record.calls("broker")
     has_compared = False
     for before, after in _next_on_connection(calls):
-        assert before.answer is not None
-        reply_clock = number_at(body_of(before.answer))
-        request_clock = number_at(body_of(after.asked))
-        if reply_clock is None or request_clock is None or reply_clock <= (number_at(body_of(before.asked)) or 0):
+        assert before.reply is not None
+        reply_clock = number_at(body_of(before.reply))
+        request_clock = number_at(body_of(after.request))
+        if reply_clock is None or request_clock is None or reply_clock <= (number_at(body_of(before.request)) or 0):
             continue
         has_compared = True
         if request_clock <= reply_clock:
             sentence = _(
                 "The clock value was {got} in the reply to {service}, and {sent} in your next request. "
                 "In the request it must be at least {least}.",
-                service=body_of(before.asked).service,
+                service=body_of(before.request).service,
                 got=reply_clock,
                 sent=request_clock,
                 least=reply_clock + 1,
             )
-            yield Finding(sentence, (before.answer, after.asked), "clock")
+            yield Violation(sentence, (before.reply, after.request), "clock")
     if not has_compared:
         raise NotSeenError
 
 
-def _next_on_connection(calls: list[Call]) -> Iterator[tuple[Call, Call]]:
+def _next_on_connection(calls: list[RequestAndReply]) -> Iterator[tuple[RequestAndReply, RequestAndReply]]:
     """Yield each pair of requests of which the second certainly followed the reply to the first.
 
     That is so on one connection. It is also so for a client that opens a new connection for each request.
     """
-    has_connection_per_request = len({call.asked.connection for call in calls}) == len(calls)
-    last_calls: dict[str, Call] = {}
+    has_connection_per_request = len({call.request.connection for call in calls}) == len(calls)
+    last_calls: dict[str, RequestAndReply] = {}
     for call in calls:
-        sender = call.asked.connection.partition(":")[0] if has_connection_per_request else call.asked.connection
+        sender = call.request.connection.partition(":")[0] if has_connection_per_request else call.request.connection
         previous_call = last_calls.get(sender)
         if (
             previous_call is not None
-            and previous_call.answer is not None
-            and previous_call.answer.time < call.asked.time
+            and previous_call.reply is not None
+            and previous_call.reply.time < call.request.time
         ):
             yield previous_call, call
         last_calls[sender] = call
@@ -259,22 +267,22 @@ C6 = Rule(
     number="C6",
     demands=("clock-receive",),
     title=N_("The clock value of a request is greater than that of the last reply received"),
-    broken=N_("Your clock value is not greater than that of the last reply received."),
+    failure_title=N_("Your clock value is not greater than that of the last reply received."),
     why=N_("Your next request may depend on the last reply, so it must have a greater clock value (Lamport 1978)."),
-    do=_LAMPORT_ADVICE,
+    advice=_LAMPORT_ADVICE,
     example='clock = max(clock, reply["data"]["clock"])',
     judge=_follows_replies,
     needs=("C5",),
 )
 
 
-def _follows_publications(exchange: Exchange) -> Iterator[Finding]:
-    if exchange.acts("bot") and not exchange.acts("lead shown"):
+def _follows_publications(record: ProgramRecord) -> Iterator[Violation]:
+    if record.actions("bot") and not record.actions("lead shown"):
         raise NotApplicableError  # a bot need not read publications
-    for action in exchange.acts("lead shown"):
-        publications = exchange.publications(action.words["token"])[:1]
+    for action in record.actions("lead shown"):
+        publications = record.publications(action.details["token"])[:1]
         later_requests = [
-            request for request in _requests(exchange) if float(action.words["since"]) <= request.time <= action.time
+            request for request in _requests(record) if float(action.details["since"]) <= request.time <= action.time
         ]
         publication_clock = number_at(body_of(publications[0])) if publications else None
         if publication_clock is None:
@@ -288,7 +296,7 @@ def _follows_publications(exchange: Exchange) -> Iterator[Finding]:
                 sent=request_clock,
                 least=publication_clock + 1,
             )
-            yield Finding(sentence, (publications[0], later_requests[-1]), "clock")
+            yield Violation(sentence, (publications[0], later_requests[-1]), "clock")
         return
     raise NotSeenError
 
@@ -297,9 +305,9 @@ C7 = Rule(
     number="C7",
     demands=("clock-receive",),
     title=N_("The clock value of a request is greater than that of the last publication received"),
-    broken=N_("Your clock value is not greater than that of the last publication received."),
+    failure_title=N_("Your clock value is not greater than that of the last publication received."),
     why=N_("A reply must have a higher clock value than the message that it answers."),
-    do=_LAMPORT_ADVICE,
+    advice=_LAMPORT_ADVICE,
     example='clock = max(clock, publication["clock"])  # the same clock as for requests',
     judge=_follows_publications,
     needs=("C5", "C10"),
@@ -309,9 +317,9 @@ C7 = Rule(
 # Names and subscriptions.
 
 
-def _logs_in(exchange: Exchange) -> Iterator[Finding]:
+def _logs_in(record: ProgramRecord) -> Iterator[Violation]:
     names: set[str] = set()
-    for message in _requests(exchange):
+    for message in _requests(record):
         content = meaning_of(message)
         key = "src" if content.service == "message" else "user"
         name = content.data.get(key)
@@ -319,14 +327,14 @@ def _logs_in(exchange: Exchange) -> Iterator[Finding]:
             names.add(str(name))
         elif content.service in WRITES and not names:
             sentence = _("The client sent '{service}' before 'login'.", service=content.service)
-            yield Finding(sentence, (message,), "service")
+            yield Violation(sentence, (message,), "service")
         elif content.service in WRITES and isinstance(name, str) and "None" not in names:
-            if name.casefold() in {known_name.casefold() for known_name in (*names, *exchange.typed(), "")}:
+            if name.casefold() in {known_name.casefold() for known_name in (*names, *record.typed_lines(), "")}:
                 continue  # the checker may have typed another name than the program asked for
             sentence = _(
                 "You logged in as {names}, but wrote as {writer}.", names=_name_list(names), writer=printable(name)
             )
-            yield Finding(sentence, (message,), key)
+            yield Violation(sentence, (message,), key)
     if not names:
         raise NotSeenError
 
@@ -339,46 +347,48 @@ C8 = Rule(
     number="C8",
     demands=("login",),
     title=N_("The client logs in first, and writes under that name"),
-    broken=N_("The client writes without a login, or under another name."),
+    failure_title=N_("The client writes without a login, or under another name."),
     why=N_("The server remembers who has logged in, and refuses messages from unknown users."),
-    do=N_("send 'login' once at the start, and use the same name in every message"),
+    advice=N_("send 'login' once at the start, and use the same name in every message"),
     example='ask("login", user=name)',
     judge=_logs_in,
     needs=("C1",),
 )
 
 
-def _subscribes(exchange: Exchange) -> Iterator[Finding]:
+def _subscribes(record: ProgramRecord) -> Iterator[Violation]:
     logins = [
-        request for request in _requests(exchange) if _service(request) == "login" and request.time >= exchange.started
+        request
+        for request in _requests(record)
+        if _service(request) == "login" and request.time >= record.client_start_time
     ]
     name = meaning_of(logins[-1]).data.get("user") if logins else None
     if not isinstance(name, str):
         raise NotSeenError
-    topics = exchange.topics()
-    working = exchange.acts("working")[0]
+    topics = record.topics()
+    working = record.actions("working")[0]
     if not is_covered(name, topics):
-        if complaint := COMPLAINT.search(exchange.printed(logins[-1].time, working.time)):
+        if complaint := COMPLAINT.search(record.output(logins[-1].time, working.time)):
             line = complaint.string[complaint.start() :].partition("\n")[0]
             raise NotSeenError(_("The client reported an error after its login: {line}", line=printable(line, 100)))
         topic_list = ", ".join(map(repr, topics)) or _("nothing")
-        yield Finding(
+        yield Violation(
             _("You logged in as '{user}', but subscribed to: {there}.", user=printable(name), there=topic_list)
         )
-    for action in exchange.acts("joined")[-1:]:
+    for action in record.actions("joined")[-1:]:
         other_topics = set(topics) - {name, "servers"}
         if (
             not other_topics
-            and not is_covered(action.words["channel"], topics)
-            and not COMPLAINT.search(action.words["printed"])
+            and not is_covered(action.details["channel"], topics)
+            and not COMPLAINT.search(action.details["printed"])
         ):
-            yield Finding(_("The client joined a channel, but did not subscribe to it."))
-    for action in exchange.acts("joins by creating"):
+            yield Violation(_("The client joined a channel, but did not subscribe to it."))
+    for action in record.actions("joins by creating"):
         sentence = _("The client joins a channel with 'channel', and gives up if the channel exists already.")
-        yield Finding(sentence, action.evidence, result="differs")
+        yield Violation(sentence, action.evidence, result="differs")
 
 
-def _service(message: Message) -> str:
+def _service(message: ProgramMessage) -> str:
     return meaning_of(message).service
 
 
@@ -386,58 +396,56 @@ C9 = Rule(
     number="C9",
     demands=("subscribe",),
     title=N_("The client subscribes to the topic named after its user, and to each channel that the user joins"),
-    broken=N_("The client does not subscribe to all the topics that it needs."),
+    failure_title=N_("The client does not subscribe to all the topics that it needs."),
     why=N_("Publications arrive only for topics that the SUB socket has subscribed to."),
-    do=N_("after the login, subscribe to the topic named after the user, and to each channel that the user joins"),
+    advice=N_("after the login, subscribe to the topic named after the user, and to each channel that the user joins"),
     example='sub.setsockopt_string(zmq.SUBSCRIBE, "ana")',
     judge=_subscribes,
     needs=("C8", "C17"),
-    after="working",
-    only="person",
+    required_action="working",
+    only_for="person",
 )
 
 
-def bot_rounds(exchange: Exchange) -> list[list[Message]]:
+def bot_rounds(record: ProgramRecord) -> list[list[ProgramMessage]]:
     """Group the messages of the bot that was watched: each group holds consecutive messages to the same channel."""
-    observations = exchange.acts("bot watched")
-    since = exchange.started
+    observations = record.actions("bot watched")
+    since = record.client_start_time
     until = float("inf")
     if observations:
-        since = float(observations[0].words["since"])
+        since = float(observations[0].details["since"])
         until = observations[0].time
     posts = (
-        request for request in _requests(exchange) if _service(request) == "publish" and since <= request.time <= until
+        request for request in _requests(record) if _service(request) == "publish" and since <= request.time <= until
     )
     return [list(burst) for _channel, burst in groupby(posts, lambda request: meaning_of(request).data.get("channel"))]
 
 
-def _sends_in_cycles(exchange: Exchange) -> Iterator[Finding]:
-    rounds = bot_rounds(exchange)
-    bot = exchange.acts("bot")[0]
-    observation = exchange.acts("bot watched")[0]
-    burst = int(bot.words["burst"])
-    existing_channels = {*bot.words["channels"].split(",")}
+def _sends_in_cycles(record: ProgramRecord) -> Iterator[Violation]:
+    rounds = bot_rounds(record)
+    bot = record.actions("bot")[0]
+    observation = record.actions("bot watched")[0]
+    burst = int(bot.details["burst"])
+    existing_channels = {*bot.details["channels"].split(",")}
     existing_channels |= {
-        str(meaning_of(request).data.get("channel"))
-        for request in _requests(exchange)
-        if _service(request) == "channel"
+        str(meaning_of(request).data.get("channel")) for request in _requests(record) if _service(request) == "channel"
     }
     for this_round, next_round in zip(rounds, [*rounds[1:], None], strict=False):
         name = meaning_of(this_round[0]).data.get("channel")
         placeholders = {"channel": printable(name), "count": len(this_round)}
         if isinstance(name, str) and name not in existing_channels:
-            yield Finding(_("The bot wrote to '{channel}', which does not exist.", **placeholders), (this_round[0],))
+            yield Violation(_("The bot wrote to '{channel}', which does not exist.", **placeholders), (this_round[0],))
         if next_round and burst and len(this_round) % burst:
             sentence = _("The bot sent {count} messages to '{channel}' and then chose another channel.", **placeholders)
-            yield Finding(sentence, (this_round[-1], next_round[0]), "channel")
+            yield Violation(sentence, (this_round[-1], next_round[0]), "channel")
         if isinstance(name, str) and burst and len(this_round) > ROUNDS_TO_ONE_MAX * burst:
             sentence = _(
                 "The bot sent {count} messages to '{channel}' and never chose another channel.", **placeholders
             )
-            yield Finding(sentence, (this_round[-1],), "channel")
-    if observation.words["ended"]:
-        yield Finding(
-            _("The bot must go on for ever. {reason}", reason=observation.words["ended"]), observation.evidence
+            yield Violation(sentence, (this_round[-1],), "channel")
+    if observation.details["ended"]:
+        yield Violation(
+            _("The bot must go on for ever. {reason}", reason=observation.details["ended"]), observation.evidence
         )
     if len(rounds) < 2:
         raise NotSeenError
@@ -447,34 +455,34 @@ C16 = Rule(
     number="C16",
     demands=("bot-cycle",),
     title=N_("A bot chooses an existing channel at random, sends 10 messages, and starts over"),
-    broken=N_("The bot does not follow the cycle described in the assignment."),
+    failure_title=N_("The bot does not follow the cycle described in the assignment."),
     why=N_("Together, the bots of all groups produce the load that tests the servers."),
-    do=N_("ask for the list of channels in every round, choose one, and send exactly 10 messages to it"),
+    advice=N_("ask for the list of channels in every round, choose one, and send exactly 10 messages to it"),
     example='channel = random.choice(ask("channels")["channels"])',
     judge=_sends_in_cycles,
     needs=("C1",),
-    after="bot watched",
-    only="bot",
-    unseen=N_("The bot never chose another channel during the check."),
+    required_action="bot watched",
+    only_for="bot",
+    unseen_reason=N_("The bot never chose another channel during the check."),
 )
 
 
-def _reads_replies(exchange: Exchange) -> Iterator[Finding]:
-    for action in exchange.acts("other replies"):
+def _reads_replies(record: ProgramRecord) -> Iterator[Violation]:
+    for action in record.actions("other replies"):
         sentence = _(
             "The client does not understand the reply to '{service}'. It works with replies in other words.",
             service=printable(_service(action.evidence[0])),
         )
-        yield Finding(sentence, action.evidence, "status", blocks=False)
-    for action in exchange.acts("exited on reply"):
-        if not exchange.acts("joins by creating") and outcome_of(body_of(action.evidence[-1])) is not False:
+        yield Violation(sentence, action.evidence, "status", blocks=False)
+    for action in record.actions("exited on reply"):
+        if not record.actions("joins by creating") and outcome_of(body_of(action.evidence[-1])) is not False:
             sentence = _(
                 "The client stopped after a correct reply to '{service}'. {reason}",
                 service=printable(_service(action.evidence[0])),
-                reason=action.words["why"],
+                reason=action.details["why"],
             )
-            yield Finding(sentence, action.evidence, blocks=not exchange.acts("working"))
-    if not exchange.acts("working"):
+            yield Violation(sentence, action.evidence, blocks=not record.actions("working"))
+    if not record.actions("working"):
         raise NotSeenError
 
 
@@ -482,9 +490,9 @@ C17 = Rule(
     number="C17",
     demands=("envelope",),
     title=N_("The client understands the replies that the assignment defines"),
-    broken=N_("Your client fails on a correct reply."),
+    failure_title=N_("Your client fails on a correct reply."),
     why=N_("The server of another group answers with the words of the assignment, and with no others."),
-    do=N_("read 'status' and the lists from 'data'; success is 'sucesso' for login and channel, else 'OK'"),
+    advice=N_("read 'status' and the lists from 'data'; success is 'sucesso' for login and channel, else 'OK'"),
     example='if reply["data"]["status"] == "sucesso": start_chat()',
     judge=_reads_replies,
     needs=("C1",),

@@ -1,7 +1,7 @@
 """How the rules judge the record of one program.
 
-A rule's function reads an `Exchange`. It yields a `Finding` for each way in which the program breaks the rule, the
-clearest first. It raises `NotSeenError` if the check never reached the situation that the rule is about.
+A rule's function reads an `ProgramRecord`. It yields a `Violation` for each way in which the program breaks the rule,
+the clearest first. It raises `NotSeenError` if the check never reached the situation that the rule is about.
 """
 
 from __future__ import annotations
@@ -14,16 +14,16 @@ from msgspec.structs import replace
 
 from coreto.texts import _
 from coreto.tools.check.editions import Edition
-from coreto.tools.check.program_record import Exchange, Message
+from coreto.tools.check.program_record import ProgramMessage, ProgramRecord
 from coreto.tools.check.rules.rule import Result, Rule, Verdict, applicable_rules, parts_of
 
 
-class Finding(msgspec.Struct, frozen=True):
+class Violation(msgspec.Struct, frozen=True):
     """One way in which a program breaks a rule."""
 
     sentence: str
     """A sentence about what happened, with the values."""
-    evidence: tuple[Message, ...] = ()
+    evidence: tuple[ProgramMessage, ...] = ()
     """The messages that show the problem; the last message contains the error."""
     key: str = ""
     """The name of the field with the problem."""
@@ -43,33 +43,33 @@ class NotApplicableError(Exception):
     """Raised if the rule does not apply to this program."""
 
 
-Judge = Callable[[Exchange], Iterator[Finding]]
+Judge = Callable[[ProgramRecord], Iterator[Violation]]
 ProgramRule = Rule[Judge]
-ProgramVerdict = Verdict[Message]
+ProgramVerdict = Verdict[ProgramMessage]
 
 
 def judge(
-    rules: Iterable[ProgramRule], exchange: Exchange, edition: Edition, only: Sequence[str] = ()
+    rules: Iterable[ProgramRule], record: ProgramRecord, edition: Edition, only_rules: Sequence[str] = ()
 ) -> tuple[ProgramVerdict, ...]:
-    """Return the verdict of every rule that applies to this program. If `only` is not empty, return only the verdicts
-    of the rules with these numbers. A rule must come after the rules that it needs."""
-    kinds = {"", "bot" if exchange.acts("bot") else "person", "copies" if exchange.acts("several") else ""}
+    """Return the verdict of every rule that applies to this program. If `only_rules` is not empty, return only the
+    verdicts of the rules with these numbers. A rule must come after the rules that it needs."""
+    kinds = {"", "bot" if record.actions("bot") else "person", "copies" if record.actions("several") else ""}
     verdicts: list[ProgramVerdict] = []
     failed_rules: set[str] = set()
     for rule in applicable_rules(rules, edition):
-        if rule.only not in kinds:
+        if rule.only_for not in kinds:
             continue
         with contextlib.suppress(NotApplicableError):
-            verdict, blocks = _verdict(rule, exchange, edition, failed_rules)
+            verdict, blocks = _verdict(rule, record, edition, failed_rules)
             verdicts.append(verdict)
             if blocks:
                 failed_rules.add(rule.number)
-    chosen_verdicts = (verdict for verdict in verdicts if not only or verdict.rule in only)
+    chosen_verdicts = (verdict for verdict in verdicts if not only_rules or verdict.rule in only_rules)
     return tuple(sorted(chosen_verdicts, key=lambda verdict: int(verdict.rule[1:])))
 
 
 def _verdict(
-    rule: ProgramRule, exchange: Exchange, edition: Edition, failed_rules: set[str]
+    rule: ProgramRule, record: ProgramRecord, edition: Edition, failed_rules: set[str]
 ) -> tuple[ProgramVerdict, bool]:
     """Return the verdict, and whether it keeps other rules from being judged."""
     ok_verdict: ProgramVerdict = Verdict(
@@ -79,48 +79,48 @@ def _verdict(
         cause = _("This rule depends on {rules}.", rules=", ".join(needs))
         return replace(ok_verdict, result="not reached", cause=cause, needs=needs), True
     try:
-        if rule.after and not exchange.acts(rule.after):
+        if rule.required_action and not record.actions(rule.required_action):
             raise NotSeenError
-        finding = _worst_finding(rule, exchange, edition)
-        if finding is None and any(
-            rule.number in action.words["rules"].split(",") for action in exchange.acts("untried")
+        violation = _worst_violation(rule, record, edition)
+        if violation is None and any(
+            rule.number in action.details["rules"].split(",") for action in record.actions("untried")
         ):
-            return replace(ok_verdict, result="no verdict", cause=_why_not_seen(exchange)), False
+            return replace(ok_verdict, result="no verdict", cause=_why_not_seen(record)), False
     except NotSeenError as error:
         return replace(
-            ok_verdict, result="no verdict", cause=str(error) or _why_not_seen(exchange) or _(rule.unseen)
+            ok_verdict, result="no verdict", cause=str(error) or _why_not_seen(record) or _(rule.unseen_reason)
         ), True
-    if finding is None:
+    if violation is None:
         return ok_verdict, False
     verdict = replace(
         ok_verdict,
-        result=finding.result or rule.result,
-        cause=finding.sentence,
-        time=round(finding.evidence[-1].time, 1) if finding.evidence else None,
-        messages=finding.evidence,
-        key=finding.key,
+        result=violation.result or rule.result,
+        cause=violation.sentence,
+        time=round(violation.evidence[-1].time, 1) if violation.evidence else None,
+        messages=violation.evidence,
+        key=violation.key,
     )
     if verdict.result != "wrong":
         return verdict, False
-    demand = finding.demand or rule.demands[0]
-    return replace(verdict, demand=edition.cite(demand), part=parts_of([demand], edition)), finding.blocks
+    demand = violation.demand or rule.demands[0]
+    return replace(verdict, demand=edition.cite(demand), part=parts_of([demand], edition)), violation.blocks
 
 
-def _worst_finding(rule: ProgramRule, exchange: Exchange, edition: Edition) -> Finding | None:
+def _worst_violation(rule: ProgramRule, record: ProgramRecord, edition: Edition) -> Violation | None:
     """Return the first finding that breaks a demand of the edition, or else the first one that is only a remark."""
     remark = None
-    for finding in rule.judge(exchange):
-        if (finding.result or rule.result) != "wrong":
-            remark = remark or finding
-        elif (finding.demand or rule.demands[0]) in edition.demands:
-            return finding
+    for violation in rule.judge(record):
+        if (violation.result or rule.result) != "wrong":
+            remark = remark or violation
+        elif (violation.demand or rule.demands[0]) in edition.demands:
+            return violation
     return remark
 
 
-def _why_not_seen(exchange: Exchange) -> str:
-    for stuck in exchange.acts("stuck"):
-        return stuck.words["why"]
-    for ended in exchange.ends(exchange.started):
+def _why_not_seen(record: ProgramRecord) -> str:
+    for stuck in record.actions("stuck"):
+        return stuck.details["why"]
+    for ended in record.unexpected_exits(record.client_start_time):
         if not ended.excused:
             return _("The program exited: {reason}", reason=ended.reason)
     return ""

@@ -7,33 +7,33 @@ from collections.abc import Iterator
 import msgspec
 
 from coreto.texts import N_, _
-from coreto.tools.check.program_record import Content, Exchange, Message, body_of, number_at
-from coreto.tools.check.rules.judging import Finding, NotSeenError
+from coreto.tools.check.program_record import DecodedFrame, ProgramMessage, ProgramRecord, body_of, number_at
+from coreto.tools.check.rules.judging import NotSeenError, Violation
 from coreto.tools.check.rules.rule import Rule
-from coreto.tools.check.rules.server_rules import S1, S3, dialect_findings
+from coreto.tools.check.rules.server_rules import S1, S3, dialect_violations
 from coreto.wire.names import printable
 
 
-def _gives_unique_ranks(exchange: Exchange) -> Iterator[Finding]:
-    yield from dialect_findings(exchange)
-    ranks: dict[str, tuple[int, Message]] = {}
-    for action in exchange.acts("ranked"):
-        name = action.words["name"]
+def _gives_unique_ranks(record: ProgramRecord) -> Iterator[Violation]:
+    yield from dialect_violations(record)
+    ranks: dict[str, tuple[int, ProgramMessage]] = {}
+    for action in record.actions("ranked"):
+        name = action.details["name"]
         answer = action.evidence[-1]
         rank = number_at(body_of(answer), "rank")
         if rank is None:
             sentence = _("The rank of '{name}' is missing, or is not a whole number.", name=name)
-            yield Finding(sentence, (answer,), "rank")
+            yield Violation(sentence, (answer,), "rank")
             return
         if name in ranks:
             former_rank, former_answer = ranks[name]
             if former_rank != rank:
                 sentence = _("'{name}' had rank {former}, and later {rank}.", name=name, former=former_rank, rank=rank)
-                yield Finding(sentence, (former_answer, answer), "rank")
+                yield Violation(sentence, (former_answer, answer), "rank")
         for other_name, (other_rank, message) in ranks.items():
             if other_rank == rank and other_name != name:
                 sentence = _("'{name}' and '{other}' both got rank {rank}.", name=name, other=other_name, rank=rank)
-                yield Finding(sentence, (message, answer), "rank")
+                yield Violation(sentence, (message, answer), "rank")
         ranks[name] = rank, answer
     if not ranks:
         raise NotSeenError
@@ -43,15 +43,15 @@ R1 = Rule(
     number="R1",
     demands=("rank", "envelope", "format"),
     title=N_("Each name has its own rank, a whole number, and keeps it"),
-    broken=N_("With these ranks, an election has no clear winner."),
+    failure_title=N_("With these ranks, an election has no clear winner."),
     why=N_("The ranks decide the election. If they are equal or change, there can be two coordinators, or none."),
-    do=N_("keep a table of names and ranks, and give a new name the next number"),
+    advice=N_("keep a table of names and ranks, and give a new name the next number"),
     example="rank = ranks.setdefault(name, len(ranks) + 1)",
     judge=_gives_unique_ranks,
 )
 
 
-def rows_of(reply: Content) -> list[list[object]] | None:
+def rows_of(reply: DecodedFrame) -> list[list[object]] | None:
     """Return the values of each server in a reply to `list`, or None if it has no list. The assignment says only that
     an entry has a name and a rank."""
     fields = {**reply.fields, **reply.data}
@@ -69,8 +69,8 @@ def _values(row: object) -> list[object]:
     return [value for value in values if isinstance(value, str | int | float)]
 
 
-def _lists_live_servers(exchange: Exchange) -> Iterator[Finding]:
-    for action in exchange.acts("list"):
+def _lists_live_servers(record: ProgramRecord) -> Iterator[Violation]:
+    for action in record.actions("list"):
         reply = body_of(action.evidence[0])
         rows = rows_of(reply)
         entries = reply.data.get("list")
@@ -78,40 +78,40 @@ def _lists_live_servers(exchange: Exchange) -> Iterator[Finding]:
             sentence = _(
                 "'list' must give the name and the rank of each server; it was {found}.", found=printable(entries)
             )
-            yield Finding(sentence, action.evidence, "list")
+            yield Violation(sentence, action.evidence, "list")
             return
-        for name in action.words["there"].split(","):
+        for name in action.details["there"].split(","):
             count = sum(name in row for row in rows)
             if count == 0:
                 sentence = _("'{name}' is alive, but the reference does not list it.", name=name)
-                yield Finding(sentence, action.evidence, "list")
+                yield Violation(sentence, action.evidence, "list")
             if count > 1:
-                yield Finding(
+                yield Violation(
                     _("'{name}' is in the list {count} times.", name=name, count=count), action.evidence, "list"
                 )
         if entries is None:
-            yield Finding(_("The reply to 'list' has no field 'list' in 'data'."), action.evidence, demand="envelope")
+            yield Violation(_("The reply to 'list' has no field 'list' in 'data'."), action.evidence, demand="envelope")
         elif not all(isinstance(row, dict) and {"name", "rank"} <= set(row) for row in entries):
             sentence = _("Other references give each server as a map with 'name' and 'rank'.")
-            yield Finding(sentence, action.evidence, "list", "differs")
-    for action in exchange.acts("never removed"):
+            yield Violation(sentence, action.evidence, "list", "differs")
+    for action in record.actions("never removed"):
         sentence = _(
-            "'{name}' has sent no heartbeat for {seconds} s, but the reference still lists it.", **action.words
+            "'{name}' has sent no heartbeat for {seconds} s, but the reference still lists it.", **action.details
         )
-        yield Finding(sentence, action.evidence, "list")
+        yield Violation(sentence, action.evidence, "list")
 
 
 R2 = Rule(
     number="R2",
     demands=("list",),
     title=N_("The reference lists every live server with its name and rank, and removes a server that stays silent"),
-    broken=N_("The reference's list does not match the live servers."),
+    failure_title=N_("The reference's list does not match the live servers."),
     why=N_("The servers elect their coordinator from this list. A server that is down must not win."),
-    do=N_("store the time of each heartbeat, and remove a server from the list after a few seconds without one"),
+    advice=N_("store the time of each heartbeat, and remove a server from the list after a few seconds without one"),
     example='[{"name": n, "rank": r} for n, r in ranks.items() if now - heard[n] < 10]',
     judge=_lists_live_servers,
     needs=("R1", "R3"),
-    after="list",
+    required_action="list",
 )
 
 R3 = msgspec.structs.replace(S1, number="R3", demands=("rank", "list", "heartbeat"))

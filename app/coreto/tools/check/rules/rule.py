@@ -50,42 +50,42 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
     """Looks at the record of a program (see `judging`) or of a system (see `system.rule`)."""
     needs: tuple[str, ...] = ()
     """Rules without which this one cannot be judged."""
-    broken: str = ""
+    failure_title: str = ""
     """The headline of a failure, if it is not the title."""
     why: str = ""
     """What goes wrong in a system that breaks the rule."""
-    do: str = ""
+    advice: str = ""
     """What a programmer should do to follow the rule."""
     example: str = ""
-    habit: str = ""
+    planted_defect: str = ""
     """The defect that the tests plant to see the rule broken. For a program, it has the rule's number."""
     result: Result = "wrong"
     """The usual result if the rule is broken."""
-    unless: str = ""
+    excluded_by_demand: str = ""
     """A demand with which the rule does not apply."""
 
     # For programs.
     advice_for: str = ""
     """For advice: a demand without which the edition never brings the program into this situation."""
-    after: str = ""
+    required_action: str = ""
     """The name of an `Act`; if the record contains no such act, the rule cannot be judged."""
-    unseen: str = N_("The situation that this rule is about never occurred.")
+    unseen_reason: str = N_("The situation that this rule is about never occurred.")
     """Why there is no verdict, if the reason is not in the record."""
-    only: Literal["", "person", "bot", "copies"] = ""
+    only_for: Literal["", "person", "bot", "copies"] = ""
     """Limits the rule to clients that a person uses, to bots, or to several copies of a server."""
 
     # For systems.
     unexamined: str = ""
     """The part of the demand that an `ok` says nothing about, so that the teacher must read it in the code."""
-    reads: tuple[str, ...] = ()
+    purposes: tuple[str, ...] = ()
     """The purposes of the messages that the rule is about. A question shows an example of each."""
     contradicted_by: tuple[str, ...] = ()
     """The codes of the tap's findings that turn its `ok` into a question."""
     findings: tuple[str, ...] = ()
     """The codes of the tap's findings that can explain why the rule is not followed."""
-    counts: bool = False
+    counts_messages: bool = False
     """Whether it accuses because messages are missing, which proves nothing if the capture has gaps."""
-    about: tuple[str, ...] = ()
+    about_roles: tuple[str, ...] = ()
     """Roles. A finding explains the rule only if it names a host with one; with `server` alone, only if it names no
     client, broker or reference."""
 
@@ -131,7 +131,7 @@ def applicable_rules(rules: Iterable[Rule[J_co]], edition: Edition) -> list[Rule
         is_advice = (
             not rule.demands and applicable.keys() >= set(rule.needs) and rule.advice_for in ("", *edition.demands)
         )
-        if (is_advice or edition.demands.keys() & set(rule.demands)) and rule.unless not in edition.demands:
+        if (is_advice or edition.demands.keys() & set(rule.demands)) and rule.excluded_by_demand not in edition.demands:
             applicable[rule.number] = rule
     return list(applicable.values())
 

@@ -7,9 +7,19 @@ from collections.abc import Iterator
 from coreto.texts import N_, _
 from coreto.tools.capture.delivery import matches
 from coreto.tools.check.dialects import STATUSES, listed_names, outcome_of
-from coreto.tools.check.program_record import Act, Call, Content, Exchange, Hop, Message, body_of, number_at, topic_of
+from coreto.tools.check.program_record import (
+    CheckerAction,
+    DecodedFrame,
+    Hop,
+    ProgramMessage,
+    ProgramRecord,
+    RequestAndReply,
+    body_of,
+    number_at,
+    topic_of,
+)
 from coreto.tools.check.rules.group_rules import S7, S8, S9, S11
-from coreto.tools.check.rules.judging import Finding, NotApplicableError, NotSeenError
+from coreto.tools.check.rules.judging import NotApplicableError, NotSeenError, Violation
 from coreto.tools.check.rules.rule import Rule
 from coreto.wire.limits import CLOCK_MAX
 from coreto.wire.names import printable
@@ -20,22 +30,22 @@ BURST = 50
 """Number of messages that are sent in a row; all of them must be published."""
 
 
-def _answered_calls(exchange: Exchange) -> list[tuple[Call, Content]]:
-    calls = [call for hop in REQUESTING_HOPS for call in exchange.calls(hop, asked_by_program=False)]
-    replies = [(call, body_of(call.answer)) for call in calls if call.answer is not None]
+def _answered_calls(record: ProgramRecord) -> list[tuple[RequestAndReply, DecodedFrame]]:
+    calls = [call for hop in REQUESTING_HOPS for call in record.calls(hop, asked_by_program=False)]
+    replies = [(call, body_of(call.reply)) for call in calls if call.reply is not None]
     if not replies:
         raise NotSeenError
     return replies
 
 
-def _answers_everything(exchange: Exchange) -> Iterator[Finding]:
-    for action in exchange.acts("unanswered"):
-        sentence = _("There was no reply to the request '{service}'.", service=action.words["service"])
-        demand = action.words["service"] if action.words["service"] in ("rank", "list", "heartbeat") else ""
-        yield Finding(
-            _with_exit_reason(sentence, action), action.evidence, demand=demand, blocks=not exchange.acts("working")
+def _answers_everything(record: ProgramRecord) -> Iterator[Violation]:
+    for action in record.actions("unanswered"):
+        sentence = _("There was no reply to the request '{service}'.", service=action.details["service"])
+        demand = action.details["service"] if action.details["service"] in ("rank", "list", "heartbeat") else ""
+        yield Violation(
+            _with_exit_reason(sentence, action), action.evidence, demand=demand, blocks=not record.actions("working")
         )
-    for action in exchange.acts("no reply to nonsense"):
+    for action in record.actions("no reply to nonsense"):
         service = body_of(action.evidence[0]).service
         if service:
             sentence = _(
@@ -43,13 +53,13 @@ def _answers_everything(exchange: Exchange) -> Iterator[Finding]:
             )
         else:
             sentence = _("There was no reply to bytes that are not a request.")
-        yield Finding(_with_exit_reason(sentence, action), action.evidence, result="fragile")
-    if not exchange.acts("disturbed") and not exchange.acts("rejected"):
-        _answered_calls(exchange)
+        yield Violation(_with_exit_reason(sentence, action), action.evidence, result="fragile")
+    if not record.actions("disturbed") and not record.actions("rejected"):
+        _answered_calls(record)
 
 
-def _with_exit_reason(sentence: str, action: Act) -> str:
-    exit_reason = action.words["ended"]
+def _with_exit_reason(sentence: str, action: CheckerAction) -> str:
+    exit_reason = action.details["ended"]
     if not exit_reason:
         return sentence
     return f"{sentence} " + _("The program exited: {reason}", reason=exit_reason)
@@ -62,57 +72,57 @@ S1 = Rule(
         "Every request gets a reply; a robust program also answers an unknown service, a missing field, or bytes that "
         "make no sense"
     ),
-    broken=N_("A request got no reply."),
+    failure_title=N_("A request got no reply."),
     why=N_("A REP socket that does not answer one request can never receive another, and the client waits for ever."),
-    do=N_("put everything between receiving and sending into one `try` block; in the `except` block, send 'erro'"),
+    advice=N_("put everything between receiving and sending into one `try` block; in the `except` block, send 'erro'"),
     example="try: reply = handle(unpackb(raw))\nexcept Exception as e: reply = error(str(e))",
     judge=_answers_everything,
 )
 
 
-def dialect_findings(exchange: Exchange) -> Iterator[Finding]:
+def dialect_violations(record: ProgramRecord) -> Iterator[Violation]:
     """Yield the findings on valid requests that a program refused, or accepted only in other words."""
-    for action in exchange.acts("rejected"):
-        sentence = _("The program refused a correct '{service}': {said}", **action.words)
-        yield Finding(sentence, action.evidence, "status", blocks=action.words["service"] != "message")
-    for action in exchange.acts("manner"):
-        if action.words["names"]:
+    for action in record.actions("rejected"):
+        sentence = _("The program refused a correct '{service}': {said}", **action.details)
+        yield Violation(sentence, action.evidence, "status", blocks=action.details["service"] != "message")
+    for action in record.actions("manner"):
+        if action.details["names"]:
             sentence = _(
                 "The program accepts '{service}' only with fields that the assignment does not have: {said}",
-                **action.words,
+                **action.details,
             )
-            yield Finding(sentence, action.evidence, demand="envelope", blocks=False)
-    for call, reply in _answered_calls(exchange):
+            yield Violation(sentence, action.evidence, demand="envelope", blocks=False)
+    for call, reply in _answered_calls(record):
         if reply.encoding == "json":
-            yield Finding(_("A reply was in JSON, not in MessagePack."), call.evidence, demand="format", blocks=False)
+            yield Violation(_("A reply was in JSON, not in MessagePack."), call.evidence, demand="format", blocks=False)
         elif not reply.encoding:
-            yield Finding(_("A reply was neither MessagePack nor JSON."), call.evidence, demand="format")
+            yield Violation(_("A reply was neither MessagePack nor JSON."), call.evidence, demand="format")
         if reply.encoding and ("service" not in reply.fields or not isinstance(reply.fields.get("data"), dict)):
             sentence = _("A reply was not a map with 'service' and 'data'.")
-            yield Finding(sentence, call.evidence, demand="envelope", blocks=False)
+            yield Violation(sentence, call.evidence, demand="envelope", blocks=False)
 
 
-def _uses_statuses(exchange: Exchange) -> Iterator[Finding]:
-    yield from dialect_findings(exchange)
-    for action in exchange.acts("listed"):
-        service = action.words["service"]
+def _uses_statuses(record: ProgramRecord) -> Iterator[Violation]:
+    yield from dialect_violations(record)
+    for action in record.actions("listed"):
+        service = action.details["service"]
         reply = body_of(action.evidence[-1])
         names = next((reply.data[key] for key in (service, "users") if key in reply.data), None)
-        if action.words["name"] not in (listed_names(reply) or ()):
-            sentence = _("'{name}' was accepted, but is missing from the reply to '{service}'.", **action.words)
-            yield Finding(sentence, action.evidence, service, demand=service)
+        if action.details["name"] not in (listed_names(reply) or ()):
+            sentence = _("'{name}' was accepted, but is missing from the reply to '{service}'.", **action.details)
+            yield Violation(sentence, action.evidence, service, demand=service)
         elif names is None:
             sentence = _("The reply to '{service}' has its list under another name.", service=service)
-            yield Finding(sentence, action.evidence, "data", blocks=False)
+            yield Violation(sentence, action.evidence, "data", blocks=False)
         elif not isinstance(names, list) or not all(isinstance(name, str) for name in names):
             sentence = _(
                 "Other servers answer '{service}' with a list of names; this one returned {found}.",
                 service=service,
                 found=printable(names),
             )
-            yield Finding(sentence, action.evidence, service, "differs")
-    for call, reply in _answered_calls(exchange):
-        service = body_of(call.asked).service
+            yield Violation(sentence, action.evidence, service, "differs")
+    for call, reply in _answered_calls(record):
+        service = body_of(call.request).service
         status = reply.data.get("status")
         if service in STATUSES and status not in STATUSES[service]:
             sentence = _(
@@ -121,8 +131,8 @@ def _uses_statuses(exchange: Exchange) -> Iterator[Finding]:
                 status=repr(status),
                 good=STATUSES[service][0],
             )
-            yield Finding(sentence, call.evidence, "status", blocks=False)
-    if not exchange.acts("working"):
+            yield Violation(sentence, call.evidence, "status", blocks=False)
+    if not record.actions("working"):
         raise NotSeenError
 
 
@@ -130,25 +140,27 @@ S2 = Rule(
     number="S2",
     demands=("envelope", "login", "channels", "users", "format"),
     title=N_("The server accepts the requests of the assignment, and answers with 'sucesso', 'OK', 'erro' or a list"),
-    broken=N_("A reply does not follow the assignment."),
+    failure_title=N_("A reply does not follow the assignment."),
     why=N_("The clients of other groups compare the status letter by letter."),
-    do=N_("answer 'sucesso' to login and channel, 'OK' to publish and message, and 'erro' to requests that you refuse"),
+    advice=N_(
+        "answer 'sucesso' to login and channel, 'OK' to publish and message, and 'erro' to requests that you refuse"
+    ),
     example='{"service": "login", "data": {"status": "sucesso", "timestamp": t, "clock": 7}}',
     judge=_uses_statuses,
     needs=("S1",),
 )
 
 
-def _stamps_replies(exchange: Exchange) -> Iterator[Finding]:
-    for call, reply in _answered_calls(exchange):
-        request_clock = number_at(body_of(call.asked))
+def _stamps_replies(record: ProgramRecord) -> Iterator[Violation]:
+    for call, reply in _answered_calls(record):
+        request_clock = number_at(body_of(call.request))
         reply_clock = number_at(reply)
         evidence = call.evidence
         if "timestamp" not in {**reply.fields, **reply.data}:
-            yield Finding(_("A reply had no 'timestamp'."), evidence, "timestamp", demand="timestamp")
+            yield Violation(_("A reply had no 'timestamp'."), evidence, "timestamp", demand="timestamp")
         if reply_clock is None:
             sentence = _("In a reply, 'clock' was missing or was not a whole number.")
-            yield Finding(sentence, evidence, "clock", demand="clock-field")
+            yield Violation(sentence, evidence, "clock", demand="clock-field")
         elif request_clock is not None and reply_clock <= request_clock:
             sentence = _(
                 "The clock value was {asked} in the request and {got} in the reply. In the reply it must be "
@@ -157,33 +169,35 @@ def _stamps_replies(exchange: Exchange) -> Iterator[Finding]:
                 got=reply_clock,
                 least=request_clock + 1,
             )
-            yield Finding(
+            yield Violation(
                 sentence, evidence, "clock", demand="clock-send" if reply_clock == request_clock else "clock-receive"
             )
-    for action in exchange.acts("published"):
-        for message in _delivered_publications(exchange, action, action.words["token"]):
+    for action in record.actions("published"):
+        for message in _delivered_publications(record, action, action.details["token"]):
             if body_of(message).fields and b"clock" not in message.frames[-1]:
-                yield Finding(_("A publication had no 'clock'."), (message,), demand="clock-field")
+                yield Violation(_("A publication had no 'clock'."), (message,), demand="clock-field")
 
 
 S3 = Rule(
     number="S3",
     demands=("timestamp", "clock-field", "clock-receive"),
     title=N_("Every reply has a 'timestamp', and a 'clock' greater than the one in the request"),
-    broken=N_("The timestamp or the clock of a reply is missing or wrong."),
+    failure_title=N_("The timestamp or the clock of a reply is missing or wrong."),
     why=N_("The reply comes after the request, so its logical clock must be greater."),
-    do=N_("on receipt  clock = max(clock, received);  before sending  clock = clock + 1"),
+    advice=N_("on receipt  clock = max(clock, received);  before sending  clock = clock + 1"),
     example='clock = max(clock, request["data"]["clock"]) + 1',
     judge=_stamps_replies,
 )
 
 
-def _refuses_impossible_requests(exchange: Exchange) -> Iterator[Finding]:
-    for action in exchange.acts("impossible"):
+def _refuses_impossible_requests(record: ProgramRecord) -> Iterator[Violation]:
+    for action in record.actions("impossible"):
         if outcome_of(body_of(action.evidence[-1])):
-            sentence = _("{what}: the reply reported success.", what=action.words["what"])
-            is_open = action.words["demand"] == "channels"
-            yield Finding(sentence, action.evidence, "status", "differs" if is_open else None, action.words["demand"])
+            sentence = _("{what}: the reply reported success.", what=action.details["what"])
+            is_open = action.details["demand"] == "channels"
+            yield Violation(
+                sentence, action.evidence, "status", "differs" if is_open else None, action.details["demand"]
+            )
 
 
 S4 = Rule(
@@ -193,76 +207,76 @@ S4 = Rule(
         "The reply is 'erro' if a request names a channel or user that does not exist, or tries to create a channel "
         "that already exists"
     ),
-    broken=N_("The server accepts impossible requests."),
+    failure_title=N_("The server accepts impossible requests."),
     why=N_("The user believes that the message was delivered, but nobody gets it."),
-    do=N_("before you publish, check that the channel or the recipient exists"),
+    advice=N_("before you publish, check that the channel or the recipient exists"),
     example='if channel not in channels: return {"status": "erro", "message": "canal não existe"}',
     judge=_refuses_impossible_requests,
     needs=("S2",),
-    after="asked everything",
+    required_action="asked everything",
 )
 
 
-def _delivered_publications(exchange: Exchange, action: Act, token: str) -> list[Message]:
+def _delivered_publications(record: ProgramRecord, action: CheckerAction, token: str) -> list[ProgramMessage]:
     """Return the publications of a message that reach the subscribers of its topic."""
     return [
         publication
-        for publication in exchange.publications(token)
-        if matches(action.words["topic"].encode(), publication.frames[0])
+        for publication in record.publications(token)
+        if matches(action.details["topic"].encode(), publication.frames[0])
     ]
 
 
-def _publishes(exchange: Exchange) -> Iterator[Finding]:
-    for action in exchange.acts("published"):
-        topic = action.words["topic"]
-        user = action.words["user"]
-        tokens = action.words["tokens"].split(",")
-        demand = "direct" if action.words["service"] == "message" else "publish"
+def _publishes(record: ProgramRecord) -> Iterator[Violation]:
+    for action in record.actions("published"):
+        topic = action.details["topic"]
+        user = action.details["user"]
+        tokens = action.details["tokens"].split(",")
+        demand = "direct" if action.details["service"] == "message" else "publish"
         delivered = [
-            publications[0] for token in tokens if (publications := _delivered_publications(exchange, action, token))
+            publications[0] for token in tokens if (publications := _delivered_publications(record, action, token))
         ]
-        misrouted = [publication for publication in exchange.publications(tokens[-1]) if topic in topic_of(publication)]
+        misrouted = [publication for publication in record.publications(tokens[-1]) if topic in topic_of(publication)]
         if not delivered and misrouted:
             sentence = _(
                 "A message to '{topic}' was published on the topic '{found}'.",
                 topic=topic,
                 found=printable(topic_of(misrouted[0])),
             )
-            yield Finding(sentence, (misrouted[0],), demand=demand, blocks=demand == "publish")
+            yield Violation(sentence, (misrouted[0],), demand=demand, blocks=demand == "publish")
         elif len(delivered) <= len(tokens) / 2:
             sentence = _("Messages to '{topic}' were accepted, but not published on that topic.", topic=topic)
-            yield Finding(sentence, demand=demand, blocks=demand == "publish")
+            yield Violation(sentence, demand=demand, blocks=demand == "publish")
         elif user.encode() not in b"".join(delivered[0].frames):
             sentence = _("The publication does not say that '{user}' wrote it.", user=user)
-            yield Finding(sentence, (delivered[0],), "user", demand="display", blocks=False)
+            yield Violation(sentence, (delivered[0],), "user", demand="display", blocks=False)
         elif body_of(delivered[0]).encoding != "msgpack":
-            yield Finding(_("A publication was not in MessagePack."), (delivered[0],), demand="format", blocks=False)
+            yield Violation(_("A publication was not in MessagePack."), (delivered[0],), demand="format", blocks=False)
 
 
 S5 = Rule(
     number="S5",
     demands=("publish", "direct", "display"),
     title=N_("The server publishes each message on the topic of its channel or recipient, with sender and text"),
-    broken=N_("A message does not reach the subscribers of its channel."),
+    failure_title=N_("A message does not reach the subscribers of its channel."),
     why=N_("Clients subscribe only to the topics of their channels and to the topic with their own name."),
-    do=N_(
+    advice=N_(
         "send two frames through the PUB socket: the channel or the recipient as topic, and the message in MessagePack"
     ),
     example='pub.send_multipart([channel.encode(), msgpack.packb({"user": u, "channel": c, "message": m, …})])',
     judge=_publishes,
     needs=("S2",),
-    after="published",
+    required_action="published",
 )
 
 
-def _publishes_all(exchange: Exchange) -> Iterator[Finding]:
-    action = exchange.acts("published")[0]
-    tokens = action.words["tokens"].split(",")
+def _publishes_all(record: ProgramRecord) -> Iterator[Violation]:
+    action = record.actions("published")[0]
+    tokens = action.details["tokens"].split(",")
     lost_numbers = [
-        number for number, token in enumerate(tokens, 1) if not _delivered_publications(exchange, action, token)
+        number for number, token in enumerate(tokens, 1) if not _delivered_publications(record, action, token)
     ]
     if lost_numbers:
-        yield Finding(
+        yield Violation(
             _(
                 "{lost} of {count} messages that were answered with 'OK' were never published. The first one "
                 "is number {number}.",
@@ -277,112 +291,112 @@ S6 = Rule(
     number="S6",
     demands=("publish",),
     title=N_("All 50 messages that were answered with 'OK' arrive"),
-    broken=N_("Messages that were answered with 'OK' are lost."),
+    failure_title=N_("Messages that were answered with 'OK' are lost."),
     why=N_(
         "A PUB socket drops messages that are sent before its connection is ready. With a new socket for each "
         "message, most messages are lost."
     ),
-    do=N_("open the PUB socket once at the start, and keep it open"),
+    advice=N_("open the PUB socket once at the start, and keep it open"),
     example='pub = context.socket(zmq.PUB); pub.connect("tcp://proxy:5557")  # once',
     judge=_publishes_all,
     needs=("S5",),
-    after="published",
+    required_action="published",
 )
 
 
-def _keeps_data_after_restart(exchange: Exchange) -> Iterator[Finding]:
-    action = exchange.acts("restarted")[0]
-    lost_kind = action.words["lost"]
-    if lost_kind and action.words["doubt"]:
-        reason = action.words["doubt"]
+def _keeps_data_after_restart(record: ProgramRecord) -> Iterator[Violation]:
+    action = record.actions("restarted")[0]
+    lost_kind = action.details["lost"]
+    if lost_kind and action.details["doubt"]:
+        reason = action.details["doubt"]
         raise NotSeenError(_("The program lacks something that it has in its container: {reason}", reason=reason))
     if lost_kind == "messages":
         sentence = _(
             "The server was stopped and started again. After that, the messages were neither in 'history' nor "
             "in its files."
         )
-        yield Finding(sentence, demand="message-storage")
+        yield Violation(sentence, demand="message-storage")
     elif lost_kind:
         sentence = _(
             "The server was stopped and started again. After that, '{name}' was missing from '{service}'.",
-            name=action.words["user" if lost_kind == "users" else "channel"],
+            name=action.details["user" if lost_kind == "users" else "channel"],
             service=lost_kind,
         )
-        yield Finding(sentence, action.evidence[1:], lost_kind)
+        yield Violation(sentence, action.evidence[1:], lost_kind)
 
 
 S10 = Rule(
     number="S10",
     demands=("storage", "message-storage"),
     title=N_("After a restart, users, channels and messages are still there"),
-    broken=N_("The server forgets everything when it stops."),
+    failure_title=N_("The server forgets everything when it stops."),
     why=N_(
         "A server can crash without a chance to save, so everything that it has confirmed must already be on the disk."
     ),
-    do=N_("write to a file or database, and close or flush it, before you send the reply"),
+    advice=N_("write to a file or database, and close or flush it, before you send the reply"),
     example='db.execute("INSERT INTO users VALUES (?)", (user,)); db.commit(); reply(ok)',
     judge=_keeps_data_after_restart,
     needs=("S2",),
-    after="restarted",
-    unseen=N_("The server could not be started again."),
+    required_action="restarted",
+    unseen_reason=N_("The server could not be started again."),
 )
 
 
-def _keeps_private(exchange: Exchange) -> Iterator[Finding]:
-    actions = [action for action in exchange.acts("published") if action.words["service"] == "message"]
+def _keeps_private(record: ProgramRecord) -> Iterator[Violation]:
+    actions = [action for action in record.actions("published") if action.details["service"] == "message"]
     if not actions:
         raise NotApplicableError
-    topic = actions[0].words["topic"]
-    for message in exchange.publications(actions[0].words["token"]):
+    topic = actions[0].details["topic"]
+    for message in record.publications(actions[0].details["token"]):
         if topic not in topic_of(message):
             sentence = _(
                 "A direct message for '{topic}' was also published on '{found}'.",
                 topic=topic,
                 found=printable(topic_of(message)),
             )
-            yield Finding(sentence, (message,))
+            yield Violation(sentence, (message,))
 
 
 S12 = Rule(
     number="S12",
     title=N_("A direct message is published only on the topic of its recipient"),
-    broken=N_("Others can read direct messages."),
+    failure_title=N_("Others can read direct messages."),
     why=N_("Anybody can subscribe to every topic on the proxy, so messages that servers exchange there are public."),
-    do=N_("send messages between servers through separate sockets, not through the proxy"),
+    advice=N_("send messages between servers through separate sockets, not through the proxy"),
     example="peer = context.socket(zmq.REQ); peer.connect(address_of_the_other_server)",
     judge=_keeps_private,
     needs=("S5",),
     result="fragile",
-    after="published",
+    required_action="published",
 )
 
 
-def _resists_harmful_requests(exchange: Exchange) -> Iterator[Finding]:
-    for action in exchange.acts("reserved name"):
-        yield Finding(_("The server accepted a channel called 'servers'."), action.evidence, "status")
-    for action in exchange.acts("huge clock"):
+def _resists_harmful_requests(record: ProgramRecord) -> Iterator[Violation]:
+    for action in record.actions("reserved name"):
+        yield Violation(_("The server accepted a channel called 'servers'."), action.evidence, "status")
+    for action in record.actions("huge clock"):
         clock = number_at(body_of(action.evidence[0]))
         if clock is not None and clock > CLOCK_MAX:
             sentence = _(
                 "A request had the clock value 2^62, and now the server's own clock reads {clock}.", clock=clock
             )
-            yield Finding(sentence, action.evidence, "clock")
+            yield Violation(sentence, action.evidence, "clock")
 
 
 S13 = Rule(
     number="S13",
     title=N_("The server refuses a channel called 'servers', and ignores a clock value of 2^62"),
-    broken=N_("A single invalid request can disrupt every program."),
+    failure_title=N_("A single invalid request can disrupt every program."),
     why=N_(
         "The servers announce their coordinator on the topic 'servers', and the messages of a channel with that name "
         "would arrive there too. And a clock value of 2^62 spreads: every program that receives it keeps it."
     ),
-    do=N_("refuse the names that servers use; ignore a clock value far above your own"),
+    advice=N_("refuse the names that servers use; ignore a clock value far above your own"),
     example="if received < clock + 1_000_000: clock = max(clock, received)",
     judge=_resists_harmful_requests,
     needs=("S2",),
     result="fragile",
-    after="poisoned",
+    required_action="poisoned",
 )
 
 SERVER_RULES = (S1, S2, S3, S4, S5, S6, S7, S8, S9, S10, S11, S12, S13)

@@ -248,14 +248,18 @@ def _is_quoted(facts: Facts, pair: MessagePair) -> bool:
 def _causal_pairs(facts: Facts) -> Iterator[MessagePair]:
     """Yield each message that a program had certainly read before it made the second one."""
     for served_calls in facts.served_calls.values():
-        yield from (MessagePair(served.request, served.reply) for served in served_calls if served.reply)
+        yield from (
+            MessagePair(served_call.request, served_call.reply) for served_call in served_calls if served_call.reply
+        )
     for request in (*facts.peer_requests, *facts.reference_requests):
         yield from (MessagePair(request, reply) for reply in facts.replies_to([request]))
     for server, requests in facts.requests_to_reference.items():
         served_calls = facts.answered_calls(server)
         for reply in facts.replies_to(requests):
             read_at = reply.time + READ_SECONDS
-            later_reply = next((served.reply for served in served_calls if served.request.time > read_at), None)
+            later_reply = next(
+                (served_call.reply for served_call in served_calls if served_call.request.time > read_at), None
+            )
             if later_reply and facts.next_fault_after(reply.time) > later_reply.time:
                 yield MessagePair(reply, later_reply)
     for calls in facts.bots.values():

@@ -23,11 +23,11 @@ from coreto.tools.check.system.record import ActionKind, ProjectContainer, Recor
 from coreto.tools.check.system.step_actions import RequestTarget
 from coreto.tools.check.system.steps import SystemSteps
 from coreto.tools.compose import files
-from coreto.tools.compose.builds import Progress
+from coreto.tools.compose.builds import BuildProgress
 from coreto.tools.compose.engine import ComposeError, Engine
 from coreto.tools.compose.link_faults import Overwrite
-from coreto.tools.compose.plan import Container, Limits
-from coreto.tools.compose.run import Run
+from coreto.tools.compose.plan import Container, ProjectLimits
+from coreto.tools.compose.run import ProjectRun
 
 BUILD_SECONDS = 900.0
 START_SECONDS = 300.0
@@ -64,10 +64,10 @@ def record_system(
     stop: threading.Event,
     teacher_corrections: Corrections = NO_CORRECTIONS,
 ) -> Record:
-    """Build and start a project, use it, and inject faults. Whatever prevents that is in the record's `trouble`. The
+    """Build and start a project, use it, and inject faults. Whatever prevents that is in the record's `error_text`. The
     steps follow the teacher's corrections too."""
     record = Record(edition=setup.edition, teacher_corrections=teacher_corrections)
-    limits = Limits(
+    limits = ProjectLimits(
         memory_mib=setup.memory_mib,
         build_seconds=setup.build_seconds,
         start_seconds=START_SECONDS,
@@ -83,7 +83,9 @@ def record_system(
 
     try:
         file = Path(setup.file) if setup.file else None
-        with Run(Engine.find(), folder, limits=limits, sink=forward_fault, file=file, profiles=setup.profiles) as run:
+        with ProjectRun(
+            Engine.find(), folder, limits=limits, sink=forward_fault, file=file, profiles=setup.profiles
+        ) as run:
             record.members = [_project_container(container) for container in run.containers.values()]
             record.protos = _proto_files(run.folder)
             corrections_file = (run.folder / setup.file).parent / CORRECTIONS_FILE
@@ -102,16 +104,16 @@ def record_system(
         if is_finished:  # only the cleaning up failed, and the next run will do it
             report_progress(str(error))
         else:
-            record.trouble = str(error)
-            record.trouble_lines = list(getattr(error, "lines", ()))
+            record.error_text = str(error)
+            record.error_lines = list(getattr(error, "lines", ()))
     record.seconds = time.monotonic() - started_at - record.build_seconds
     return record
 
 
-def _build_reporter(report_progress: Callable[[str], None], stop: threading.Event) -> Callable[[Progress], None]:
+def _build_reporter(report_progress: Callable[[str], None], stop: threading.Event) -> Callable[[BuildProgress], None]:
     reported_services: set[tuple[str, ...]] = set()
 
-    def report(progress: Progress) -> None:
+    def report(progress: BuildProgress) -> None:
         if stop.is_set():
             raise StoppedError
         if (services := tuple(progress.services)) not in reported_services:
@@ -136,9 +138,9 @@ def _proto_files(folder: Path) -> dict[str, bytes]:
 
 
 class _EngineSystem:
-    """The `Stage` on which the steps work, implemented by a `Run` on a container engine."""
+    """The `Stage` on which the steps work, implemented by a `ProjectRun` on a container engine."""
 
-    def __init__(self, run: Run, recording: Recording, stop: threading.Event) -> None:
+    def __init__(self, run: ProjectRun, recording: Recording, stop: threading.Event) -> None:
         self._stop = stop
         self._run = run
         self._recording = recording

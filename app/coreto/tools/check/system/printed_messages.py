@@ -89,9 +89,11 @@ def printed_exchanges(facts: Facts) -> Iterator[Printout]:
     for name, served_calls in calls_by_program.items():
         for purpose in ("login", "create", "publish"):
             texts_by_request = {
-                served.request: _search_texts({served.call.user, served.call.channel, served.call.text})
-                for served in served_calls
-                if served.call.purpose == purpose
+                served_call.request: _search_texts(
+                    {served_call.call.user, served_call.call.channel, served_call.call.text}
+                )
+                for served_call in served_calls
+                if served_call.call.purpose == purpose
             }
             yield _printout(facts, name, texts_by_request, together=False)
         yield _printout(facts, name, _channel_lists(facts, name, served_calls), together=True)

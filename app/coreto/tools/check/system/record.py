@@ -105,9 +105,9 @@ class Record(msgspec.Struct, kw_only=True):
     entries: list[TapInput] = []
     actions: list[SystemAction] = msgspec.field(default_factory=list, name="acts")
     disk_scans: list[DiskScan] = msgspec.field(default_factory=list, name="looks")
-    trouble: str = msgspec.field(default="", name="trouble")
+    error_text: str = msgspec.field(default="", name="trouble")
     """Why the system did not run, or did not run to the end."""
-    trouble_lines: list[str] = msgspec.field(default_factory=list, name="trouble_lines")
+    error_lines: list[str] = msgspec.field(default_factory=list, name="trouble_lines")
     is_cut_short: bool = False
     """Whether a limit ended the recording."""
     build_seconds: float = 0.0

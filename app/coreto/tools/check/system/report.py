@@ -75,9 +75,9 @@ class SystemReport(msgspec.Struct, frozen=True, kw_only=True):
 
     kind: str = "system"
     edition: str
-    trouble: str = msgspec.field(default="", name="trouble")
+    error_text: str = msgspec.field(default="", name="trouble")
     """Why the system did not run, or did not run to the end."""
-    trouble_lines: tuple[str, ...] = msgspec.field(default=(), name="trouble_lines")
+    error_lines: tuple[str, ...] = msgspec.field(default=(), name="trouble_lines")
     verdicts: tuple[SystemVerdict, ...] = msgspec.field(default=(), name="rules")
     roles: dict[str, str] = {}
     """The inferred role of each container."""
@@ -120,10 +120,10 @@ def judge(
     report = SystemReport(
         edition=edition.name, seconds=round(record.seconds), build_seconds=round(record.build_seconds)
     )
-    if record.trouble:
+    if record.error_text:
         Recording.replay(record, sink)
-        lines = tuple(printable(line, LINE_MAX) for line in record.trouble_lines[-LINES_MAX:])
-        return msgspec.structs.replace(report, trouble=record.trouble, trouble_lines=lines)
+        lines = tuple(printable(line, LINE_MAX) for line in record.error_lines[-LINES_MAX:])
+        return msgspec.structs.replace(report, error_text=record.error_text, error_lines=lines)
     group_corrections = record.corrections.updated(group)
     corrected_record = msgspec.structs.replace(record, corrections=group_corrections, teacher_corrections=teacher)
     facts = Facts(Recording.replay(corrected_record, sink), edition)
@@ -169,7 +169,7 @@ def judge(
 def _after_correction(rule: SystemRule, conclusion: Conclusion, meanings: set[str]) -> Conclusion:
     """Add the advice to run again, if a later correction may answer a question. The check chose its requests, and the
     server to kill, by the reading that it had during the run."""
-    is_affected = not meanings.isdisjoint((*rule.reads, "server", "client", "reference"))
+    is_affected = not meanings.isdisjoint((*rule.purposes, "server", "client", "reference"))
     if conclusion.result != "no verdict" or conclusion.rows or not is_affected:
         return conclusion
     advice = _("The experiments were made before the correction, so only a new run can tell.")

@@ -188,7 +188,7 @@ class SystemSteps(CheckClient):
             servers_with_channel = {
                 server
                 for server, served_calls in self._facts.served_calls.items()
-                if any(served.call.mark and served.call.purpose == "create" for served in served_calls)
+                if any(served_call.call.mark and served_call.call.purpose == "create" for served_call in served_calls)
             }
             if servers_with_channel == self._facts.served_calls.keys():
                 return

@@ -115,7 +115,7 @@ def _with_several_writers(facts: Facts, common_files: Sequence[StoredFile]) -> l
     has such marks of two servers, both write to it."""
     server_by_mark: dict[str, str] = {}
     for server, served_calls in facts.served_calls.items():
-        server_by_mark |= {served.call.mark: server for served in served_calls if served.call.mark}
+        server_by_mark |= {served_call.call.mark: server for served_call in served_calls if served_call.call.mark}
     locations_by_mark: dict[str, set[str]] = {}
     for scan in disk_scans(facts):
         for file in scan.files:

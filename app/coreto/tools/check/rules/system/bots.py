@@ -185,7 +185,7 @@ def _refuses_direct(facts: Facts, messages: list[ClientCall]) -> Conclusion | No
     if not all(call.is_refused for call in messages):
         return None
     for server in facts.servers:
-        calls = [served.call for served in facts.answered_calls(server)]
+        calls = [served_call.call for served_call in facts.answered_calls(server)]
         refused = [call for call in calls if call in messages]
         if refused and {PERSON, FRIEND} <= {call.user for call in calls if call.is_accepted}:
             sentence = _("{name} refused a direct message between two users who had logged in there.", name=server)

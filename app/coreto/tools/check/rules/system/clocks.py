@@ -207,7 +207,7 @@ def takes_maximum(facts: Facts) -> Conclusion:
 
 def _busy_programs(facts: Facts) -> set[str]:
     """A bot that only the broker answers receives no clock."""
-    servers = {name for name, served in facts.served_calls.items() if len(served) > CASES_MIN}
+    servers = {name for name, served_calls in facts.served_calls.items() if len(served_calls) > CASES_MIN}
     answered = {call.request.sender for call in facts.calls if call.reply and call.reply.author in facts.servers}
     return servers | {name for name, calls in facts.bots.items() if len(calls) > CASES_MIN and name in answered}
 

@@ -104,7 +104,7 @@ def _with_coverage(rule: SystemRule, conclusion: Conclusion) -> Conclusion:
 
 def _may_be_what_is_missing(rule: SystemRule, reading: Sequence[MeaningRow]) -> list[MeaningRow]:
     """Return the guessed rows that could instead have a meaning which the rule looks for, and which no row has."""
-    missing = set(rule.reads) - {row.meaning for row in reading}
+    missing = set(rule.purposes) - {row.meaning for row in reading}
     return [row for row in reading if row.basis == "guessed" and missing.intersection(row.choices)]
 
 
@@ -122,7 +122,7 @@ def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
         return _as_question(
             conclusion, _("But some messages were not understood, and may be what is missing."), *conclusion.unless[:2]
         )
-    return _unless_excused(conclusion, facts) if rule.counts else conclusion
+    return _unless_excused(conclusion, facts) if rule.counts_messages else conclusion
 
 
 def _as_question(conclusion: Conclusion, reason: str, *messages: Message) -> Conclusion:
@@ -172,12 +172,12 @@ def _with_evidence(rule: SystemRule, conclusion: Conclusion, facts: Facts, readi
     if conclusion.result != "no verdict":
         return conclusion
     doubtful_rows = [
-        row for row in reading if row.basis in ("guessed", "unknown") and set(row.choices) & set(rule.reads)
+        row for row in reading if row.basis in ("guessed", "unknown") and set(row.choices) & set(rule.purposes)
     ]
     conclusion = conclusion._replace(rows=conclusion.rows or [row.key for row in doubtful_rows])
     if any(conclusion.messages) or conclusion.lines:
         return conclusion
-    rows = [row for row in reading if row.messages and (row.key in conclusion.rows or row.meaning in rule.reads)]
+    rows = [row for row in reading if row.messages and (row.key in conclusion.rows or row.meaning in rule.purposes)]
     if outage := next((candidate for candidate in facts.outages if candidate.since == conclusion.time), None):
         return _with_work_of_survivors(conclusion, facts, rows, outage)
     return conclusion._replace(
@@ -204,7 +204,7 @@ def _relevant_log_lines(rule: SystemRule, conclusion: Conclusion, facts: Facts) 
     """Return lines from the logs of the containers that the question names, or else of those that its rule is about."""
     containers = [member.name for member in facts.record.members]
     named_containers = [name for name in containers if name in conclusion.sentence]
-    containers_with_role = [name for role in rule.about or ["server"] for name in facts.hosts_with_role(role)]
+    containers_with_role = [name for role in rule.about_roles or ["server"] for name in facts.hosts_with_role(role)]
     concerned = named_containers or containers_with_role or containers
     until = min(facts.now, facts.end)
     lines = []
@@ -270,8 +270,8 @@ def explanations(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> list
 
 def _is_about(rule: SystemRule, finding: FindingSummary, facts: Facts) -> bool:
     roles = {facts.hosts[name].role for name in finding.names if name in facts.hosts}
-    if rule.about == ("server",) and not roles.isdisjoint(("client", "broker", "reference")):
+    if rule.about_roles == ("server",) and not roles.isdisjoint(("client", "broker", "reference")):
         return False
-    if "client" in rule.about and roles == {"server"} and len(set(finding.names) & set(facts.servers)) > 1:
+    if "client" in rule.about_roles and roles == {"server"} and len(set(finding.names) & set(facts.servers)) > 1:
         return False
-    return not rule.about or not roles.isdisjoint(rule.about)
+    return not rule.about_roles or not roles.isdisjoint(rule.about_roles)

@@ -92,12 +92,15 @@ def _prints_incompletely(facts: Facts, printout: Printout) -> Conclusion | None:
             has_channel = True
             if len(_TIME.findall(text)) >= 2:
                 return None
-    what = _("the times of sending and of receipt") if has_channel else _("its channel")
+    missing_part = _("the times of sending and of receipt") if has_channel else _("its channel")
     first_marks = set(marks_in(printout.in_log[0]))
     example = next(line for line, line_marks in zip(lines, marks_by_line, strict=True) if line_marks & first_marks)
-    sentence = _("{name} prints a publication without {what}.", name=printout.name, what=what)
+    sentence = _("{name} prints a publication without {what}.", name=printout.name, what=missing_part)
     return wrong(
-        sentence, printout.in_log[0], lines=[f"{printout.name} | {example}"], fix=_("also print {what}", what=what)
+        sentence,
+        printout.in_log[0],
+        lines=[f"{printout.name} | {example}"],
+        fix=_("also print {what}", what=missing_part),
     )
 
 
