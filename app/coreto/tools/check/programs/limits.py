@@ -53,7 +53,7 @@ class ProcessInfo(NamedTuple):
 
 
 class ProcessTree:
-    """A process and all its children. If they exceed a limit, `exceeded` is called with an explanation."""
+    """A process and all its children. If they exceed a limit, `on_exceeded` is called with an explanation."""
 
     def __init__(
         self, limits: ProgramLimits, on_exceeded: Callable[[str], None], clock: Callable[[], float] = time.monotonic

@@ -24,7 +24,7 @@ def _require_certainty(action: CheckerAction) -> None:
 
 
 def _actions_with_several_copies(record: ProgramRecord, name: str) -> list[CheckerAction]:
-    """Return the acts with this name; raise `NotSeenError` if there are none, or only one copy could run."""
+    """Return the actions with this name; raise `NotSeenError` if there are none, or only one copy could run."""
     for action in record.actions("alone"):
         raise NotSeenError(action.details["why"])
     if not record.actions(name):

@@ -68,7 +68,7 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
     advice_for: str = ""
     """For advice: a demand without which the edition never brings the program into this situation."""
     required_action: str = ""
-    """The name of an `Act`; if the record contains no such act, the rule cannot be judged."""
+    """The name of a `CheckerAction`; if the record has no such action, the rule cannot be judged."""
     unseen_reason: str = N_("The situation that this rule is about never occurred.")
     """Why there is no verdict, if the reason is not in the record."""
     only_for: Literal["", "person", "bot", "copies"] = ""

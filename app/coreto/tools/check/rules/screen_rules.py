@@ -75,7 +75,7 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
 
 
 def _printed_after(record: ProgramRecord, action: CheckerAction) -> str:
-    """Return what the client printed after an act, until it was started again or other formats were tried."""
+    """Return what the client printed after an action, until it was started again or other formats were tried."""
     end_times = [
         later_action.time
         for name in ("started", "tried", "said aside", "garbage")

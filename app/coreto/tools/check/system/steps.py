@@ -224,7 +224,7 @@ class SystemSteps(CheckClient):
 
     def _kill_and_restart(self, victim: str, *, at_once: bool = False) -> None:
         self._report_progress(_("killing {name}", name=victim))
-        self._system.sleep(POLL_SECONDS)  # the recording's clock is coarse, and the last look must come before the kill
+        self._system.sleep(POLL_SECONDS)  # the recording's clock is coarse, and the last scan must come before the kill
         killed_at = self._system.now()
         if not self._perform("kill", victim):
             return
@@ -330,7 +330,7 @@ class SystemSteps(CheckClient):
         self._scan_disks(servers)
         if not (servers := [server for server in servers if server not in exited]):
             return
-        self._system.sleep(POLL_SECONDS)  # the recording's clock is coarse, and that look must come before the restart
+        self._system.sleep(POLL_SECONDS)  # the recording's clock is coarse, and that scan must come before the restart
         for server in servers:
             self._report_progress(_("restarting {name}", name=server))
             self._record_action("restart", server)
@@ -354,7 +354,7 @@ class SystemSteps(CheckClient):
             for rerun in self._facts.reruns
         )
         if not has_kept_everything:
-            self._scan_disks(servers)  # one look may catch a file half written
+            self._scan_disks(servers)  # one scan may catch a file half written
 
     def _list_after_a_login(self) -> None:
         """A restart may end the session of the user in whose name the check asks."""
