@@ -88,7 +88,7 @@ def test_harmless_dockerfile_stays_as_it_is(jobs_of, encoding):
 def test_image_of_another_service_is_built_first_and_found_by_our_name(jobs_of, contexts):
     server = {"text": "FROM group-base:latest\n", "build": {"additional_contexts": contexts}}
     job, base = jobs_of("classic", server=server, base={})
-    assert (dockerfile(job), job.after, base.after) == (f"FROM {base.image}\n", {base.image}, set())
+    assert (dockerfile(job), job.base_images, base.base_images) == (f"FROM {base.image}\n", {base.image}, set())
 
 
 def test_image_named_like_its_own_base_is_no_base_of_the_others(jobs_of):
