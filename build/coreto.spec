@@ -12,6 +12,7 @@ HERE = Path(SPECPATH)
 sys.path.insert(0, str(HERE))
 
 import licences
+from coreto.exercises.solution import STANDARD_MODULES
 from coreto.launcher.program.unpacked import MARKER
 
 WORK = Path(os.environ["CORETO_BUILD_WORK"])
@@ -34,7 +35,6 @@ UNNEEDED = [
     "gevent",
     "lzma",
     "numpy",
-    "pdb",
     "pip",
     "prompt_toolkit.contrib",
     "pydoc",
@@ -69,7 +69,10 @@ analysis = Analysis(
         *collect_data_files("coreto.core", include_py_files=True, includes=["**/*.py"]),  # lessons link to them
         (str(WORK / "coreto.lock"), "."),
     ],
-    hiddenimports=collect_submodules("coreto"),  # commands are named in the parser, not imported
+    hiddenimports=[
+        *collect_submodules("coreto"),  # commands are named in the parser, not imported
+        *STANDARD_MODULES,  # for the learner's solutions to the exercises
+    ],
     excludes=UNNEEDED,
     noarchive=False,
     optimize=0,

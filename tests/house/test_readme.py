@@ -23,6 +23,7 @@ SAME_COMMANDS = (
     "python",
     "by-hand",
     "lessons/*",
+    "exercises/*",
 )
 PAGES = sorted(path.relative_to(ROOT).as_posix() for name in SAME_COMMANDS for path in ROOT.glob(f"docs/en/{name}.md"))
 TWINS = {"README.md": "README.pt.md", **{page: page.replace("/en/", "/pt/") for page in PAGES}}
@@ -107,7 +108,9 @@ def test_a_majority_is_connected_after_each_command_of_the_ten_minutes_page():
 def test_list_of_pages_contains_every_page():
     listed = text_of("docs/README.md")
     pages = {path.relative_to(ROOT / "docs").as_posix() for path in (ROOT / "docs").rglob("*.md")}
-    missing = {page for page in pages if f"]({page})" not in listed and not re.match(r"\w+/(guide|lessons)/", page)}
+    missing = {
+        page for page in pages if f"]({page})" not in listed and not re.match(r"\w+/(guide|lessons|exercises)/", page)
+    }
     assert missing == {"README.md", "commands.md"}, "commands.md is a link at the released address of en/commands.md"
 
 

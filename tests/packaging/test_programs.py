@@ -13,6 +13,7 @@ from urllib.request import ProxyHandler, build_opener
 import pytest
 
 import clean_root
+from coreto.exercises.solution import STANDARD_MODULES
 from coreto.launcher.program.unpacked import PREFIX
 from coreto.page.web.bundle import joined
 from coreto.simulator.puzzles.reading import puzzles
@@ -93,6 +94,25 @@ def test_program_runs_in_a_debian_without_python(programs, kind):
 def test_packaged_program_contains_the_guide(programs, settings, kind):
     finished = call(programs[kind], settings, "guide", "first-chat", "--lang", "en")
     assert finished.stdout.startswith("The first chat"), finished.stderr
+
+
+@every_kind
+def test_packaged_program_runs_an_exercise_with_the_debugger_and_the_listed_modules(
+    programs, settings, kind, tmp_path, monkeypatch
+):
+    monkeypatch.chdir(tmp_path)
+    assert call(programs[kind], settings, "learn", "lamport").returncode == 0
+    starter = Path("lamport.py").read_text("utf-8")
+    imports = "".join(f"import {module}\n" for module in STANDARD_MODULES)
+    Path("lamport.py").write_text(
+        imports + starter.replace("self.clock += 1", "breakpoint(); self.clock += 1"), "utf-8"
+    )
+    flags = ["--seeds", "0", "--page", "failure.html", "--lang", "en"]
+    finished = call(programs[kind], settings, "simulate", "lamport.py", *flags, commands="p 6 * 7\nlist\nc\n")
+    assert finished.returncode == 1, finished.stderr
+    assert "(Pdb) 42" in finished.stdout
+    assert "def on_request(self, request):" in finished.stdout
+    assert "it arrived before it was sent" in Path("failure.html").read_text("utf-8")
 
 
 @every_kind

@@ -713,8 +713,11 @@ COMMANDS = (
     )),
     Command("schema", N_("print the JSON Schema of every message"), "parser:run_schema"),
     Command("selftest", N_("test whether Coreto works on this machine"), "about.selftest:run", (PROCESSES, JSON)),
-    Command("simulate", N_("run servers in a virtual network with random faults"), "teaching.simulate:run_simulate", (
-        value("--seeds", "A-B", types.seeds, N_("seeds to test (default: 0-99)"), default=(0, 99)),
+    Command("simulate", N_("test your exercise, or our servers, under random faults"),
+            "teaching.simulate:run_simulate", (
+        value("file", "FILE", None, N_("your solution to an exercise (default: test Coreto's own servers)"), nargs="?"),
+        value("--seeds", "A-B", types.seeds,
+              N_("seeds to test (default: 0-99, or 0-199 for an exercise); with one seed, your print() works")),
         SERVERS,
         value("--jobs", "N", types.jobs, N_("number of processes"), default=1),
         switch("--check-determinism", N_("test each seed twice and compare the results")),
@@ -722,6 +725,12 @@ COMMANDS = (
               N_("replay the failed run saved in this file, instead of testing other seeds")),
         JOURNAL, OLDER_FORMS,
         switch("--json", N_("print a JSON line for each seed that fails, and a summary line at the end")),
+        *under(
+            N_("for an exercise"),
+            value("--level", "N", int, N_("test only this level of the exercise")),
+            value("--page", "FILE", Path, N_("draw the exercise's failure in this HTML file")),
+            DATA._replace(help=N_("data folder in which a solved exercise is remembered")),
+        ),
     )),
     Command("doctor", N_("check whether this machine can run Coreto, and show what to fix"),
         "about.doctor:run_doctor", (

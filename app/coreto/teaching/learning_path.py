@@ -1,14 +1,16 @@
 """The one path of learning: the tour, then each lesson with the scenarios and scripts that go with it.
 
 A *lesson* is 50 minutes of cards. A *scenario* runs on a real cluster, and ends with a verdict. A *script* plays the
-protocol message by message, and a *puzzle* is a script with a goal. A puzzle names its lesson, and a lesson's plan
-names what else goes with it, so `coreto learn`, `/learn` and the page agree.
+protocol message by message, and a *puzzle* is a script with a goal. In an *exercise* the learner writes the algorithm.
+Puzzles and exercises name their lesson, and a lesson's plan names what else goes with it, so `coreto learn`, `/learn`
+and the page agree.
 """
 
 from __future__ import annotations
 
 from typing import Literal, NamedTuple
 
+from coreto.exercises.catalogue import EXERCISES
 from coreto.simulator.puzzles.reading import puzzles
 from coreto.simulator.script_player import read_lessons
 from coreto.teaching.lesson_file import lessons
@@ -16,13 +18,14 @@ from coreto.teaching.manual import documents
 from coreto.teaching.scenarios.reading import built_in
 from coreto.texts import N_, _
 
-Kind = Literal["tour", "lesson", "scenario", "script", "puzzle"]
+Kind = Literal["tour", "lesson", "scenario", "script", "puzzle", "exercise"]
 KINDS: dict[Kind, str] = {
     "tour": N_("tour"),
     "lesson": N_("lesson"),
     "scenario": N_("scenario"),
     "script": N_("script"),
     "puzzle": N_("puzzle"),
+    "exercise": N_("exercise"),
 }
 
 
@@ -50,4 +53,7 @@ def steps(language: str) -> list[Step]:
         offered = [puzzle for puzzle in puzzles().values() if puzzle.lesson == lesson.name]
         path += [Step("puzzle", one.name, one.title.in_language(language), lesson.title) for one in offered]
         path += [left.pop(name)._replace(part=lesson.title) for name in lesson.further if name in left]
+        for exercise in EXERCISES.values():
+            if exercise.lesson == lesson.name:
+                path.append(Step("exercise", exercise.name, _(exercise.title), lesson.title))
     return [*path, *left.values()]

@@ -106,7 +106,7 @@ def function_in(source: str, name: str) -> str:
 def with_sources(pages: Mapping[str, bytes]) -> dict[str, bytes]:
     """Return the pages and the source files of the lessons, with links that stay inside one folder."""
     files = dict(pages)
-    for name in (name for name in pages if "/lessons/" in name):
+    for name in (name for name in pages if re.search(r"/(lessons|exercises)/.*\.md$", name)):
         text = pages[name].decode()
         files[name] = _SOURCE_LINK.sub(r"](\1)", text).encode()
         for _link, path in _SOURCE_LINK.findall(text):

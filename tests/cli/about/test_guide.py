@@ -43,7 +43,8 @@ def test_unknown_chapter_gives_a_one_sentence_error(words):
 def test_saved_guide_contains_every_page_and_the_question_sheets(tmp_path):
     folder = tmp_path / "course"
     assert json.loads(run("guide", "--save", folder, "--json").stdout) == {"file": str(folder / "README.md")}
-    relinked = {path: PAGES[path].replace(b"(../../../app/", b"(../../app/") for path in LESSONS}
+    linking_pages = [*LESSONS, *(path for path in PAGES if "/exercises/" in path)]
+    relinked = {path: PAGES[path].replace(b"(../../../app/", b"(../../app/") for path in linking_pages}
     assert {path: (folder / path).read_bytes() for path in PAGES} == PAGES | relinked
     assert "Nomes:" in (folder / "pt/lessons/first-chat.txt").read_text("utf-8")
 

@@ -56,10 +56,12 @@ def test_page_has_the_path_of_the_terminal_and_a_lesson_ends_while_its_last_requ
         prof = window(cluster.address, PROJECTOR)
         page = prof.page
         page.click("[data-tab=learn]")
-        path = page.locator("[data-lesson], [data-step], [data-lesson] [data-puzzle]")
+        path = page.locator("[data-lesson], [data-step], [data-lesson] [data-puzzle], [data-exercise]")
         listed = [step.name for step in steps("en")]
         expect(path).to_have_count(len(listed))
-        names = path.evaluate_all("(all) => all.map(({ dataset }) => dataset.lesson ?? dataset.step ?? dataset.puzzle)")
+        names = path.evaluate_all(
+            "(all) => all.map(({ dataset }) => dataset.lesson ?? dataset.step ?? dataset.puzzle ?? dataset.exercise)"
+        )
         assert names == listed
         expect(page.locator("[data-lesson]").last).to_be_in_viewport(ratio=1)
         assert accessibility_problems(page) == []

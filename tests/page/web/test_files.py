@@ -17,7 +17,8 @@ def test_page_is_small_enough_for_a_slow_network():
 def test_every_file_is_loaded_by_a_page_and_is_served():
     names = {file.relative_to(FILES).as_posix() for file in FILES.rglob("*.*")}
     only_types = {name for name in names if name.endswith(("ts", "types.js"))}
-    assert names - only_types - {"licences.txt"} == {*PAGE, *PHONE, "grading.js"}
+    counterexample = {*loaded_by("counterexample/main.js"), *loaded_by("counterexample.css")}
+    assert names - only_types - {"licences.txt"} == {*PAGE, *PHONE, *counterexample, "grading.js"}
     assert all(read_file(name) for name in {*PAGE, *PHONE})
 
 

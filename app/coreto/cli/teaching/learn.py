@@ -14,6 +14,7 @@ from coreto.cli.launch.role_options import cluster_folder
 from coreto.cli.parser import parse
 from coreto.cli.printing import show_data
 from coreto.cli.statuses import DONE, USAGE, CommandError
+from coreto.cli.teaching.exercises import solved_exercises, write_starter
 from coreto.client.errors import ClientError
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.data.folder import DataFolder
@@ -28,7 +29,14 @@ from coreto.teaching.manual import chapters, documents, named
 from coreto.texts import _, choose_language
 from coreto.texts.user_text import excerpt, with_home
 
-COMMANDS = {"tour": (), "lesson": ("guide",), "scenario": ("scenario", "run"), "script": ("play",), "puzzle": ("play",)}
+COMMANDS = {
+    "tour": (),
+    "lesson": ("guide",),
+    "scenario": ("scenario", "run"),
+    "script": ("play",),
+    "puzzle": ("play",),
+    "exercise": ("learn",),
+}
 """The words between `coreto` and the name of a step."""
 NUMBERED = (
     "tour", "ten-minutes", "first-chat", "failover", "clocks", "partition", "own-client", "blank-disk",
@@ -39,6 +47,7 @@ NUMBERED = (
     "rolled-back-write", "bully", "vector-clocks", "pizza-twice", "majority-of-one", "stubborn-winner",
     "only-in-memory", "broken-promise", "majority-is-not-enough",
     "request-reply", "publish-subscribe",
+    "lamport", "berkeley", "bully-election", "majority-election", "replicated-chat",
 )  # fmt: skip
 """A release numbered the steps, so a step keeps its number wherever it stands on the path. New names go last."""
 MANUAL = "ten-minutes"
@@ -53,15 +62,16 @@ def run_learn(options: argparse.Namespace) -> int:
     numbered = {step.name: step for step in path} | {MANUAL: Step("lesson", manual.name, manual.title, path[0].part)}
     if options.step is None and options.json:
         order = {step.name: place for place, step in enumerate(path, 1)}
-        show_data(
-            {"steps": [_data(number, numbered[name], order.get(name)) for number, name in enumerate(NUMBERED, 1)]}
-        )
+        listed = [_data(number, numbered[name], order.get(name)) for number, name in enumerate(NUMBERED, 1)]
+        show_data({"steps": listed, "solved_exercises": sorted(solved_exercises(options.data))})
         return DONE
     if options.step is None:
-        write_lines(sys.stdout, list(map(visible, _listed(path))))
+        write_lines(sys.stdout, list(map(visible, _listed(path, solved_exercises(options.data)))))
         return DONE
     for number, name in enumerate(NUMBERED, 1):
         if options.step.lower() in (str(number), name, numbered[name].name):
+            if numbered[name].kind == "exercise":
+                return write_starter(name, as_json=options.json)
             chosen = parse([*_command(numbered[name]), "--lang", language, *(["--json"] * options.json)])
             return int(chosen.run(chosen))
     return _read_file(options)
@@ -77,18 +87,21 @@ def _data(number: int, step: Step, order: int | None) -> dict[str, object]:
     return {"number": number, **step._asdict(), "command": _command(step), "kind": kind, "order": order}
 
 
-def _listed(path: list[Step]) -> Iterator[str]:
+def _listed(path: list[Step], solved_names: set[str]) -> Iterator[str]:
     kinds = {kind: _(word) for kind, word in KINDS.items()}
     room, longest, part = max(map(len, kinds.values())), max(len(step.name) for step in path), ""
     for step in path:
         if step.part != part:
             yield (part := step.part)
         title = "" if step.kind == "lesson" else step.title
+        if step.name in solved_names:
+            title = _("{title} (solved)", title=title)
         yield f"  {kinds[step.kind]:{room}}  {step.name:{longest}}  {title}".rstrip()
     yield ""
     yield _("Take a lesson on the page, under Learn, alone or with a class; here you read its plan.")
     yield _("A scenario runs on a real cluster. A script plays the protocol message by message.")
     yield _("In a puzzle, one rule is off and you play the network: on the page, under Learn.")
+    yield _("In an exercise you write the algorithm, and Coreto looks for its bugs: `coreto learn lamport`.")
     yield _("To begin, run `coreto learn tour`.")
 
 
@@ -99,6 +112,8 @@ def _read_file(options: argparse.Namespace) -> int:
         if near := nearest(wanted, list(NUMBERED)):
             raise CommandError(_("There is no step {name}. Did you mean {near}?", name=wanted, near=near), USAGE)
         raise CommandError(_("There is no step {name}. To see all steps, run `coreto learn`.", name=wanted), USAGE)
+    if file.suffix == ".py":
+        raise CommandError(_("To test an exercise, run `coreto simulate {file}`.", file=wanted), USAGE)
     try:
         plan = read_own(file)
     except LessonError as error:

@@ -1,4 +1,7 @@
-"""`coreto simulate`: simulates a cluster with many seeds, and reports violations and statistics."""
+"""`coreto simulate`: simulates a cluster with many seeds, and reports violations and statistics.
+
+With a file, it tests an exercise instead: see `exercises`.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from coreto.cli.commands import SERVERS
 from coreto.cli.printing import CountingLine, fail, say
 from coreto.cli.statuses import DONE, FAILED, USAGE
 from coreto.cli.viewing.journal_output import journal_to, say_how_to_open
@@ -22,9 +26,16 @@ from coreto.texts import N_, _, plural
 from coreto.texts.user_text import UnreadableError
 from coreto.wire.codec import MALFORMED
 
+DEFAULT_SEEDS = (0, 99)
+
 
 def run_simulate(options: argparse.Namespace) -> int:
-    first, last = options.seeds
+    if options.file is not None:
+        return _run_exercise(options)
+    if options.level is not None or options.page is not None:
+        sentence = _("--level and --page are for an exercise. Name its file: coreto simulate FILE")
+        return fail(sentence, USAGE, as_json=options.json)
+    first, last = options.seeds or DEFAULT_SEEDS
     if options.journal is not None and options.replay is None and first != last:
         sentence = _("A journal holds one run: name one seed, such as --seeds {seed}.", seed=first)
         return fail(sentence, USAGE, as_json=options.json)
@@ -38,6 +49,21 @@ def run_simulate(options: argparse.Namespace) -> int:
     if sink is not None and status != USAGE and not options.json:
         say_how_to_open(options.journal)
     return status
+
+
+def _run_exercise(options: argparse.Namespace) -> int:
+    from coreto.cli.teaching.exercises import run_exercise
+
+    # They may come from coreto.toml, so they are no error.
+    is_given = {
+        "--servers": options.servers != SERVERS.settings["default"],
+        "--jobs": options.jobs != 1,
+        "--replay": options.replay is not None,
+        "--journal": options.journal is not None,
+    }
+    for flag in filter(is_given.get, is_given):
+        say(_("{flag} has no effect on an exercise.", flag=flag))
+    return run_exercise(options)
 
 
 def _replay(path: Path, sink: Sink | None, *, as_data: bool) -> int:

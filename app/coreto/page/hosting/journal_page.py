@@ -54,22 +54,27 @@ def page_parts(events: Sequence[Event], title: str = "") -> Iterator[str]:
     hello = {"right": "watch", "live": False, "play": "", "show": 0}
     first = [{"hello": hello}, {"drawings": draw_chapters(events, about.chapters)}, {"recording": about}]
     script, style = joined("main.js"), joined("main.css")
+    head = standalone_head(script, style)
+    yield html_start(f"{about.title} · Coreto" if about.title else "Coreto", head, lang="en", translate=False)
+    yield f'<script type="application/json" id="recording">{as_script_data(msgspec.json.encode(first)[:-1])}\n'
+    for block in replay.blocks():
+        yield as_script_data(b"," + block[:-1].replace(b"\n", b",") + b"\n")
+    for line in details.lines():
+        yield as_script_data(b"," + msgspec.json.encode(line) + b"\n")
+    yield f']</script>\n<script type="module">{script}</script>\n'
+
+
+def standalone_head(script: str, style: str) -> str:
+    """Return the head of an HTML file that needs no server, and may run only this script."""
     policy = (
         f"default-src 'none'; script-src {_hash(script)}; style-src {_hash(style)}; "
         "img-src data:; base-uri 'none'; form-action 'none'"
     )
-    head = (
+    return (
         f'<meta http-equiv="Content-Security-Policy" content="{policy}">\n'
         f'<link rel="icon" href="data:image/svg+xml;base64,{_base64(text_of("icon.svg"))}">\n'
         f"<style>{style}</style>"
     )
-    yield html_start(f"{about.title} · Coreto" if about.title else "Coreto", head, lang="en", translate=False)
-    yield f'<script type="application/json" id="recording">{_as_data(msgspec.json.encode(first)[:-1])}\n'
-    for block in replay.blocks():
-        yield _as_data(b"," + block[:-1].replace(b"\n", b",") + b"\n")
-    for line in details.lines():
-        yield _as_data(b"," + msgspec.json.encode(line) + b"\n")
-    yield f']</script>\n<script type="module">{script}</script>\n'
 
 
 def say_what_is_missing(events: Sequence[Event], say: Callable[[str], None]) -> None:
@@ -90,7 +95,7 @@ def _details(events: Sequence[Event]) -> Details:
     return Details(() if isinstance(events, StoredEvents) and not is_tapped(events) else events)
 
 
-def _as_data(json: bytes) -> str:
+def as_script_data(json: bytes) -> str:
     # In a script element only `<` can end the data or start a comment.
     return json.replace(b"<", b"\\u003c").decode()
 

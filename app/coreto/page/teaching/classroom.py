@@ -19,7 +19,7 @@ import msgspec
 from msgspec.structs import asdict, replace
 
 from coreto.launcher.data.folder import PEOPLE
-from coreto.page.teaching.progress import ProgressFile, SolvedPuzzle
+from coreto.page.teaching.progress import FOLDER, ProgressFile, SolvedPuzzle
 from coreto.page.teaching.votes import Votes, table
 from coreto.page.web.routes import Answer, Call, Content, Language, Part, Route, StatusError, changes
 from coreto.prompt.chat.saved_users import FileMemory
@@ -30,7 +30,6 @@ if TYPE_CHECKING:
     from coreto.page.teaching.own_lessons import OwnLessons
     from coreto.teaching.lesson_file import Card, Lesson, Plan
 
-FOLDER = "lessons"
 """The folder of the teacher's own lessons, in the data folder."""
 UPLOAD_BYTES_MAX = 200_000
 """Maximum size of a request that carries a lesson: a file just above its own limit, in Base64."""

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from coreto.exercises.catalogue import EXERCISES
 from coreto.output.markdown import COLUMNS_MAX, markdown_lines
 from coreto.teaching.manual import chapters, documents, named
-from coreto.texts import speaking
+from coreto.texts import _, speaking
 
 
 def listed(lang: str) -> list[dict[str, str]]:
@@ -14,6 +15,15 @@ def listed(lang: str) -> list[dict[str, str]]:
         for chapter in chapters(documents(), lang)
         if chapter.path.count("/") == 1 or chapter.path.endswith("/README.md")
     ]
+
+
+def exercises(lang: str) -> list[dict[str, str]]:
+    """Return the name, the title and the lesson of each exercise."""
+    with speaking(lang):
+        return [
+            {"name": exercise.name, "title": _(exercise.title), "lesson": exercise.lesson}
+            for exercise in EXERCISES.values()
+        ]
 
 
 def text(name: str, lang: str) -> str:

@@ -12,6 +12,7 @@ import msgspec
 
 from coreto.store.files import make_folder, write_whole
 
+FOLDER = "lessons"
 FILE_NAME = "progress.json"
 FORMAT = 1
 BYTES_MAX = 200_000
@@ -20,6 +21,8 @@ LESSONS_MAX = 200
 """Maximum names in each list; the oldest are dropped."""
 PUZZLE = "puzzle/"
 """Stands before the name of a puzzle. A lesson is named after its file, so its name has no slash."""
+EXERCISE = "exercise/"
+"""Stands before the name of an exercise."""
 
 
 class _Numbered(msgspec.Struct, frozen=True):
@@ -35,7 +38,7 @@ class Progress(_Numbered, frozen=True):
     finished: tuple[str, ...] = ()
     """The lessons whose last card was passed."""
     solved: tuple[str, ...] = ()
-    """The lessons whose challenge was solved, and the solved puzzles."""
+    """The lessons whose challenge was solved, and the solved puzzles and exercises."""
 
 
 class SolvedPuzzle(msgspec.Struct, frozen=True):
@@ -68,6 +71,9 @@ class ProgressFile:
 
     def note_puzzle(self, name: str) -> None:
         self._change(lambda before: msgspec.structs.replace(before, solved=_with(before.solved, PUZZLE + name)))
+
+    def note_exercise(self, name: str) -> None:
+        self._change(lambda before: msgspec.structs.replace(before, solved=_with(before.solved, EXERCISE + name)))
 
     def _change(self, changed: Callable[[Progress], Progress]) -> None:
         """The file of a newer Coreto is left as it is."""

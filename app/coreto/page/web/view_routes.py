@@ -86,7 +86,7 @@ class ViewRoutes(Part):
         listed = await asyncio.to_thread(scenarios.guide, asked.lang) if self._is_live else []
         lessons = msgspec.json.decode(await asyncio.to_thread(self._lessons.ask, asked))
         chapters = await asyncio.to_thread(_reading().listed, asked.lang)
-        return {"scenarios": listed, "chapters": chapters, **lessons}
+        return {"scenarios": listed, "chapters": chapters, "exercises": _reading().exercises(asked.lang), **lessons}
 
     async def _lesson(self, call: Call) -> Answer:
         return Content(await asyncio.to_thread(self._lessons.ask, call.body(Asked)), "application/json")

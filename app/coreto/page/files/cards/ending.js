@@ -4,6 +4,7 @@ import { Icon } from "../base/icons.js";
 import { unbroken } from "../base/unbroken.js";
 import { html, useEffect, useState } from "../base/view.js";
 import { app, page } from "../frame/app.js";
+import { ExercisesOf } from "../learn/exercises.js";
 import { PuzzlesOf } from "../puzzles/offers.js";
 import { learnerTexts } from "../texts/learner.js";
 import { lessonTexts } from "../texts/lessons.js";
@@ -102,7 +103,8 @@ export function EndingPage({ lesson }) {
     summary: () => html`<${Summary} lesson=${lesson} />`,
     challenge: () => card && html`<${Challenge} card=${card} />`,
     code: () => lesson.code && html`<${Code} code=${lesson.code} />`,
-    sheet: () => html`<${PuzzlesOf} lesson=${lesson.name} /><${Sheet} lesson=${lesson} />`,
+    sheet: () =>
+      html`<${PuzzlesOf} lesson=${lesson.name} /><${ExercisesOf} lesson=${lesson.name} /><${Sheet} lesson=${lesson} />`,
     onward: () =>
       html`<ul class="lesson-summary">${lesson.onward.map((text) => html`<li>→ <span>${marked(text)}</span></li>`)}</ul>`,
   };

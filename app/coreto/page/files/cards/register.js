@@ -4,6 +4,7 @@ import { html, useEffect, useState } from "../base/view.js";
 import { app, page } from "../frame/app.js";
 import { addKey, addLearnSection, addListener, addPanel } from "../frame/registry.js";
 import { messageWatchers } from "../frame/stream.js";
+import { ExercisesOf } from "../learn/exercises.js";
 import { Steps } from "../learn/steps.js";
 import { PuzzlesOf } from "../puzzles/offers.js";
 import { language } from "../texts/catalogue.js";
@@ -52,7 +53,7 @@ function Item({ lesson, number }) {
   const about = notes.length ? words.own.notes(notes.length) : terms.map((term) => term.name).join(" · ");
   return html`<li class="row" data-lesson=${name}>${number > 0 && html`<span class="num">${number}</span>`}
     <details><summary><h3>${marked(title)}</h3> <span class="soft">${about}</span></summary>
-      <p>${marked(goal)}</p><${Terms} lesson=${lesson} /><${PuzzlesOf} lesson=${name} /><${Steps} names=${further} />
+      <p>${marked(goal)}</p><${Terms} lesson=${lesson} /><${PuzzlesOf} lesson=${name} /><${Steps} names=${further} /><${ExercisesOf} lesson=${name} />
       <p class="printed">${notes.map(([line, text]) => `${words.own.line} ${line}: ${text}`).join("\n")}</p></details>
     ${isAlone() && html`<${Reached} name=${name} />`}
     ${listing.voted.includes(name) && html`<button onClick=${() => saveVotes(name)}>${words.saveVotes}</button>`}

@@ -6,12 +6,12 @@ import { language } from "../texts/catalogue.js";
 /**
  * @typedef {{ name: string, title: string, explanation: string, watch: string[], questions: string[], answers: string[] }} Scenario
  * @typedef {{ name: string, title: string, summary: string, rule: string }} Script
- * @typedef {{ scenarios: Scenario[], lessons: Script[], puzzles: import("../puzzles/types.js").Puzzle[], chapters: { name: string, title: string }[] }} Guide
+ * @typedef {{ scenarios: Scenario[], lessons: Script[], puzzles: import("../puzzles/types.js").Puzzle[], chapters: { name: string, title: string }[], exercises: { name: string, title: string, lesson: string }[] }} Guide
  */
 
 const AGAIN_MS = 2000;
 /** @type {Guide} */
-const EMPTY = { scenarios: [], lessons: [], puzzles: [], chapters: [] };
+const EMPTY = { scenarios: [], lessons: [], puzzles: [], chapters: [], exercises: [] };
 /** @type {Map<string, Guide>} */
 const guides = new Map();
 

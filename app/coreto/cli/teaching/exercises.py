@@ -1,0 +1,284 @@
+"""The exercises on the command line: `coreto learn NAME` writes a starter, and `coreto simulate FILE` tests it."""
+
+from __future__ import annotations
+
+import argparse
+import shlex
+import subprocess
+import sys
+import textwrap
+from contextlib import redirect_stdout
+from pathlib import Path
+
+import msgspec
+
+from coreto.cli.printing import CountingLine, columns, say, show_data
+from coreto.cli.statuses import DONE, FAILED, USAGE, CommandError
+from coreto.exercises.catalogue import EXERCISES, Exercise
+from coreto.exercises.counterexample import ToldStep, tell
+from coreto.exercises.drawing import draw
+from coreto.exercises.search import FailedRun, Search
+from coreto.exercises.solution import Solution
+from coreto.exercises.trace import Failure, FailureError
+from coreto.output.control_characters import visible, write_lines
+from coreto.page.teaching.progress import EXERCISE, FOLDER, ProgressFile
+from coreto.texts import _, language
+from coreto.texts.user_text import UnreadableError, excerpt, read_file, reason_of, with_home
+
+DEFAULT_SEEDS = range(200)
+FILE_BYTES_MAX = 200_000
+SOURCE_CHARACTERS_MAX = 200
+"""How much of a line of her file is quoted."""
+
+
+def write_starter(name: str, *, as_json: bool) -> int:
+    """Write the starter file of an exercise into the current folder, unless a file has its name."""
+    from coreto.teaching.manual import documents
+
+    exercise = EXERCISES[name]
+    path = Path(exercise.file_name)
+    starter = documents()[f"{language()}/exercises/{exercise.file_name}"]
+    try:
+        with path.open("xb") as file:
+            file.write(starter)
+        is_written = True
+    except FileExistsError:
+        is_written = False
+    except OSError as error:
+        raise CommandError(_cannot_write(path, error)) from None
+    if as_json:
+        show_data({"exercise": name, "file": str(path), "written": is_written})
+        return DONE
+    if is_written:
+        _print(_("{file} is yours to change. Your task is at its top.", file=path))
+    else:
+        _print(_("{file} exists already, and was left as it is. For a new starter, rename it first.", file=path))
+    _print(_("To test it: {command}", command=f"coreto simulate {path}"))
+    _print(_("What a node can do: {command}", command="coreto guide exercises"))
+    _print(_("Hints, and a worked solution: {command}", command=f"coreto guide {name}"))
+    return DONE
+
+
+def solved_exercises(data_folder: str | None) -> set[str]:
+    solved = _progress_file(data_folder).read().solved
+    return {name for name in EXERCISES if EXERCISE + name in solved}
+
+
+def run_exercise(options: argparse.Namespace) -> int:
+    """Test the learner's file, level by level, until one fails."""
+    path = Path(with_home(options.file))
+    if options.page is not None and options.page.suffix.lower() not in (".html", ".htm"):
+        raise CommandError(_("--page needs a file name that ends in .html, such as failure.html."), USAGE)
+    session = _Session(path, _read_source(path), options)
+    try:
+        session.test()
+    except FailureError as error:
+        session.failure = error.failure
+    if options.json:
+        show_data(session.as_data())
+    elif session.failure is None:
+        session.print_pass()
+    else:
+        session.print_failure(session.failure)
+    if options.page is not None:
+        session.write_page(options.page)
+    return DONE if session.failure is None else FAILED
+
+
+class _Session:
+    """One test of one file, and its result."""
+
+    def __init__(self, path: Path, source: str, options: argparse.Namespace) -> None:
+        self.failure: Failure | None = None
+        self._path = path
+        self._source = source
+        self._options = options
+        self._seeds = DEFAULT_SEEDS if options.seeds is None else range(options.seeds[0], options.seeds[1] + 1)
+        self._is_debugging = self._seeds.stop == self._seeds.start + 1
+        self._exercise: Exercise | None = None
+        self._passed_levels: list[int] = []
+        self._is_solved = False
+        self._failed_level: int | None = None
+        self._failed_seed: int | None = None
+        self._steps: list[ToldStep] = []
+
+    def test(self) -> None:
+        search = Search(Solution(self._path, self._source))
+        exercise = self._exercise = search.exercise
+        for level in _chosen_levels(exercise, self._options.level):
+            heading = _level_heading(exercise, level)
+            failed_run = self._test_level(search, level, heading)
+            if self._is_debugging:
+                with redirect_stdout(sys.stderr if self._options.json else sys.stdout):
+                    search.debug(failed_run.schedule if failed_run else exercise.draw_schedule(level, self._seeds[0]))
+            if failed_run is not None:
+                self._print_progress(
+                    "✗ " + _("{level}: seed {seed} fails", level=heading, seed=failed_run.schedule.seed)
+                )
+                self.failure = failed_run.failure
+                self._failed_level = level
+                self._failed_seed = failed_run.schedule.seed
+                self._steps = tell(failed_run.run, failed_run.schedule.node_count)
+                return
+            self._print_progress(f"✓ {heading}")
+            self._passed_levels.append(level)
+        has_all_seeds = DEFAULT_SEEDS[0] in self._seeds and DEFAULT_SEEDS[-1] in self._seeds
+        self._is_solved = has_all_seeds and len(self._passed_levels) == len(exercise.levels)
+        if self._is_solved:
+            _progress_file(self._options.data).note_exercise(exercise.name)
+
+    def print_pass(self) -> None:
+        assert self._exercise is not None
+        if self._is_debugging:
+            tried = _("No failure with seed {seed}.", seed=self._seeds[0])
+        else:
+            tried = _(
+                "No failure in {runs} runs: seeds {first} to {last} of each level above, with 3 to 5 nodes.",
+                runs=len(self._seeds) * len(self._passed_levels),
+                first=self._seeds[0],
+                last=self._seeds[-1],
+            )
+        _print("", *_wrap(tried + " " + _("This is no proof: another order of events may still break your code.")))
+        if not self._is_solved:
+            _print(_("To test all levels and seeds: {command}", command=self._command()))
+            return
+        more_seeds = f"0-{self._seeds.stop * 10 - 1}"
+        _print(_("The exercise {name} is solved.", name=self._exercise.name))
+        _print(_("To search longer: {command}", command=self._command("--seeds", more_seeds)))
+        _print(_("To compare with our solution: {command}", command=f"coreto guide {self._exercise.name}"))
+
+    def print_failure(self, failure: Failure) -> None:
+        if self._exercise is not None:
+            _print("")
+        _print(*self._place_of(failure), *_wrap(failure.sentence))
+        if self._failed_seed is None:
+            return
+        _print("", *draw(self._steps, columns(sys.stdout)), "")
+        _print(*_wrap(_("! marks where the bug shows. Steps that had no part in it are left out.")))
+        if not self._is_debugging:
+            _print(_("To repeat it, with your print() and breakpoint():"), "  " + self._repeat_command())
+        if self._options.page is None:
+            _print(_("To see every variable at every step:"), "  " + self._repeat_command("--page", "failure.html"))
+
+    def as_data(self) -> dict[str, object]:
+        failure_data = None
+        if self.failure is not None:
+            failure_data = {
+                "rule": self.failure.rule,
+                "sentence": self.failure.sentence,
+                "line": self.failure.line,
+                "level": self._failed_level,
+                "seed": self._failed_seed,
+                "repeat": None if self._failed_seed is None else self._repeat_command(),
+                "steps": msgspec.to_builtins(self._steps),
+            }
+        return {
+            "file": str(self._path),
+            "exercise": self._exercise.name if self._exercise else None,
+            "seeds": [self._seeds[0], self._seeds[-1]],
+            "passed_levels": self._passed_levels,
+            "solved": self._is_solved,
+            "failure": failure_data,
+        }
+
+    def write_page(self, page_path: Path) -> None:
+        from coreto.page.teaching.counterexample_page import counterexample_page
+
+        if self.failure is None or not self._steps:
+            say(_("There is no failed run to draw, so {file} was not written.", file=page_path))
+            return
+        assert self._exercise is not None
+        assert self._failed_level is not None
+        page = counterexample_page(
+            title=f"{self._path.name} · {_level_heading(self._exercise, self._failed_level)}",
+            sentence=self.failure.sentence,
+            place=self._place_of(self.failure),
+            command=self._repeat_command(),
+            steps=self._steps,
+        )
+        try:
+            page_path.write_text(page, "utf-8", errors="replace")
+        except OSError as error:
+            raise CommandError(_cannot_write(page_path, error)) from None
+        say(_("See it in your browser: {address}", address=page_path.resolve().as_uri()))
+
+    def _test_level(self, search: Search, level: int, heading: str) -> FailedRun | None:
+        counting_line = CountingLine(sys.stderr)
+        try:
+            return search.test_level(
+                level, self._seeds, lambda seed: counting_line.show(_("{level}: seed {seed}", level=heading, seed=seed))
+            )
+        finally:
+            counting_line.clear()
+
+    def _print_progress(self, line: str) -> None:
+        if not self._options.json:
+            _print(line)
+
+    def _place_of(self, failure: Failure) -> list[str]:
+        """Return her file and line in the form that editors turn into a link, and the text of that line."""
+        if failure.line is None:
+            return [] if self._steps else [f"{self._path}:"]
+        lines = self._source.split("\n")
+        code = lines[failure.line - 1].strip() if 1 <= failure.line <= len(lines) else ""
+        return [f"{self._path}:{failure.line}: {excerpt(code, SOURCE_CHARACTERS_MAX)}"]
+
+    def _repeat_command(self, *flags: str) -> str:
+        return self._command("--level", str(self._failed_level), "--seeds", str(self._failed_seed), *flags)
+
+    def _command(self, *flags: str) -> str:
+        file = f"./{self._path}" if str(self._path).startswith("-") else str(self._path)
+        words = ["coreto", "simulate", file, *flags]
+        return subprocess.list2cmdline(words) if sys.platform == "win32" else shlex.join(words)
+
+
+def _read_source(path: Path) -> str:
+    try:
+        return read_file(path, FILE_BYTES_MAX, fallback_encoding="cp1252")
+    except (OSError, UnreadableError) as error:
+        if isinstance(error, FileNotFoundError) and path.stem.replace("_", "-") in EXERCISES:
+            name = path.stem.replace("_", "-")
+            sentence = _(
+                "There is no file {file}. `coreto learn {name}` writes {starter}.",
+                file=path,
+                name=name,
+                starter=EXERCISES[name].file_name,
+            )
+        else:
+            reason = reason_of(error) if isinstance(error, OSError) else error
+            sentence = _("I can't read {file}: {reason}.", file=path, reason=reason)
+        raise CommandError(sentence, USAGE) from None
+
+
+def _chosen_levels(exercise: Exercise, level: int | None) -> range:
+    level_count = len(exercise.levels)
+    if level is None:
+        return range(1, level_count + 1)
+    if not 1 <= level <= level_count:
+        sentence = _("The exercise {name} has the levels 1 to {count}.", name=exercise.name, count=level_count)
+        raise CommandError(sentence, USAGE)
+    return range(level, level + 1)
+
+
+def _level_heading(exercise: Exercise, level: int) -> str:
+    title = _(exercise.levels[level - 1].title)
+    return _("level {number} of {count}, {title}", number=level, count=len(exercise.levels), title=title)
+
+
+def _progress_file(data_folder: str | None) -> ProgressFile:
+    from coreto.cli.launch.role_options import cluster_folder
+
+    return ProgressFile(cluster_folder(data_folder) / FOLDER)
+
+
+def _cannot_write(path: Path, error: OSError) -> str:
+    return _("I can't write {file}: {reason}.", file=path, reason=error.strerror or error)
+
+
+def _wrap(sentence: str) -> list[str]:
+    width = columns(sys.stdout)
+    return textwrap.wrap(sentence, width) if width else [sentence]
+
+
+def _print(*lines: str) -> None:
+    write_lines(sys.stdout, [visible(line) for line in lines])

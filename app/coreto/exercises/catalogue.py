@@ -1,0 +1,103 @@
+"""The exercises and their levels. An exercise has only the levels that its algorithm promises to survive."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from random import Random
+from typing import NamedTuple
+
+from coreto.exercises.judges.berkeley import BerkeleyJudge
+from coreto.exercises.judges.chat import ChatJudge
+from coreto.exercises.judges.elections import BullyJudge, MajorityJudge
+from coreto.exercises.judges.judge import Judge
+from coreto.exercises.judges.lamport import LamportJudge
+from coreto.exercises.schedule import (
+    NODE_COUNTS,
+    FaultSource,
+    Schedule,
+    delays,
+    draw_faults,
+    duplicates,
+    losses,
+    partitions,
+    permanent_crashes,
+    restarts,
+)
+from coreto.texts import N_
+
+
+class Level(NamedTuple):
+    """The faults that the nodes must survive. A source that is listed twice is drawn twice as often."""
+
+    title: str
+    fault_sources: tuple[FaultSource, ...] = ()
+    has_permanent_crashes: bool = False
+
+
+class Exercise(NamedTuple):
+    """An exercise. Its chapter and its starter file are in docs/en/exercises and docs/pt/exercises."""
+
+    name: str
+    title: str
+    lesson: str
+    """The lesson that offers it."""
+    judge: type[Judge]
+    levels: tuple[Level, ...]
+
+    @property
+    def file_name(self) -> str:
+        return self.name.replace("-", "_") + ".py"
+
+    def draw_schedule(self, level_number: int, seed: int) -> Schedule:
+        level = self.levels[level_number - 1]
+        random = Random(f"{self.name}/{level_number}/{seed}")
+        schedule = Schedule(seed, random.choice(NODE_COUNTS))
+        faults = draw_faults(random, schedule.nodes, level.fault_sources)
+        if level.has_permanent_crashes:
+            faults += permanent_crashes(random, self.judge.draw_permanent_victims(random, schedule.nodes))
+        schedule = replace(schedule, faults=faults)
+        return replace(schedule, requests=tuple(self.judge.draw_requests(random, schedule)))
+
+
+_BAD_LINKS = (losses, delays, duplicates)
+_PERFECT = Level(N_("a perfect network"))
+_LOSSES = Level(N_("delays, losses and duplicates"), _BAD_LINKS)
+_RESTARTS = Level(N_("crashes and restarts"), (*_BAD_LINKS, restarts, restarts), has_permanent_crashes=True)
+_PARTITIONS = Level(N_("partitions"), (*_BAD_LINKS, restarts, partitions, partitions))
+
+_ALL = (
+    Exercise(
+        "lamport",
+        N_("Write a Lamport clock"),
+        "first-chat",
+        LamportJudge,
+        (_PERFECT, _LOSSES, _RESTARTS._replace(has_permanent_crashes=False)),
+    ),
+    Exercise("berkeley", N_("Write the Berkeley algorithm"), "clocks", BerkeleyJudge, (_PERFECT, _LOSSES, _RESTARTS)),
+    Exercise(
+        "bully-election",
+        N_("Write the bully election"),
+        "bully",
+        BullyJudge,
+        (
+            _PERFECT,
+            Level(N_("crashes"), has_permanent_crashes=True),
+            _RESTARTS._replace(fault_sources=(restarts,)),
+        ),
+    ),
+    Exercise(
+        "majority-election",
+        N_("Write an election by majority"),
+        "failover",
+        MajorityJudge,
+        (_PERFECT, _LOSSES, _RESTARTS, _PARTITIONS),
+    ),
+    Exercise(
+        "replicated-chat",
+        N_("Write a replicated chat that loses no ✓"),
+        "partition",
+        ChatJudge,
+        (_PERFECT, _LOSSES, _RESTARTS, _PARTITIONS),
+    ),
+)
+EXERCISES = {exercise.name: exercise for exercise in _ALL}

@@ -1,0 +1,68 @@
+"""Draws a counterexample in the terminal, as a space-time diagram: one lane for each node, and time running down."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Iterator
+
+from coreto.exercises.counterexample import ToldStep
+from coreto.exercises.trace import StepKind
+from coreto.texts import _
+
+LANE_WIDTH = 4
+MARGIN = " " * 13
+"""Room for the number and the time of a step."""
+TEXT_WIDTH_MIN = 30
+FIRST_STEPS, LAST_STEPS = 18, 6
+"""Of a longer counterexample, the terminal shows only the beginning and the end."""
+
+
+def draw(steps: list[ToldStep], columns: int) -> Iterator[str]:
+    """Yield the lines of the diagram. Sentences are wrapped at `columns`, unless that is 0."""
+    if not steps:
+        return
+    node_numbers = range(1, len(steps[0].nodes) + 1)
+    yield (
+        _("node").rjust(len(MARGIN) - 2) + "  " + "".join(str(node).ljust(LANE_WIDTH) for node in node_numbers).rstrip()
+    )
+    if len(steps) > FIRST_STEPS + LAST_STEPS:
+        steps = steps[:FIRST_STEPS] + steps[-LAST_STEPS:]
+    previous_number = 0
+    for step in steps:
+        if step.number > previous_number + 1:
+            yield MARGIN + "⋮ " + _("steps {first} to {last}", first=previous_number + 1, last=step.number - 1)
+        previous_number = step.number
+        yield from _step_lines(step, columns)
+
+
+def _step_lines(step: ToldStep, columns: int) -> Iterator[str]:
+    idle_lanes = "".join(("│" if node.is_up else "·").ljust(LANE_WIDTH) for node in step.nodes)
+    text_width = max(columns - len(MARGIN) - len(idle_lanes), TEXT_WIDTH_MIN) if columns else 10_000
+    sentence = step.sentence
+    if step.cause is not None:
+        sentence += " " + _("(from step {number})", number=step.cause)
+    texts = textwrap.wrap(sentence, text_width, subsequent_indent="    ")
+    changes = ", ".join(f"{name} = {value}" for name, value in step.changes.items())
+    for detail in (changes, *step.actions):
+        texts += textwrap.wrap(detail, text_width, initial_indent="  ", subsequent_indent="    ")
+    mark = "!" if step.is_evidence else " "
+    yield f"{mark}{step.number:>3} {step.time:6.3f}  {_lanes_with_event(step, idle_lanes)}{texts[0]}"
+    for text in texts[1:]:
+        yield MARGIN + idle_lanes + text
+
+
+def _lanes_with_event(step: ToldStep, idle_lanes: str) -> str:
+    if step.kind == StepKind.NETWORK.value:
+        return idle_lanes.rstrip().replace(" ", "~").ljust(len(idle_lanes))
+    cells = list(idle_lanes)
+    column = (step.node - 1) * LANE_WIDTH
+    if step.sender is not None and step.sender != step.node:
+        sender_column = (step.sender - 1) * LANE_WIDTH
+        for between in range(min(column, sender_column) + 1, max(column, sender_column)):
+            cells[between] = "─"
+        if sender_column < column:
+            cells[column - 1] = "▶"
+        else:
+            cells[column + 1] = "◀"
+    cells[column] = "✗" if step.kind == StepKind.CRASH.value else "●"
+    return "".join(cells)

@@ -1,0 +1,1 @@
+"""One judge for each exercise. `judge.py` says what they have in common."""

@@ -1,0 +1,92 @@
+"""Judges clock synchronization by asking all nodes for the time at the same instant, which only a simulation can do."""
+
+from __future__ import annotations
+
+from random import Random
+from typing import NamedTuple
+
+from coreto.exercises.judges.judge import Judge, too_late, violation
+from coreto.exercises.schedule import Crash, Request, Schedule
+from coreto.exercises.trace import Failure, Report, Step
+from coreto.texts import _
+
+AGREEMENT_SECONDS = 0.01
+"""Clocks agree if they differ by at most this."""
+DIVERGENCE_SECONDS = 0.1
+"""Clocks that have agreed must never differ by more than this, unless a node crashes."""
+
+
+class _Reading(NamedTuple):
+    time: float
+    step: Step
+
+
+class BerkeleyJudge(Judge):
+    """The clocks must agree on a time between the slowest and the fastest one, and stay together."""
+
+    report_forms = ({"time": float},)
+
+    def __init__(self, schedule: Schedule) -> None:
+        super().__init__(schedule)
+        self._readings: dict[int, _Reading] = {}
+        """The answers to the latest round of requests."""
+        self._have_agreed = False
+        self._has_crashes = any(isinstance(fault, Crash) for fault in schedule.faults)
+
+    @staticmethod
+    def draw_permanent_victims(random: Random, nodes: range) -> list[int]:
+        """The highest node coordinates, and the algorithm does not replace it."""
+        return random.sample(nodes[:-1], random.randint(0, 1))
+
+    def periodic_requests(self, now: float) -> list[Request]:
+        self._readings.clear()
+        return [Request(now, node, {"type": "time"}) for node in sorted(self.up_since)]
+
+    def on_request(self, step: Step) -> None:
+        if not any(isinstance(action, Report) for action in step.actions):
+            sentence = _("Node {node} was asked for the time, and did not report it in on_request.", node=step.node)
+            violation("no-time", sentence, step)
+
+    def on_report(self, step: Step, report: Report) -> None:
+        if step.subject != {"type": "time"}:  # only the answers were given at the same instant
+            return
+        self._readings[step.node] = _Reading(report.result["time"], step)
+        if self._has_crashes or len(self._readings) < self.schedule.node_count:
+            return
+        slowest, fastest = self._extremes()
+        if fastest.time - slowest.time <= AGREEMENT_SECONDS:
+            self._have_agreed = True
+        elif self._have_agreed and fastest.time - slowest.time > DIVERGENCE_SECONDS:
+            sentence = _("The clocks had agreed, but now {problem}.", problem=_difference(slowest, fastest))
+            violation("clocks-diverged", sentence, slowest.step, fastest.step)
+
+    def unmet_goal(self) -> Failure | None:
+        if not self._readings:
+            return None
+        slowest, fastest = self._extremes()
+        if fastest.time - slowest.time > AGREEMENT_SECONDS:
+            return too_late("clocks-differ", _difference(slowest, fastest), slowest.step, fastest.step)
+        own_clocks = [self.schedule.clock_at_start(node) + slowest.step.time for node in self.schedule.nodes]
+        # Under faults, the nodes that can be reached may all be at one end of the range.
+        margin = -DIVERGENCE_SECONDS if self.schedule.faults else DIVERGENCE_SECONDS
+        if not min(own_clocks) + margin < slowest.time < max(own_clocks) - margin:
+            problem = _(
+                "the nodes agree on the time {time}, which is no average of their own clocks ({clocks})",
+                time=f"{slowest.time:.3f}",
+                clocks=", ".join(f"{clock:.3f}" for clock in own_clocks),
+            )
+            return too_late("no-average", problem, slowest.step)
+        return None
+
+    def _extremes(self) -> tuple[_Reading, _Reading]:
+        readings = sorted(self._readings.values(), key=lambda reading: reading.time)
+        return readings[0], readings[-1]
+
+
+def _difference(slowest: _Reading, fastest: _Reading) -> str:
+    return _(
+        "the clock of node {fast} is {seconds} s ahead of the clock of node {slow}",
+        fast=fastest.step.node,
+        slow=slowest.step.node,
+        seconds=f"{fastest.time - slowest.time:.3f}",
+    )

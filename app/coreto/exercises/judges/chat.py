@@ -1,0 +1,118 @@
+"""Judges a replicated chat: all nodes show the same texts in the same order, and no text with a ✓ is lost."""
+
+from __future__ import annotations
+
+from random import Random
+from typing import NamedTuple
+
+from coreto.exercises.judges.judge import Judge, too_late, violation
+from coreto.exercises.schedule import Request, Schedule
+from coreto.exercises.trace import Failure, Report, Step
+from coreto.exercises.variables import describe
+from coreto.texts import _
+
+FIRST_REQUEST_SECONDS = 1.0
+"""Clients begin when the nodes have had time to elect a coordinator."""
+
+
+class _Line(NamedTuple):
+    text: str
+    step: Step
+    """The first step that showed it."""
+
+
+class ChatJudge(Judge):
+    """Each client posts one text. Until it gets its ✓, it repeats the request at each tick, to the next node."""
+
+    report_forms = ({"confirmed": str}, {"chat": list})
+
+    def __init__(self, schedule: Schedule) -> None:
+        super().__init__(schedule)
+        self._requests: dict[str, Step] = {}
+        self._confirmations: dict[str, Step] = {}
+        self._lines: list[_Line] = []
+        """The longest chat that any node has shown. Every other chat must be a beginning of it."""
+        self._chats: dict[int, list[str]] = {}
+        """What each node has shown last, since its last start."""
+        self._tick_count = 0
+
+    @staticmethod
+    def draw_requests(random: Random, schedule: Schedule) -> list[Request]:
+        """Post a text as each burst of faults begins, and some at other times."""
+        times = sorted({fault.time for fault in schedule.faults if fault.time >= FIRST_REQUEST_SECONDS})
+        for _text in range(3):
+            times.append(round(FIRST_REQUEST_SECONDS + random.uniform(0.0, schedule.faults_end + 1.0), 2))
+        return [
+            Request(time, random.choice(schedule.nodes), {"text": f"m{number}"})
+            for number, time in enumerate(sorted(times), 1)
+        ]
+
+    def periodic_requests(self, now: float) -> list[Request]:
+        self._tick_count += 1
+        return [
+            Request(now, (request.node + self._tick_count) % self.schedule.node_count + 1, request.content)
+            for request in self.schedule.requests
+            if request.time < now and request.content["text"] not in self._confirmations
+        ]
+
+    def on_request(self, step: Step) -> None:
+        self._requests.setdefault(step.subject["text"], step)
+
+    def on_crash(self, step: Step) -> None:
+        self._chats.pop(step.node, None)
+
+    def on_report(self, step: Step, report: Report) -> None:
+        if "confirmed" in report.result:
+            self._check_was_posted(step, report.result["confirmed"])
+            self._confirmations.setdefault(report.result["confirmed"], step)
+            return
+        chat = report.result["chat"]
+        for position, text in enumerate(chat):
+            self._check_line(step, position, text)
+        self._chats[step.node] = chat
+
+    def unmet_goal(self) -> Failure | None:
+        for text, confirmation in self._confirmations.items():
+            for node in sorted(self.up_since):
+                if text not in self._chats.get(node, []):
+                    problem = _(
+                        '"{text}" has its ✓, but is missing from the chat of node {node}: {chat}',
+                        text=text,
+                        node=node,
+                        chat=describe(self._chats.get(node, [])),
+                    )
+                    return too_late("confirmed-text-missing", problem, confirmation)
+        for request in self.schedule.requests:
+            text = request.content["text"]
+            if text not in self._confirmations:
+                evidence = [self._requests[text]] if text in self._requests else []
+                return too_late("not-confirmed", _('"{text}" still has no ✓', text=text), *evidence)
+        return None
+
+    def _check_was_posted(self, step: Step, text: object) -> None:
+        if not isinstance(text, str) or text not in self._requests:
+            sentence = _(
+                "Node {node} reported {text}, which no client has posted.", node=step.node, text=describe(text)
+            )
+            violation("unknown-text", sentence, step)
+
+    def _check_line(self, step: Step, position: int, text: str) -> None:
+        self._check_was_posted(step, text)
+        if position < len(self._lines):
+            line = self._lines[position]
+            if line.text != text:
+                sentence = _(
+                    'Node {node} shows "{text}" as line {number} of the chat, '
+                    'where node {other} showed "{other_text}".',
+                    node=step.node,
+                    text=text,
+                    number=position + 1,
+                    other=line.step.node,
+                    other_text=line.text,
+                )
+                violation("chats-differ", sentence, line.step, step)
+        elif any(line.text == text for line in self._lines):
+            sentence = _('Node {node} shows "{text}" twice, but it was posted once.', node=step.node, text=text)
+            violation("text-twice", sentence, step)
+        else:
+            self._lines.append(_Line(text, step))

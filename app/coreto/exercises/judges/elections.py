@@ -1,0 +1,171 @@
+"""Judges the two elections. In both, each node reports the coordinator whenever it learns of one."""
+
+from __future__ import annotations
+
+from random import Random
+from typing import NamedTuple
+
+from coreto.exercises.judges.judge import Judge, too_late, violation
+from coreto.exercises.schedule import Partition, Schedule
+from coreto.exercises.trace import Failure, Report, Step
+from coreto.texts import _
+
+NOTICE_SECONDS = 3.0
+"""A node need not know of a restart, a crash or a partition that is younger than this."""
+
+
+class _Belief(NamedTuple):
+    coordinator: int
+    epoch: int
+    step: Step
+    """The first step in which the node reported it."""
+
+
+class _ElectionJudge(Judge):
+    """The goal of every election: all nodes that are up name the same coordinator, and it is up too."""
+
+    def __init__(self, schedule: Schedule) -> None:
+        super().__init__(schedule)
+        self._beliefs: dict[int, _Belief] = {}
+        """What each node has reported last, since its last start."""
+
+    def on_report(self, step: Step, report: Report) -> None:
+        belief = _Belief(report.result["coordinator"], report.result.get("epoch", 0), step)
+        previous = self._beliefs.get(step.node)
+        if previous is None or (previous.coordinator, previous.epoch) != (belief.coordinator, belief.epoch):
+            self._check_new_belief(belief)
+            self._beliefs[step.node] = belief
+
+    def on_crash(self, step: Step) -> None:
+        self._beliefs.pop(step.node, None)
+
+    def unmet_goal(self) -> Failure | None:
+        nodes = sorted(self.up_since)
+        for node in nodes:
+            if node not in self._beliefs:
+                return too_late("no-coordinator", _("node {node} has reported no coordinator", node=node))
+            belief, first_belief = self._beliefs[node], self._beliefs[nodes[0]]
+            if belief.coordinator not in nodes:
+                problem = _(
+                    "node {node} takes node {coordinator} for the coordinator, which is down",
+                    node=node,
+                    coordinator=belief.coordinator,
+                )
+                return too_late("coordinator-down", problem, belief.step)
+            if belief.coordinator != first_belief.coordinator:
+                problem = _(
+                    "node {node} takes node {coordinator} for the coordinator, but node {other} takes node {rival}",
+                    node=nodes[0],
+                    coordinator=first_belief.coordinator,
+                    other=node,
+                    rival=belief.coordinator,
+                )
+                return too_late("no-agreement", problem, first_belief.step, belief.step)
+        return None
+
+    def _check_new_belief(self, belief: _Belief) -> None:
+        raise NotImplementedError
+
+
+class BullyJudge(_ElectionJudge):
+    """The highest node that is up must win."""
+
+    report_forms = ({"coordinator": int},)
+
+    @staticmethod
+    def draw_permanent_victims(random: Random, nodes: range) -> list[int]:
+        """Mostly the highest nodes, one after the other. One survivor is enough."""
+        candidates = random.choice((nodes[::-1], nodes[::-1], random.sample(nodes, len(nodes))))
+        return list(candidates[: random.randint(1, len(nodes) - 1)])
+
+    def unmet_goal(self) -> Failure | None:
+        if failure := super().unmet_goal():
+            return failure
+        highest = max(self.up_since)
+        belief = self._beliefs[highest]
+        if belief.coordinator != highest:
+            problem = _(
+                "node {coordinator} is the coordinator, although node {highest} is up",
+                coordinator=belief.coordinator,
+                highest=highest,
+            )
+            return too_late("not-the-highest", problem, belief.step)
+        return None
+
+    def _check_new_belief(self, belief: _Belief) -> None:
+        step = belief.step
+        if belief.coordinator != step.node:
+            return
+        for node, up_since in sorted(self.up_since.items(), reverse=True):
+            if node > step.node and up_since <= max(step.time - NOTICE_SECONDS, 0.0):
+                sentence = _(
+                    "Node {node} made itself the coordinator, although node {higher} was up and could have answered.",
+                    node=step.node,
+                    higher=node,
+                )
+                violation("lower-node-won", sentence, step)
+
+
+class MajorityJudge(_ElectionJudge):
+    """An epoch has at most one coordinator, and only a majority can elect one."""
+
+    report_forms = ({"coordinator": int, "epoch": int},)
+
+    def __init__(self, schedule: Schedule) -> None:
+        super().__init__(schedule)
+        self._first_beliefs: dict[int, _Belief] = {}
+        """The first report about each epoch."""
+        self._newest_beliefs: dict[int, _Belief] = {}
+        """The last report of each node. A crash does not erase it."""
+        self._crash_times: dict[int, float] = {}
+
+    def on_crash(self, step: Step) -> None:
+        super().on_crash(step)
+        self._crash_times[step.node] = step.time
+
+    def _check_new_belief(self, belief: _Belief) -> None:
+        step = belief.step
+        first_belief = self._first_beliefs.setdefault(belief.epoch, belief)
+        if first_belief.coordinator != belief.coordinator:
+            sentence = _(
+                "Epoch {epoch} has two coordinators: node {first} and node {second}.",
+                epoch=belief.epoch,
+                first=first_belief.coordinator,
+                second=belief.coordinator,
+            )
+            violation("two-coordinators", sentence, first_belief.step, step)
+        previous = self._newest_beliefs.get(step.node, belief)
+        if belief.epoch < previous.epoch:
+            sentence = _(
+                "Node {node} went back from epoch {previous} to epoch {epoch}.",
+                node=step.node,
+                previous=previous.epoch,
+                epoch=belief.epoch,
+            )
+            violation("epoch-went-back", sentence, previous.step, step)
+        self._newest_beliefs[step.node] = belief
+        if first_belief is belief and belief.coordinator == step.node:
+            self._check_majority(belief)
+
+    def _check_majority(self, win: _Belief) -> None:
+        reachable_count = sum(self._could_vote(node, win.step) for node in self.schedule.nodes)
+        if reachable_count * 2 <= self.schedule.node_count:
+            sentence = _(
+                "Node {node} won epoch {epoch}, although it could reach only {count} of the {total} nodes, "
+                "itself included.",
+                node=win.step.node,
+                epoch=win.epoch,
+                count=reachable_count,
+                total=self.schedule.node_count,
+            )
+            violation("no-majority", sentence, win.step)
+
+    def _could_vote(self, voter: int, win: Step) -> bool:
+        since = max(win.time - NOTICE_SECONDS, 0.0)
+        if voter not in self.up_since and self._crash_times.get(voter, win.time) < since:
+            return False
+        partitions = [fault for fault in self.schedule.faults if isinstance(fault, Partition)]
+        return not any(
+            partition.separates(voter, win.node, since) and partition.separates(voter, win.node, win.time)
+            for partition in partitions
+        )

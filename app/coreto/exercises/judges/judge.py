@@ -1,0 +1,104 @@
+"""What all judges have in common.
+
+A judge sees what a user of the system could see: requests, reports and crashes. It never reads a node's messages or
+variables, so any correct algorithm passes.
+"""
+
+from __future__ import annotations
+
+import math
+from random import Random
+from typing import Any, ClassVar, NoReturn
+
+from coreto.exercises.schedule import Request, Schedule
+from coreto.exercises.trace import Failure, FailureError, Misuse, Report, Step, StepKind
+from coreto.exercises.variables import describe
+from coreto.texts import _
+from coreto.texts.user_text import excerpt
+
+GOAL_SECONDS = 10
+"""After the last fault and the last request, the nodes have this long to reach the goal."""
+
+
+class Judge:
+    """Judges one run."""
+
+    report_forms: ClassVar[tuple[dict[str, type], ...]]
+    """The names and types of the values in each kind of report."""
+
+    def __init__(self, schedule: Schedule) -> None:
+        self.schedule = schedule
+        self.up_since: dict[int, float] = {}
+        """The nodes that are up, with the time of their last start."""
+
+    @staticmethod
+    def draw_requests(random: Random, schedule: Schedule) -> list[Request]:  # noqa: ARG004 -- for subclasses
+        """Return the requests that clients make during the faults of this schedule."""
+        return []
+
+    @staticmethod
+    def draw_permanent_victims(random: Random, nodes: range) -> list[int]:
+        """Return nodes without which the goal must still be reached. By default they are a minority."""
+        return random.sample(nodes, random.randint(0, (len(nodes) - 1) // 2))
+
+    def periodic_requests(self, now: float) -> list[Request]:
+        """Return the requests that clients make at this tick of the simulation."""
+        return []
+
+    def on_request(self, step: Step) -> None:
+        """A node has handled a request. Its reports follow."""
+
+    def on_report(self, step: Step, report: Report) -> None:
+        """Check safety: raise `FailureError` if this report must never happen."""
+        raise NotImplementedError
+
+    def on_crash(self, step: Step) -> None:
+        """A node has crashed."""
+
+    def unmet_goal(self) -> Failure | None:
+        """Check liveness: return what is still missing. The simulation decides whether it is too late."""
+        raise NotImplementedError
+
+    def observe(self, step: Step) -> None:
+        if step.kind in (StepKind.START, StepKind.RESTART):
+            self.up_since[step.node] = step.time
+        elif step.kind is StepKind.CRASH:
+            del self.up_since[step.node]
+            self.on_crash(step)
+        elif step.kind is StepKind.REQUEST:
+            self.on_request(step)
+        for action in step.actions:
+            if isinstance(action, Report):
+                self.on_report(step, action)
+
+    def check_form(self, result: dict[str, Any]) -> None:
+        """Raise `Misuse` unless the exercise knows this kind of report."""
+        for form in self.report_forms:
+            if form.keys() == result.keys() and all(_has_type(result[name], form[name]) for name in form):
+                return
+        calls = [
+            call_text("self.report", {name: kind.__name__ for name, kind in form.items()}) for form in self.report_forms
+        ]
+        given = call_text("self.report", {name: excerpt(describe(value)) for name, value in result.items()})
+        sentence = _("This exercise expects {expected}, but got {given}.", expected=_(" or ").join(calls), given=given)
+        raise Misuse("report", sentence)
+
+
+def violation(rule: str, sentence: str, *evidence: Step) -> NoReturn:
+    raise FailureError(Failure(rule, sentence, evidence))
+
+
+def too_late(rule: str, problem: str, *evidence: Step) -> Failure:
+    """Return the failure for a goal that is not met. `problem` completes the sentence."""
+    sentence = _("After {seconds} s without a new fault, {problem}.", seconds=GOAL_SECONDS, problem=problem)
+    return Failure(rule, sentence, evidence, is_late=True)
+
+
+def call_text(function: str, arguments: dict[str, str]) -> str:
+    return f"{function}({', '.join(f'{name}={value}' for name, value in arguments.items())})"
+
+
+def _has_type(value: object, expected: type) -> bool:
+    if expected is float:
+        return isinstance(value, int | float) and math.isfinite(value)
+    return type(value) is expected

@@ -1,0 +1,114 @@
+"""Judges logical clocks by the clock condition (Lamport 1978): what happened before has the lower clock.
+
+Lamport adds 1 when a message is received, and the course does not. So a receipt may have the same clock as the event
+before it. A send never may.
+"""
+
+from __future__ import annotations
+
+from random import Random
+from typing import NamedTuple
+
+from coreto.exercises.judges.judge import Judge, too_late, violation
+from coreto.exercises.schedule import Request, Schedule
+from coreto.exercises.trace import Failure, Report, Step
+from coreto.texts import _
+
+TEXT_COUNT = 10
+
+
+class _Event(NamedTuple):
+    step: Step
+    clock: int
+
+
+class LamportJudge(Judge):
+    """A request asks a node to send a text to another node. Both report their clocks."""
+
+    report_forms = ({"sent": str, "clock": int}, {"received": str, "clock": int})
+
+    def __init__(self, schedule: Schedule) -> None:
+        super().__init__(schedule)
+        self._requests: dict[str, Step] = {}
+        self._sends: dict[str, _Event] = {}
+        self._received_texts: set[str] = set()
+        self._last_events: dict[int, _Event] = {}
+
+    @staticmethod
+    def draw_requests(random: Random, schedule: Schedule) -> list[Request]:
+        times = sorted(round(random.uniform(0.0, schedule.faults_end + 1.0), 2) for _text in range(TEXT_COUNT - 1))
+        times.append(schedule.faults_end + 1.0)  # at least one text meets no fault, and must arrive
+        requests = []
+        for number, time in enumerate(times, 1):
+            sender, receiver = random.sample(schedule.nodes, 2)
+            requests.append(Request(time, sender, {"to": receiver, "text": f"m{number}"}))
+        return requests
+
+    def on_request(self, step: Step) -> None:
+        self._requests[step.subject["text"]] = step
+
+    def on_report(self, step: Step, report: Report) -> None:
+        event = _Event(step, report.result["clock"])
+        if "sent" in report.result:
+            self._check_send(event, report.result["sent"])
+        else:
+            self._check_receipt(event, report.result["received"])
+        self._last_events[step.node] = event
+
+    def unmet_goal(self) -> Failure | None:
+        for text, request in self._requests.items():
+            if request.time <= self.schedule.faults_end:
+                continue
+            if text not in self._sends:
+                problem = _('node {node} has not reported that it sent "{text}"', node=request.node, text=text)
+                return too_late("not-sent", problem, request)
+            if text not in self._received_texts:
+                receiver = request.subject["to"]
+                problem = _('node {node} has not reported that it received "{text}"', node=receiver, text=text)
+                return too_late("not-received", problem, request)
+        return None
+
+    def _check_send(self, event: _Event, text: str) -> None:
+        node = event.step.node
+        if text not in self._requests or self._requests[text].node != node:
+            sentence = _('Node {node} reported that it sent "{text}", but no client asked it to.', node=node, text=text)
+            violation("unknown-text", sentence, event.step)
+        previous = self._last_events.get(node)
+        if previous is not None and event.clock <= previous.clock:
+            sentence = _(
+                'Node {node} sent "{text}" with clock {clock}, although it had already reported clock {previous}: '
+                "a send needs a higher clock than everything before it.",
+                node=node,
+                text=text,
+                clock=event.clock,
+                previous=previous.clock,
+            )
+            violation("send-not-later", sentence, previous.step, event.step)
+        self._sends.setdefault(text, event)
+
+    def _check_receipt(self, event: _Event, text: str) -> None:
+        node = event.step.node
+        if text not in self._requests or self._requests[text].subject["to"] != node:
+            sentence = _('Node {node} reported that it received "{text}", which was not for it.', node=node, text=text)
+            violation("unknown-text", sentence, event.step)
+        send = self._sends.get(text)
+        if send is not None and event.clock < send.clock:
+            sentence = _(
+                'Node {node} received "{text}" at clock {clock}, but it was sent at clock {sent}: '
+                "by these clocks, it arrived before it was sent.",
+                node=node,
+                text=text,
+                clock=event.clock,
+                sent=send.clock,
+            )
+            violation("received-before-sent", sentence, send.step, event.step)
+        previous = self._last_events.get(node)
+        if previous is not None and event.clock < previous.clock:
+            sentence = _(
+                "The clock of node {node} went back from {previous} to {clock}.",
+                node=node,
+                previous=previous.clock,
+                clock=event.clock,
+            )
+            violation("clock-went-back", sentence, previous.step, event.step)
+        self._received_texts.add(text)

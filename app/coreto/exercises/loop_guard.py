@@ -1,0 +1,82 @@
+"""Stops endless loops in the learner's code, by counting instead of timing.
+
+Before her file is compiled, a call that counts is added to each loop and function. So the verdict does not depend on
+the speed of the computer, and she can stay in the debugger as long as she likes.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Callable, Iterable
+
+from coreto.exercises.trace import Misuse
+from coreto.exercises.variables import describe
+from coreto.texts import _
+
+ITERATIONS_MAX = 200_000
+"""Maximum iterations and calls in one handler. The worked solutions need fewer than 100."""
+
+
+class LoopGuard:
+    """Counts the iterations of the running handler."""
+
+    def __init__(self) -> None:
+        self._iterations = 0
+
+    def reset(self) -> None:
+        self._iterations = 0
+
+    def functions(self) -> dict[str, Callable[..., object]]:
+        """Return the functions that guarded code calls, by their names there."""
+        return {"__count_while__": self._count_while, "__count__": self._count, "__ordered__": _in_repeatable_order}
+
+    def _count_while(self) -> None:
+        self._iterations += 1
+        if self._iterations > ITERATIONS_MAX:
+            raise _endless_loop()
+
+    def _count(self) -> bool:
+        """Allow more than a `while` does, so that an endless `while` is blamed, and not the code inside it."""
+        self._iterations += 1
+        if self._iterations > 2 * ITERATIONS_MAX:
+            raise _endless_loop()
+        return True
+
+
+def add_guards(tree: ast.Module) -> None:
+    """Insert the calls of `LoopGuard.functions`. Every line keeps its number."""
+    for node in list(ast.walk(tree)):
+        if isinstance(node, ast.While):
+            node.body.insert(0, _statement("__count_while__", node.test))
+        elif isinstance(node, ast.For):
+            node.body.insert(0, _statement("__count__", node.iter))
+            node.iter = _call("__ordered__", node.iter, node.iter)
+        elif isinstance(node, ast.comprehension):
+            node.ifs.insert(0, _call("__count__", node.iter))
+            node.iter = _call("__ordered__", node.iter, node.iter)
+        elif isinstance(node, ast.FunctionDef):
+            position = 0 if ast.get_docstring(node) is None else 1
+            if position < len(node.body):
+                node.body.insert(position, _statement("__count__", node.body[position]))
+
+
+def _call(function: str, place: ast.expr | ast.stmt, *arguments: ast.expr) -> ast.Call:
+    name = ast.copy_location(ast.Name(function, ast.Load()), place)
+    return ast.copy_location(ast.Call(name, list(arguments), []), place)
+
+
+def _statement(function: str, place: ast.expr | ast.stmt) -> ast.Expr:
+    return ast.copy_location(ast.Expr(_call(function, place)), place)
+
+
+def _in_repeatable_order(items: Iterable[object]) -> Iterable[object]:
+    """Python orders a set of strings differently in each process, so the same seed would give another run."""
+    return sorted(items, key=describe) if isinstance(items, set | frozenset) else items
+
+
+def _endless_loop() -> Misuse:
+    sentence = _(
+        "This loop does not end. A handler cannot wait: no message arrives and no time passes until it returns. "
+        "Set a timer instead."
+    )
+    return Misuse("endless-loop", sentence)

@@ -1,0 +1,201 @@
+"""A schedule is everything that happens to the nodes from outside in one run: faults and requests.
+
+A seed determines a schedule. Times are virtual seconds since the start of the run. Each fault stands alone, so the
+search can remove any of them to find a shorter run that still fails.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+from functools import cached_property
+from random import Random
+from typing import Any, NamedTuple
+
+LATENCY_MIN, LATENCY_MAX = 0.005, 0.05
+"""Seconds that a message travels if no fault delays it."""
+DELAY_MIN, DELAY_MAX = 0.3, 1.5
+"""Seconds that a delay adds."""
+TRIGGER_SECONDS = 1.0
+"""A crash that waits for its trigger is dropped after this many seconds."""
+NODE_COUNTS = (3, 3, 3, 4, 5)
+"""Mostly three nodes, because their runs are the easiest to read."""
+
+
+class LinkEffect(Enum):
+    """What a faulty link does to a message."""
+
+    LOSE = auto()
+    DELAY = auto()
+    DUPLICATE = auto()
+
+
+@dataclass(frozen=True)
+class LinkFault:
+    """Affects the messages that are sent during `duration`. A sender or receiver of None stands for every node."""
+
+    time: float
+    duration: float
+    effect: LinkEffect
+    sender: int | None
+    receiver: int | None
+    delay: float = 0.0
+    """Seconds by which the message, or its duplicate, is late."""
+
+    @property
+    def end(self) -> float:
+        return self.time + self.duration + self.delay
+
+    def affects(self, sender: int, receiver: int, now: float) -> bool:
+        is_active = self.time <= now < self.time + self.duration
+        return is_active and self.sender in (None, sender) and self.receiver in (None, receiver)
+
+
+@dataclass(frozen=True)
+class Partition:
+    """No message passes between the nodes in `side` and the others."""
+
+    time: float
+    duration: float
+    side: frozenset[int]
+
+    @property
+    def end(self) -> float:
+        return self.time + self.duration
+
+    def separates(self, one: int, other: int, now: float) -> bool:
+        return self.time <= now < self.end and (one in self.side) != (other in self.side)
+
+
+class Trigger(Enum):
+    """The moment of a crash. Bugs hide right after a node has told others something that it may forget."""
+
+    AT_ONCE = auto()
+    AFTER_SEND = auto()
+    AFTER_REPORT = auto()
+
+
+@dataclass(frozen=True)
+class Crash:
+    """A node crashes, and restarts after `downtime`, which may be infinite."""
+
+    time: float
+    node: int
+    downtime: float
+    trigger: Trigger = Trigger.AT_ONCE
+
+    @property
+    def end(self) -> float:
+        waiting = 0.0 if self.trigger is Trigger.AT_ONCE else TRIGGER_SECONDS
+        return self.time + waiting + (self.downtime if math.isfinite(self.downtime) else 0.0)
+
+
+Fault = LinkFault | Partition | Crash
+
+
+class Request(NamedTuple):
+    """A client's request to a node."""
+
+    time: float
+    node: int
+    content: dict[str, Any]
+
+
+@dataclass(frozen=True)
+class Schedule:
+    """The input of one run."""
+
+    seed: int
+    node_count: int
+    faults: tuple[Fault, ...] = ()
+    requests: tuple[Request, ...] = ()
+
+    @cached_property
+    def nodes(self) -> range:
+        return range(1, self.node_count + 1)
+
+    @cached_property
+    def faults_end(self) -> float:
+        return max((fault.end for fault in self.faults), default=0.0)
+
+    @cached_property
+    def end(self) -> float:
+        """The time from which the nodes are left in peace."""
+        return max([self.faults_end, *(request.time for request in self.requests)])
+
+    def latency(self, one: int, other: int) -> float:
+        """Return the seconds that a message needs between two nodes. It is the same in both directions."""
+        random = Random(f"{self.seed}/latency/{min(one, other)}/{max(one, other)}")
+        return round(random.uniform(LATENCY_MIN, LATENCY_MAX), 3)
+
+    def clock_at_start(self, node: int) -> float:
+        """Return what a node's clock shows when the run begins. Any two clocks are 1 to 10 seconds apart."""
+        readings = Random(f"{self.seed}/clocks").sample(range(100, 111), max(NODE_COUNTS))
+        return float(readings[node - 1])
+
+
+FaultSource = Callable[[Random, range, float], list[Fault]]
+"""Draws faults of one kind, for these nodes and this time."""
+
+
+def draw_faults(random: Random, nodes: range, sources: Sequence[FaultSource]) -> tuple[Fault, ...]:
+    """Draw faults in bursts, because most bugs need several at once. Half of the runs begin with a burst."""
+    if not sources:
+        return ()
+    faults: list[Fault] = []
+    time = random.choice((0.0, _seconds(random, 1.0, 2.0)))
+    for _burst in range(random.randint(1, 3)):
+        for source in random.choices(sources, k=random.randint(1, 4)):
+            faults += source(random, nodes, time)
+        time += _seconds(random, 0.3, 2.0)
+    return tuple(faults)
+
+
+def losses(random: Random, nodes: range, time: float) -> list[Fault]:
+    sender, receiver = _draw_link(random, nodes)
+    return [LinkFault(time, _seconds(random, 0.3, 3.0), LinkEffect.LOSE, sender, receiver)]
+
+
+def delays(random: Random, nodes: range, time: float) -> list[Fault]:
+    sender, receiver = _draw_link(random, nodes)
+    delay = _seconds(random, DELAY_MIN, DELAY_MAX)
+    return [LinkFault(time, _seconds(random, 0.3, 3.0), LinkEffect.DELAY, sender, receiver, delay)]
+
+
+def duplicates(random: Random, _nodes: range, time: float) -> list[Fault]:
+    delay = random.choice((0.01, _seconds(random, DELAY_MIN, DELAY_MAX)))
+    return [LinkFault(time, _seconds(random, 1.0, 3.0), LinkEffect.DUPLICATE, None, None, delay)]
+
+
+def restarts(random: Random, nodes: range, time: float) -> list[Fault]:
+    """Crash one node, or several, as a power cut does."""
+    victims = random.sample(nodes, random.choice((1, len(nodes) - 1, len(nodes))))
+    trigger = random.choice(list(Trigger))
+    return [Crash(time, node, random.choice((0.02, _seconds(random, 0.1, 3.0))), trigger) for node in victims]
+
+
+def partitions(random: Random, nodes: range, time: float) -> list[Fault]:
+    side = random.sample(nodes, random.randint(1, len(nodes) // 2))
+    return [Partition(time, _seconds(random, 1.0, 4.0), frozenset(side))]
+
+
+def permanent_crashes(random: Random, victims: Sequence[int]) -> tuple[Fault, ...]:
+    """Crash the victims for good, one soon after the other, so that a crash can hit the recovery from the last one."""
+    crashes = []
+    time = random.choice((0.0, _seconds(random, 1.0, 3.0)))
+    for node in victims:
+        crashes.append(Crash(time, node, math.inf, random.choice((Trigger.AT_ONCE, Trigger.AFTER_SEND))))
+        time += _seconds(random, 0.0, 1.0)
+    return tuple(crashes)
+
+
+def _draw_link(random: Random, nodes: range) -> tuple[int | None, int | None]:
+    """Draw one link, all links from a node, all links to a node, or all links."""
+    sender, receiver = random.sample(nodes, 2)
+    return random.choice(((sender, receiver), (sender, None), (None, receiver), (None, None)))
+
+
+def _seconds(random: Random, least: float, most: float) -> float:
+    return round(random.uniform(least, most), 2)

@@ -1,0 +1,365 @@
+"""Runs the learner's nodes through one schedule, in virtual time.
+
+A run checks two kinds of properties. *Safety*: the judge sees each report, and ends the run if one is wrong.
+*Liveness*: once the faults are over, the nodes must reach the judge's goal in time, and keep it.
+"""
+
+from __future__ import annotations
+
+import math
+import random
+import sys
+from collections import Counter
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+import msgpack
+
+from coreto.exercises.judges.judge import GOAL_SECONDS, Judge
+from coreto.exercises.node import Node
+from coreto.exercises.schedule import (
+    TRIGGER_SECONDS,
+    Crash,
+    LinkEffect,
+    LinkFault,
+    Partition,
+    Schedule,
+    Trigger,
+)
+from coreto.exercises.solution import Solution
+from coreto.exercises.trace import (
+    Action,
+    FailureError,
+    Misuse,
+    NodeState,
+    Report,
+    Run,
+    Send,
+    SetTimer,
+    Step,
+    StepKind,
+    Store,
+)
+from coreto.exercises.variables import describe, variables_of
+from coreto.simulator.virtual_time import World
+from coreto.texts import _
+
+TICK_SECONDS = 0.25
+"""Time between two looks at the goal."""
+HOLD_SECONDS = 2.0
+"""A run passes when the goal has held for this long."""
+ACTIONS_PER_TICK_MAX = 1000
+"""More is a flood. The worked solutions stay below 200."""
+PACKED_BYTES_MAX = 16_384
+"""Maximum size of a message, a report or a stored value."""
+
+
+def simulate(solution: Solution, judge: Judge, *, is_inspected: bool = False) -> Run:
+    """Run the judge's schedule. An inspected run also records the node's variables after each step."""
+    simulation = _Simulation(solution, judge, is_inspected)
+    failure = None
+    try:
+        simulation.run()
+    except FailureError as error:
+        failure = error.failure
+    solution.check_nothing_is_shared()
+    return Run(simulation.steps, failure)
+
+
+def unpack(packed: bytes) -> Any:  # noqa: ANN401 -- whatever was packed
+    return msgpack.unpackb(packed, strict_map_key=False)
+
+
+class _Simulation:
+    """The network, the clients and the crashes."""
+
+    def __init__(self, solution: Solution, judge: Judge, is_inspected: bool) -> None:
+        self.solution = solution
+        self.schedule: Schedule = judge.schedule
+        self.world = World(self.schedule.seed)
+        self.world.now = 0.0
+        self.steps: list[Step] = []
+        self.judge = judge
+        self._is_inspected = is_inspected
+        self._hosts = {node: _Host(self, node) for node in self.schedule.nodes}
+        self._link_faults = [fault for fault in self.schedule.faults if isinstance(fault, LinkFault)]
+        self._partitions = [fault for fault in self.schedule.faults if isinstance(fault, Partition)]
+        self._actions_by_line: Counter[int] = Counter()
+        self._action_count = 0
+        """Actions since the last tick."""
+
+    def run(self) -> None:
+        """Return if the run passes; raise `FailureError` if it fails."""
+        self._plan()
+        goal_since = math.inf
+        while self.world.now < goal_since + HOLD_SECONDS:
+            self._tick()
+            if self.world.now < self.schedule.end:
+                continue
+            unmet_goal = self.judge.unmet_goal()
+            if unmet_goal is None:
+                goal_since = min(goal_since, self.world.now)
+            elif self.world.now < self.schedule.end + GOAL_SECONDS:
+                goal_since = math.inf
+            else:
+                raise FailureError(unmet_goal)
+
+    def record(self, step: Step) -> None:
+        self.steps.append(step)
+        if self._is_inspected and step.node:
+            step.state = self._hosts[step.node].state()
+            self.solution.check_nothing_is_shared()
+
+    def count_action(self, line: int) -> None:
+        self._action_count += 1
+        self._actions_by_line[line] += 1
+        if self._action_count > ACTIONS_PER_TICK_MAX and line == self._actions_by_line.most_common(1)[0][0]:
+            sentence = _(
+                "This is a flood: more than {count} messages, timers and other actions in {seconds} s, most of them "
+                "from this line. Does each message cause more messages, or is a timer too short?",
+                count=ACTIONS_PER_TICK_MAX,
+                seconds=TICK_SECONDS,
+            )
+            raise Misuse("flood", sentence)
+
+    def transmit(self, step: Step, send: Send) -> None:
+        """Carry a message to its receiver, unless a fault loses it."""
+        delay, duplicate_delay = 0.0, 0.0
+        send.is_lost = self._is_cut(step.node, send.receiver)
+        for fault in self._link_faults:
+            if send.receiver == step.node or not fault.affects(step.node, send.receiver, self.world.now):
+                continue
+            if fault.effect is LinkEffect.LOSE:
+                send.is_lost = True
+            elif fault.effect is LinkEffect.DELAY:
+                delay = fault.delay
+            else:
+                duplicate_delay = fault.delay
+        if send.is_lost:
+            return
+        latency = self._hosts[step.node].latencies[send.receiver]
+        self.world.after(latency + delay, partial(self._deliver, step, send))
+        if duplicate_delay:
+            self.world.after(latency + duplicate_delay, partial(self._deliver, step, send))
+
+    def _plan(self) -> None:
+        for fault in self.schedule.faults:
+            if not isinstance(fault, Crash):
+                self.world.at(fault.time, partial(self.record, Step(fault.time, StepKind.NETWORK, 0, fault)))
+        for host in self._hosts.values():
+            self.world.at(0.0, partial(host.start, StepKind.START))
+        for crash in self.schedule.faults:
+            if isinstance(crash, Crash):
+                self.world.at(crash.time, partial(self._hosts[crash.node].plan_crash, crash))
+        for request in self.schedule.requests:
+            self.world.at(request.time, partial(self._hosts[request.node].receive_request, request.content))
+
+    def _tick(self) -> None:
+        self._action_count = 0
+        self._actions_by_line.clear()
+        self.world.run_until(self.world.now + TICK_SECONDS)
+        for request in self.judge.periodic_requests(self.world.now):
+            self._hosts[request.node].receive_request(request.content)
+
+    def _deliver(self, cause: Step, send: Send) -> None:
+        if not self._is_cut(cause.node, send.receiver):
+            self._hosts[send.receiver].receive_message(cause, send)
+
+    def _is_cut(self, sender: int, receiver: int) -> bool:
+        return any(partition.separates(sender, receiver, self.world.now) for partition in self._partitions)
+
+
+class _Host:
+    """The computer of one node: it calls the handlers, and performs the actions."""
+
+    def __init__(self, simulation: _Simulation, node_id: int) -> None:
+        schedule = simulation.schedule
+        self.latencies = {other: schedule.latency(node_id, other) for other in schedule.nodes}
+        self._simulation = simulation
+        self._world = simulation.world
+        self._id = node_id
+        self._clock_at_start = schedule.clock_at_start(node_id)
+        self._node: Node | None = None
+        """None while the node is down."""
+        self._disk: dict[str, bytes] = {}
+        self._timers: dict[str, SetTimer] = {}
+        self._step = Step(0.0, StepKind.START, node_id)
+        """The running step, or else the last one."""
+        self._steps_at_this_time = 0
+        self._last_result: dict[str, Any] | None = None
+        self._planned_crash: Crash | None = None
+        self._is_triggered = False
+        """Whether the planned crash happens at the end of the running step."""
+        self._prevented_store: Store | None = None
+        """The store before which the node has crashed. The rest of its handler has no effect."""
+
+    # What happens to the node
+
+    def start(self, kind: StepKind) -> None:
+        node_class = self._simulation.solution.node_class
+        node = self._node = object.__new__(node_class)
+        node.id = self._id
+        node.peers = [other for other in self._simulation.schedule.nodes if other != self._id]
+        node._driver = self
+
+        def initialize() -> None:
+            node_class.__init__(node)  # called last, so that her own `__init__` can use `id` and `peers`
+            node.on_start()
+
+        self._handle(Step(self._world.now, kind, self._id), initialize)
+
+    def receive_message(self, cause: Step, send: Send) -> None:
+        if self._node is not None:
+            step = Step(self._world.now, StepKind.MESSAGE, self._id, send, cause)
+            self._handle(step, self._node.on_message, cause.node, unpack(send.packed))
+
+    def receive_request(self, request: dict[str, Any]) -> None:
+        if self._node is not None:
+            step = Step(self._world.now, StepKind.REQUEST, self._id, request)
+            self._handle(step, self._node.on_request, dict(request))
+
+    def plan_crash(self, crash: Crash) -> None:
+        if self._node is None:
+            return
+        self._planned_crash = crash
+        if crash.trigger is Trigger.AT_ONCE:
+            self._crash(crash)
+
+    def state(self) -> NodeState:
+        variables = {} if self._node is None else variables_of(self._node)
+        disk = {name: describe(unpack(packed)) for name, packed in self._disk.items()}
+        return NodeState(self._node is not None, variables, disk, sorted(self._timers))
+
+    # The actions of `Node`
+
+    def send(self, receiver: object, message: object) -> None:
+        if type(receiver) is not int or receiver not in self.latencies:
+            sentence = _(
+                "There is no node {receiver}. The nodes are the numbers 1 to {count}.",
+                receiver=describe(receiver),
+                count=len(self.latencies),
+            )
+            raise Misuse("receiver", sentence)
+        if not isinstance(message, dict):
+            raise Misuse("message", _("A message must be a dict, but this is {value}.", value=describe(message)))
+        send = Send(_calling_line(), receiver, _pack(message))
+        if self._perform(send):
+            self._simulation.transmit(self._step, send)
+            self._trigger(Trigger.AFTER_SEND)
+
+    def set_timer(self, name: object, seconds: object) -> None:
+        if not isinstance(name, str) or not isinstance(seconds, int | float) or not 0 <= seconds < math.inf:
+            sentence = _('A timer needs a name, and seconds that are not negative: self.set_timer("retry", 0.5).')
+            raise Misuse("timer", sentence)
+        timer = SetTimer(_calling_line(), name, seconds)
+        if self._perform(timer):
+            self._timers[name] = timer
+            self._world.after(seconds, partial(self._fire, self._step, timer))
+
+    def cancel_timer(self, name: str) -> None:
+        self._timers.pop(name, None)
+
+    def store(self, values: dict[str, object]) -> None:
+        packed_values = {name: _pack(value) for name, value in values.items()}
+        store = Store(_calling_line(), list(values))
+        if self._prevented_store is None and self._is_crash_waiting() and self._has_spoken():
+            # The worst moment for a crash: others know something that the disk does not.
+            self._prevented_store = store
+            self._is_triggered = True
+        if self._perform(store):
+            self._disk |= packed_values
+
+    def load(self, name: str, default: object) -> object:
+        return unpack(self._disk[name]) if name in self._disk else default
+
+    def now(self) -> float:
+        return self._clock_at_start + self._world.now
+
+    def report(self, result: dict[str, object]) -> None:
+        report = Report(_calling_line(), unpack(_pack(result)))
+        self._simulation.judge.check_form(report.result)
+        if self._perform(report) and report.result != self._last_result:
+            self._last_result = report.result
+            self._trigger(Trigger.AFTER_REPORT)
+
+    # Steps and crashes
+
+    def _fire(self, cause: Step, timer: SetTimer) -> None:
+        if self._node is not None and self._timers.get(timer.name) is timer:
+            del self._timers[timer.name]
+            step = Step(self._world.now, StepKind.TIMER, self._id, timer.name, cause)
+            self._handle(step, self._node.on_timer, timer.name)
+
+    def _handle(self, step: Step, handler: Callable[..., None], *arguments: object) -> None:
+        solution = self._simulation.solution
+        self._steps_at_this_time = self._steps_at_this_time + 1 if step.time == self._step.time else 0
+        self._step = solution.running_step = step
+        if solution.uses_random:
+            # Her random numbers depend on nothing else, so that removing a fault changes little of the run.
+            random.seed(hash((self._simulation.schedule.seed, self._id, step.time, self._steps_at_this_time)))
+        solution.guard.reset()
+        try:
+            handler(*arguments)
+        except BaseException as error:
+            failure = solution.failure_of(error)
+            self._simulation.record(step)
+            raise FailureError(failure._replace(evidence=(step,))) from None
+        self._simulation.record(step)
+        self._simulation.judge.observe(step)
+        if self._is_triggered and self._planned_crash is not None:
+            self._crash(self._planned_crash)
+
+    def _perform(self, action: Action) -> bool:
+        """Add an action to the running step. Return False if the node has crashed before it."""
+        self._simulation.count_action(action.line)
+        if self._prevented_store is not None:
+            return False
+        self._step.actions.append(action)
+        return True
+
+    def _has_spoken(self) -> bool:
+        return any(isinstance(action, Send | Report) for action in self._step.actions)
+
+    def _is_crash_waiting(self) -> bool:
+        return self._planned_crash is not None and self._world.now <= self._planned_crash.time + TRIGGER_SECONDS
+
+    def _trigger(self, trigger: Trigger) -> None:
+        if self._planned_crash is not None and self._planned_crash.trigger is trigger and self._is_crash_waiting():
+            self._is_triggered = True
+
+    def _crash(self, crash: Crash) -> None:
+        step = Step(self._world.now, StepKind.CRASH, self._id, self._prevented_store)
+        self._node = None
+        self._timers.clear()
+        self._planned_crash = None
+        self._is_triggered = False
+        self._prevented_store = None
+        self._simulation.record(step)
+        self._simulation.judge.observe(step)
+        if math.isfinite(crash.downtime):
+            self._world.after(crash.downtime, partial(self.start, StepKind.RESTART))
+
+
+def _calling_line() -> int:
+    """Return the line of the learner's call. It reaches this function through `Node` and `_Host`."""
+    return sys._getframe(3).f_lineno
+
+
+def _pack(value: object) -> bytes:
+    try:
+        packed: bytes = msgpack.packb(value)
+        unpack(packed)  # a tuple as the key of a dict can be packed, but not unpacked
+    except (TypeError, ValueError, OverflowError) as error:
+        sentence = _(
+            "MessagePack cannot pack this value ({reason}). Use None, booleans, numbers, strings, lists and dicts; "
+            "turn a set into a list with sorted().",
+            reason=error,
+        )
+        raise Misuse("packing", sentence) from None
+    if len(packed) > PACKED_BYTES_MAX:
+        sentence = _(
+            "This value takes {size} bytes, and the limit is {limit}.", size=len(packed), limit=PACKED_BYTES_MAX
+        )
+        raise Misuse("size", sentence)
+    return packed

@@ -1,0 +1,120 @@
+"""The record of a run: its steps, what the nodes did in each, and the failure that ended it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from enum import Enum
+from typing import Any, NamedTuple
+
+
+@dataclass(slots=True)
+class Send:
+    """A call of `Node.send`. In every action, `line` is the line of the call in the learner's file."""
+
+    line: int
+    receiver: int
+    packed: bytes
+    is_lost: bool = False
+
+
+@dataclass(slots=True)
+class SetTimer:
+    """A call of `Node.set_timer`."""
+
+    line: int
+    name: str
+    seconds: float
+
+
+@dataclass(slots=True)
+class Store:
+    """A call of `Node.store`."""
+
+    line: int
+    names: list[str]
+
+
+@dataclass(slots=True)
+class Report:
+    """A call of `Node.report`."""
+
+    line: int
+    result: dict[str, Any]
+
+
+Action = Send | SetTimer | Store | Report
+
+
+class StepKind(Enum):
+    """What causes a step. The values appear in the output of `coreto simulate --json`."""
+
+    START = "start"
+    RESTART = "restart"
+    MESSAGE = "message"
+    TIMER = "timer"
+    REQUEST = "request"
+    CRASH = "crash"
+    NETWORK = "network"
+
+
+class NodeState(NamedTuple):
+    """What a node holds at one moment, with each value as text."""
+
+    is_up: bool
+    variables: dict[str, str]
+    disk: dict[str, str]
+    timers: list[str]
+
+
+@dataclass(slots=True, eq=False)
+class Step:
+    """One call of a handler, or one fault."""
+
+    time: float
+    kind: StepKind
+    node: int
+    """0 for a fault of the network."""
+    subject: Any = None
+    """By kind: the `Send` that arrived, the timer's name, the request, the fault, or a `Store` that a crash cut off."""
+    cause: Step | None = None
+    """The step that sent the message, or set the timer."""
+    actions: list[Action] = field(default_factory=list)
+    state: NodeState | None = None
+    """The node after the step. Only an inspected run records it, because that is slow."""
+
+
+class Failure(NamedTuple):
+    """Why a run failed."""
+
+    rule: str
+    """A name for the kind of failure. A shrunk run must break the same rule."""
+    sentence: str
+    evidence: tuple[Step, ...] = ()
+    """The steps that the sentence is about."""
+    line: int | None = None
+    """The line in the learner's file, if one is to blame."""
+    is_late: bool = False
+    """Whether a goal was not met in time (liveness). Otherwise something wrong has happened (safety)."""
+
+
+class Run(NamedTuple):
+    """The steps of a run, and its failure if it has one."""
+
+    steps: list[Step]
+    failure: Failure | None
+
+
+class FailureError(Exception):
+    """Ends a run, or the whole search, with a failure."""
+
+    def __init__(self, failure: Failure) -> None:
+        super().__init__(failure.sentence)
+        self.failure = failure
+
+
+class Misuse(BaseException):
+    """Raised inside the learner's code if it does what a node cannot do. Her `except Exception` does not catch it."""
+
+    def __init__(self, rule: str, sentence: str) -> None:
+        super().__init__(sentence)
+        self.rule = rule

@@ -1,0 +1,66 @@
+// The space-time diagram beside the steps: one lane for each node, and one row for each step. Units are rem.
+
+import { html } from "../base/view.js";
+
+/** @typedef {import("./types.js").Step} Step */
+
+const ROW_HEIGHT = 2.6; // as in counterexample.css
+const HEADING_HEIGHT = 1.6;
+const LANE_WIDTH = 2.8;
+const LOST_SHARE = 0.6; // how far a lost message gets
+
+/** @param {number} node */
+const laneX = (node) => (node - 0.5) * LANE_WIDTH;
+/** @param {number} row */
+const rowY = (row) => HEADING_HEIGHT + (row + 0.5) * ROW_HEIGHT;
+
+/** @param {number} x @param {number} y @param {number} size */
+const cross = (x, y, size) =>
+  html`<path class="cross" d="M${x - size} ${y - size}l${2 * size} ${2 * size}m0 ${-2 * size}l${-2 * size} ${2 * size}" />`;
+
+/** The lanes from this row to the next. @param {Step} step @param {number} row */
+const lanes = (step, row) =>
+  step.nodes.map((node, position) => {
+    const top = row === 0 ? HEADING_HEIGHT : rowY(row);
+    return html`<path class=${node.is_up ? "lane" : "lane is-down"} d="M${laneX(position + 1)} ${top}V${rowY(row + 1)}" />`;
+  });
+
+/** @param {Step[]} steps @param {number} row @param {boolean} isChosen */
+function arrivingMessage(steps, row, isChosen) {
+  const { node, sender, cause } = steps[row];
+  const senderRow = steps.findIndex((step) => step.number === cause);
+  if (sender === null || senderRow < 0) return null;
+  const path = `M${laneX(sender)} ${rowY(senderRow)}L${laneX(node)} ${rowY(row)}`;
+  return html`<path class=${isChosen ? "message is-chosen" : "message"} d=${path} marker-end="url(#head)" />`;
+}
+
+/** @param {Step} step @param {number} row */
+const lostMessages = (step, row) =>
+  step.lost_receivers.map((receiver) => {
+    const x = laneX(receiver) - Math.sign(receiver - step.node) * (1 - LOST_SHARE) * LANE_WIDTH;
+    const y = rowY(row) + ROW_HEIGHT / 3;
+    return html`<path class="lost" d="M${laneX(step.node)} ${rowY(row)}L${x} ${y}" />${cross(x, y, 0.18)}`;
+  });
+
+/** @param {Step} step @param {number} row @param {number} width */
+function eventMark(step, row, width) {
+  if (step.kind === "network") return html`<rect class="fault" y=${rowY(row) - 0.3} width=${width} height="0.6" />`;
+  if (step.kind === "crash") return cross(laneX(step.node), rowY(row), 0.35);
+  return html`<circle class=${step.is_evidence ? "is-evidence" : ""} cx=${laneX(step.node)} cy=${rowY(row)} r="0.28" />`;
+}
+
+/** @param {{ steps: Step[], index: number }} props `index` is the row of the chosen step */
+export function Diagram({ steps, index }) {
+  const { nodes } = steps[0];
+  const width = nodes.length * LANE_WIDTH;
+  const height = HEADING_HEIGHT + steps.length * ROW_HEIGHT;
+  return html`<svg aria-hidden="true" width="${width}rem" height="${height}rem" viewBox="0 0 ${width} ${height}">
+    <marker id="head" viewBox="0 0 10 10" refX="15" refY="5" markerUnits="userSpaceOnUse" markerWidth="0.55" markerHeight="0.55" orient="auto"><path d="M0 0L10 5L0 10z" /></marker>
+    <rect class="chosen" y=${rowY(index) - ROW_HEIGHT / 2} width=${width} height=${ROW_HEIGHT} />
+    ${nodes.map((_node, position) => html`<text x=${laneX(position + 1)} y="1.2">${position + 1}</text>`)}
+    ${steps.map(lanes)}
+    ${steps.map((_step, row) => arrivingMessage(steps, row, row === index))}
+    ${steps.map(lostMessages)}
+    ${steps.map((step, row) => eventMark(step, row, width))}
+  </svg>`;
+}

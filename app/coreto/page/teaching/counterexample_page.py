@@ -1,0 +1,33 @@
+"""Shows the failure of an exercise in the browser. The page is one HTML file: it holds steps, and runs no Python."""
+
+from __future__ import annotations
+
+import json
+
+import msgspec
+
+from coreto.exercises.counterexample import ToldStep
+from coreto.page.hosting.journal_page import as_script_data, standalone_head
+from coreto.page.web.bundle import joined
+from coreto.texts import language
+from coreto.texts.html_page import html_start
+
+
+def counterexample_page(*, title: str, sentence: str, place: list[str], command: str, steps: list[ToldStep]) -> str:
+    """Return the document. `place` is the line of the learner's file, if one is to blame."""
+    script = joined("counterexample/main.js")
+    style = joined("counterexample.css")
+    counterexample = {
+        "language": language(),
+        "title": title,
+        "sentence": sentence,
+        "place": place,
+        "command": command,
+        "steps": msgspec.to_builtins(steps),
+    }
+    data = as_script_data(json.dumps(counterexample).encode())
+    return (
+        html_start(f"{title} · Coreto", standalone_head(script, style), translate=False)
+        + f'<script type="application/json" id="counterexample">{data}</script>\n'
+        + f'<script type="module">{script}</script>\n'
+    )

@@ -1,0 +1,34 @@
+"""Write the Berkeley algorithm.
+
+Each node has its own clock, self.now(). These are up to 10 s apart, and you cannot set them: keep an offset.
+The node with the highest id coordinates. If it crashes, it comes back; another node may stay down.
+
+Clients often send the request {"type": "time"}. Answer at once, with self.report(time=self.now() + self.offset).
+
+1. Within 10 s after the last fault, all nodes that are up report the same time, within 0.01 s.
+2. That time is an average: it lies between the slowest and the fastest clock, and is neither of them.
+3. Clocks that have agreed never differ by more than 0.1 s again, in a run without crashes.
+
+Between two nodes, a message takes up to 0.05 s, the same in both directions. A delay adds at least 0.3 s.
+
+This file runs, and fails. See why: coreto simulate berkeley.py
+What a node can do: coreto guide exercises
+"""
+
+from coreto import Node
+
+
+class Berkeley(Node):
+    exercise = "berkeley"
+
+    def on_start(self):
+        self.offset = 0.0
+        if self.id > max(self.peers):
+            for peer in self.peers:
+                self.send(peer, {"type": "set", "time": self.now()})
+
+    def on_message(self, sender, message):
+        self.offset = message["time"] - self.now()
+
+    def on_request(self, request):
+        self.report(time=self.now() + self.offset)

@@ -1,0 +1,34 @@
+"""Escreva o algoritmo de Berkeley.
+
+Cada nó tem o seu relógio, self.now(). Eles diferem em até 10 s, e você não pode acertá-los: guarde um ajuste (offset).
+O nó de maior id coordena. Se ele cair, volta; um outro nó pode ficar fora do ar para sempre.
+
+Os clientes enviam muitas vezes {"type": "time"}. Responda na hora, com self.report(time=self.now() + self.offset).
+
+1. Até 10 s depois da última falha, todos os nós no ar informam a mesma hora, com tolerância de 0,01 s.
+2. Essa hora é uma média: fica entre o relógio mais atrasado e o mais adiantado, e não é nenhum dos dois.
+3. Em uma execução sem quedas, relógios que já concordaram nunca mais diferem em mais de 0,1 s.
+
+Entre dois nós, uma mensagem leva até 0,05 s, o mesmo tempo nos dois sentidos. Um atraso soma pelo menos 0,3 s.
+
+Este arquivo roda, e falha. Veja por quê: coreto simulate berkeley.py
+O que um nó pode fazer: coreto guide exercises
+"""
+
+from coreto import Node
+
+
+class Berkeley(Node):
+    exercise = "berkeley"
+
+    def on_start(self):
+        self.offset = 0.0
+        if self.id > max(self.peers):
+            for peer in self.peers:
+                self.send(peer, {"type": "set", "time": self.now()})
+
+    def on_message(self, sender, message):
+        self.offset = message["time"] - self.now()
+
+    def on_request(self, request):
+        self.report(time=self.now() + self.offset)

@@ -1,0 +1,36 @@
+"""Escreva a eleição do valentão (bully).
+
+Sempre que um nó descobre quem é o coordenador, mesmo que seja ele próprio, chama self.report(coordinator=3).
+
+1. Até 10 s depois da última falha, todo nó no ar informou o maior nó que está no ar, e não muda mais de ideia.
+2. Um nó nunca informa a si mesmo enquanto um nó maior está no ar desde o início, ou há 3 s.
+
+A rede não perde nada, e uma mensagem leva no máximo 0,05 s. Ninguém avisa de uma queda: perceba-a pelo silêncio.
+Um nó que reinicia precisa informar de novo. Não há requisições.
+
+Este arquivo roda, e falha. Veja por quê: coreto simulate bully_election.py
+O que um nó pode fazer: coreto guide exercises
+"""
+
+from coreto import Node
+
+
+class Bully(Node):
+    exercise = "bully-election"
+
+    def on_start(self):
+        for peer in self.peers:
+            if peer > self.id:
+                self.send(peer, {"type": "ELECTION"})
+        self.set_timer("no answer", 0.2)
+
+    def on_message(self, sender, message):
+        if message["type"] == "ELECTION":
+            self.send(sender, {"type": "OK"})
+        elif message["type"] == "COORDINATOR":
+            self.report(coordinator=sender)
+
+    def on_timer(self, name):
+        self.report(coordinator=self.id)
+        for peer in self.peers:
+            self.send(peer, {"type": "COORDINATOR"})

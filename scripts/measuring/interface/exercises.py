@@ -1,0 +1,91 @@
+"""How fast and how right the verdicts on the exercises are. Run by `scripts/measure exercises`."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+from coreto.exercises.catalogue import EXERCISES
+from coreto.exercises.counterexample import relevant_steps
+from tests.exercises.mistakes import MISTAKES
+from tests.support.exercises import SOLUTIONS, correct_programs, first_failure, solution_text, starter_path
+
+PASS_SECONDS, FAILURE_SECONDS, MEMORY_MIB = 10, 2, 150
+CAUGHT_MIN, MEDIAN_STEPS_MAX = 23, 15
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="scripts/measure exercises", description=__doc__)
+    parser.add_argument("--mistakes", action="store_true", help="instead, count the students' mistakes that are caught")
+    parser.add_argument("--seeds", type=int, help="instead, run each correct program with so many seeds of each level")
+    parser.add_argument("--only", default="", help="only the exercises whose name contains this")
+    options = parser.parse_args()
+    if options.mistakes:
+        return _count_mistakes(options.only)
+    return _count_accusations(options.seeds, options.only) if options.seeds else _time_verdicts(options.only)
+
+
+def _time_verdicts(only: str) -> int:
+    has_missed_goal = False
+    for name, exercise in EXERCISES.items():
+        if only in name:
+            has_missed_goal |= not _time_verdict(f"{name}, solution", SOLUTIONS / exercise.file_name, 0, PASS_SECONDS)
+            has_missed_goal |= not _time_verdict(f"{name}, starter", starter_path(name), 1, FAILURE_SECONDS)
+    return int(has_missed_goal)
+
+
+def _time_verdict(label: str, file: Path, expected_status: int, goal_seconds: float) -> bool:
+    """Run the whole command, and return whether it met its goals."""
+    with tempfile.TemporaryDirectory() as data:
+        started = time.monotonic()
+        command = [sys.executable, "-m", "coreto", "simulate", str(file), "--data", data]
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
+            _pid, wait_status, usage = os.wait4(process.pid, 0)
+        seconds = time.monotonic() - started
+    status = os.waitstatus_to_exitcode(wait_status)
+    memory_mib = usage.ru_maxrss / (1024 * 1024 if sys.platform == "darwin" else 1024)
+    print(
+        f"{label}: status {status}, {seconds:.1f} s (goal {goal_seconds}), "
+        f"{usage.ru_utime + usage.ru_stime:.1f} s of processor time, {memory_mib:.0f} MiB (goal {MEMORY_MIB})",
+        flush=True,
+    )
+    return status == expected_status and seconds <= goal_seconds and memory_mib <= MEMORY_MIB
+
+
+def _count_mistakes(only: str) -> int:
+    mistakes = [mistake for mistake in MISTAKES if only in mistake.exercise]
+    lengths = []
+    for mistake in mistakes:
+        verdict = "MISSED"
+        if found := first_failure(solution_text(mistake.exercise, mistake.edits)):
+            level, failed_run = found
+            lengths.append(len(relevant_steps(failed_run.run)))
+            verdict = f"level {level}, seed {failed_run.schedule.seed}, {failed_run.failure.rule}, {lengths[-1]} steps"
+        print(f"{mistake.exercise}, {mistake.name}: {verdict}", flush=True)
+    median = statistics.median(lengths)
+    print(f"caught: {len(lengths)} of {len(mistakes)}; median: {median} steps (goal {MEDIAN_STEPS_MAX})")
+    return int(len(mistakes) - len(lengths) > len(MISTAKES) - CAUGHT_MIN or median > MEDIAN_STEPS_MAX)
+
+
+def _count_accusations(seed_count: int, only: str) -> int:
+    accusations = 0
+    for name, source in correct_programs().items():
+        if only not in name:
+            continue
+        verdict = f"passed {seed_count} seeds of each level"
+        if found := first_failure(source, range(seed_count)):
+            level, failed_run = found
+            accusations += 1
+            verdict = f"ACCUSED at level {level}, seed {failed_run.schedule.seed}: {failed_run.failure.sentence}"
+        print(f"{name}: {verdict}", flush=True)
+    return int(accusations > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

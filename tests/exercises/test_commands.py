@@ -1,0 +1,114 @@
+"""A learner's way through an exercise on the command line."""
+
+import json
+import shlex
+from pathlib import Path
+
+import pytest
+
+from tests.support.browser import serious_accessibility_problems
+from tests.support.exercises import solution_text, starter_path
+from tests.support.lenses import tab
+from tests.support.program import run
+
+UNSTORED_CLOCK = {"self.store(clock=clock)": "pass"}
+
+
+@pytest.fixture(autouse=True)
+def _own_folders(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def coreto(*arguments, commands="", language="en"):
+    return run(*arguments, "--lang", language, "--data", "data", commands=commands)
+
+
+def solved_exercises():
+    return json.loads(coreto("learn", "--json").stdout)["solved_exercises"]
+
+
+def test_learn_writes_the_starter_in_her_language_and_never_overwrites_it():
+    assert coreto("learn", "bully-election", language="pt").returncode == 0
+    file = Path("bully_election.py")
+    assert file.read_bytes() == starter_path("bully-election", "pt").read_bytes()
+    file.write_text("my work")
+    assert "exists already" in coreto("learn", "bully-election").stdout
+    assert file.read_text() == "my work"
+
+
+def test_exercise_is_remembered_only_after_all_levels_and_seeds_have_passed():
+    Path("mine.py").write_text(solution_text("lamport"))
+    assert coreto("simulate", "mine.py", "--seeds", "0-9").returncode == 0
+    assert coreto("simulate", "mine.py", "--level", "1").returncode == 0
+    assert solved_exercises() == []
+    finished = coreto("simulate", "mine.py")
+    assert finished.returncode == 0
+    assert "600 runs" in finished.stdout
+    assert "no proof" in finished.stdout
+    assert "Write a Lamport clock (solved)" in coreto("learn").stdout
+
+
+def test_printed_command_repeats_the_failure_with_her_print_and_breakpoint():
+    debugging = {'self.load("clock", 0)': 'self.load("clock", 0); print("hello")\n        breakpoint()\n        pass'}
+    Path("my clock.py").write_text(solution_text("lamport", UNSTORED_CLOCK | debugging))
+    search = coreto("simulate", "my clock.py", "--json")
+    failure = json.loads(search.stdout)["failure"]
+    assert (search.returncode, search.stderr, failure["level"]) == (1, "", 3)
+    repeated = coreto(*shlex.split(failure["repeat"])[1:], commands="p self.id + 40\n" + "c\n" * 10)
+    assert repeated.returncode == 1
+    assert "[0.000 s, node 1] hello" in repeated.stdout
+    assert "(Pdb) 41" in repeated.stdout
+    assert failure["sentence"] in repeated.stdout
+    assert all(step["sentence"] in repeated.stdout for step in failure["steps"])
+
+
+def test_quitting_the_debugger_ends_the_command_without_a_verdict():
+    Path("mine.py").write_text(
+        solution_text("lamport", {"self.clock = clock": "breakpoint()\n        self.clock = clock"})
+    )
+    finished = coreto("simulate", "mine.py", "--seeds", "0", commands="q\n")
+    assert (finished.returncode, finished.stderr) == (130, "")
+
+
+def test_file_from_an_old_windows_editor_is_read_and_its_line_is_quoted():
+    source = solution_text("lamport", {"self.clock = clock": "self.clock = relógio"})
+    Path("relógio.py").write_bytes(source.replace("    ", "\t").replace("\n", "\r\n").encode("cp1252"))
+    finished = coreto("simulate", "relógio.py")
+    line = source.partition("relógio")[0].count("\n") + 1
+    assert finished.returncode == 1
+    assert f"relógio.py:{line}: self.clock = relógio\nYour code raised NameError" in finished.stdout
+
+
+@pytest.mark.parametrize(
+    ("arguments", "advice"),
+    [
+        (["simulate", "berkeley"], "`coreto learn berkeley` writes berkeley.py"),
+        (["simulate", "mine.py", "--level", "4"], "levels 1 to 3"),
+        (["simulate", "mine.py", "--page", "mine.py"], "ends in .html"),
+        (["simulate", "--level", "1"], "coreto simulate FILE"),
+        (["learn", "mine.py"], "coreto simulate mine.py"),
+    ],
+)
+def test_wrong_command_is_a_usage_error_with_advice(arguments, advice):
+    Path("mine.py").write_text(solution_text("lamport"))
+    finished = coreto(*arguments)
+    assert finished.returncode == 2
+    assert advice in finished.stderr
+
+
+def test_page_of_a_failure_shows_the_variables_of_each_step_as_text(browser):
+    markup = "</script><img src=x>"
+    edits = UNSTORED_CLOCK | {'self.load("clock", 0)': f"0; self.note = {markup!r}"}
+    Path("mine.py").write_text(solution_text("lamport", edits))
+    failure = json.loads(coreto("simulate", "mine.py", "--json", "--page", "failure.html").stdout)["failure"]
+    with tab(browser, Path("failure.html").resolve().as_uri()) as page:
+        assert page.inner_text("h1") == failure["sentence"]
+        for step in failure["steps"]:
+            page.wait_for_selector(f"h2:text('Step {step['number']} of')")
+            for number, node in enumerate(step["nodes"], 1):
+                card = page.inner_text(f"[data-node='{number}']")
+                assert ("down" in card) != node["is_up"]
+                assert all(f"{name} = {value}" in card for name, value in node["variables"].items())
+            page.keyboard.press("ArrowDown")
+        assert markup in page.inner_text(".nodes")
+        assert serious_accessibility_problems(page) == []

@@ -1,0 +1,73 @@
+"""The judges accept every correct program, and catch the mistakes that students make."""
+
+import pytest
+
+from coreto.exercises.catalogue import EXERCISES
+from tests.exercises.mistakes import MISTAKES
+from tests.support.exercises import correct_programs, first_failure, solution_text, starter_path
+from tests.support.repetitions import repetitions
+
+CORRECT_PROGRAMS = correct_programs()
+
+
+@pytest.mark.parametrize("name", CORRECT_PROGRAMS)
+def test_correct_program_passes_every_level(name):
+    assert first_failure(CORRECT_PROGRAMS[name], range(repetitions(20))) is None
+
+
+@pytest.mark.parametrize("mistake", MISTAKES, ids=lambda mistake: mistake.name)
+def test_mistake_is_caught_by_the_judge_with_the_default_seeds(mistake):
+    _level, failed_run = first_failure(solution_text(mistake.exercise, mistake.edits))
+    assert failed_run.failure.line is None, "the edit must not merely raise an exception"
+
+
+@pytest.mark.parametrize(
+    ("exercise", "rule"),
+    [
+        ("lamport", "received-before-sent"),
+        ("berkeley", "clocks-differ"),
+        ("bully-election", "lower-node-won"),
+        ("majority-election", "two-coordinators"),
+        ("replicated-chat", "chats-differ"),
+    ],
+)
+def test_starter_fails_the_first_level_as_its_chapter_says(exercise, rule):
+    level, failed_run = first_failure(starter_path(exercise).read_text("utf-8"))
+    assert (level, failed_run.failure.rule) == (1, rule)
+
+
+@pytest.mark.parametrize("exercise", EXERCISES)
+def test_node_that_does_nothing_fails_every_level(exercise):
+    source = f"from coreto import Node\nclass Idle(Node):\n    exercise = {exercise!r}\n"
+    for level in range(1, len(EXERCISES[exercise].levels) + 1):
+        assert first_failure(source, range(1), [level]) is not None
+
+
+def test_election_with_a_fixed_coordinator_fails_without_a_majority():
+    source = """
+from coreto import Node
+class Fixed(Node):
+    exercise = "majority-election"
+    def on_start(self):
+        self.report(coordinator=1, epoch=1)
+"""
+    assert first_failure(source, levels=[3])[1].failure.rule == "coordinator-down"
+    assert first_failure(source, levels=[4])[1].failure.rule == "no-majority"
+
+
+def test_failure_is_shrunk_to_the_faults_and_requests_that_it_needs():
+    _level, failed_run = first_failure(solution_text("lamport", {"self.store(clock=clock)": "pass"}))
+    schedule = failed_run.schedule
+    assert [type(fault).__name__ for fault in schedule.faults] == ["Crash"]
+    assert len(schedule.requests) == 2
+
+
+def test_store_after_a_report_is_lost_in_a_crash_between_them():
+    last_line = 'self.report(sent=request["text"], clock=self.clock)'
+    edits = {
+        "self.advance_to(self.clock + 1)": "self.clock += 1",
+        last_line: f"{last_line}; self.store(clock=self.clock)",
+    }
+    level, failed_run = first_failure(solution_text("lamport", edits))
+    assert level == 3
+    assert any(step.kind.value == "crash" and step.subject is not None for step in failed_run.run.steps)

@@ -1,0 +1,45 @@
+"""The worked solutions, the starters and the mistakes of the exercises, and a search without the command line."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from coreto.cli.teaching.exercises import DEFAULT_SEEDS
+from coreto.exercises.catalogue import EXERCISES
+from coreto.exercises.search import FailedRun, Search
+from coreto.exercises.solution import Solution
+
+ROOT = Path(__file__).parents[2]
+SOLUTIONS = ROOT / "docs/exercises"
+OTHER_DESIGNS = ROOT / "tests/exercises/other_designs"
+
+
+def solution_text(exercise: str, edits: dict[str, str] | None = None) -> str:
+    text = (SOLUTIONS / EXERCISES[exercise].file_name).read_text("utf-8")
+    for old, new in (edits or {}).items():
+        assert text.count(old) == 1, old
+        text = text.replace(old, new)
+    return text
+
+
+def starter_path(exercise: str, language: str = "en") -> Path:
+    return ROOT / "docs" / language / "exercises" / EXERCISES[exercise].file_name
+
+
+def correct_programs() -> dict[str, str]:
+    """Return the source of every program that must pass, by a name for it."""
+    programs = {name: solution_text(name) for name in EXERCISES}
+    programs["lamport, by the course's rule"] = solution_text("lamport", {'["clock"]) + 1': '["clock"])'})
+    for path in sorted(OTHER_DESIGNS.glob("*.py")):
+        programs[f"{path.stem.replace('_', '-')}, another design"] = path.read_text("utf-8")
+    return programs
+
+
+def first_failure(
+    source: str, seeds: range = DEFAULT_SEEDS, levels: Sequence[int] = ()
+) -> tuple[int, FailedRun] | None:
+    """Test the levels in order, as `coreto simulate FILE` does. Return the first level that fails, and its run."""
+    search = Search(Solution(Path("solution.py"), source))
+    for level in levels or range(1, len(search.exercise.levels) + 1):
+        if failed_run := search.test_level(level, seeds):
+            return level, failed_run
+    return None
