@@ -360,7 +360,7 @@ class _JoinedServer(_StandaloneRole):
         return DONE if isinstance(error, KilledError) else super()._on_failure(role, error)
 
     def with_hooks(self, hooks: RoleHooks) -> RoleHooks:
-        return hooks._replace(on_mark=self._reporting.on_mark, on_teacher=self._follower_driver.on_call)
+        return hooks._replace(on_mark=self._reporting.report_mark, on_teacher=self._follower_driver.on_call)
 
     def _on_command(self, command: bytes) -> None:
         """Carry out a command. Called in the thread that sends the events."""

@@ -76,7 +76,7 @@ class EventBatch(msgspec.Struct, frozen=True):
 
 
 class Reporting(Worker):
-    """The connection of a joined server to `coreto up`. `record` and `on_mark` may be called from any thread."""
+    """The connection of a joined server to `coreto up`. `record` and `report_mark` are for any thread."""
 
     def __init__(
         self,
@@ -125,7 +125,7 @@ class Reporting(Worker):
         self._lines.append(cast(AnyEvent, event))
         self._wake()
 
-    def on_mark(self, number: int) -> None:
+    def report_mark(self, number: int) -> None:
         """Report that the server has carried out all commands up to the `Mark` with this number."""
         self._lines.append(ChildMarked(number))
         self._wake()
