@@ -11,6 +11,7 @@ from tests.support.sockets import free_address
 from tests.support.waiting import wait_until
 
 ARRIVE_MS = 3000
+QUIET_MS = 100
 PROBE = b"probe"
 
 
@@ -117,3 +118,42 @@ def test_proxy_reports_how_many_publications_it_passes_on(context, launch, addre
         if addresses[1].startswith("tcp:"):
             wait_until(lambda: sum(event.count for event in events) > 10, "ten publications and a probe are reported")
         assert {event.peer for event in events} <= {"clients"}
+
+
+def test_paused_proxy_forwards_nothing_until_it_is_resumed(proxy, publisher, subscriber):
+    tune_in(publisher, subscriber, b"geral")
+    proxy.resume()  # does nothing to a running proxy
+    for number in range(3):
+        send(publisher, (b"geral", b"running"))
+        assert heard(subscriber, 1) == [[b"geral", b"running"]]
+        proxy.pause()
+        send(publisher, (b"geral", b"%d" % number))
+        assert not subscriber.poll(QUIET_MS)
+        proxy.resume()
+        assert heard(subscriber, 1) == [[b"geral", b"%d" % number]]
+    proxy.pause()
+    proxy.stop()
+    assert proxy.join()
+    assert proxy.failure is None
+
+
+def test_publications_before_and_after_a_pause_are_each_reported_once(context, launch):
+    events: list[Any] = []
+    address = free_address()
+    proxy = make_proxy(context, ["inproc://xsub"], [address], None, events.append)
+    proxy.detailed = True
+    launch(proxy)
+    with (
+        connected_socket(context, zmq.XPUB, "inproc://xsub") as publisher,
+        connected_socket(context, zmq.SUB, address) as subscriber,
+    ):
+        subscriber.subscribe(b"geral")
+        assert publisher.poll(ARRIVE_MS), "the subscription arrives"
+        for count in (5, 2, 7):
+            for _ in range(count):
+                send(publisher, (b"geral", b"x"))
+            heard(subscriber, count)
+            proxy.pause()
+            proxy.resume()
+        wait_until(lambda: sum(event.count for event in events) >= 14, "all publications are reported")
+    assert sum(event.count for event in events) == 14

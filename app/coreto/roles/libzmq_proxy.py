@@ -2,11 +2,13 @@
 
 But libzmq's proxy cannot detect a message that never ends. So publishers on TCP connections use a separate socket, in a
 second thread (`TcpRelay`).
+
+Of libzmq's commands, only TERMINATE and STATISTICS work alike in all versions: 4.3.5 ignores PAUSE, and pauses on
+RESUME. So a pause terminates libzmq's proxy but keeps its sockets, and a resume starts it again.
 """
 
 from __future__ import annotations
 
-import contextlib
 import struct
 from collections.abc import Callable, Sequence
 
@@ -15,15 +17,18 @@ import zmq
 from coreto.journal.sink import Sink, nowhere
 from coreto.net.connection_limiter import ConnectionLimiter, default_limits
 from coreto.net.role_commands import Mark, RecordHeartbeats, RecordMessages, decode_command
-from coreto.net.sockets import Context, Socket, bound_socket, connected_socket, inner_socket, send
+from coreto.net.sockets import Context, Socket, bound_socket, connected_socket, inner_socket, receive_all, send
 from coreto.net.worker import IDLE_SECONDS, PAUSE, RESUME, STOP, Worker
 from coreto.roles.publication_reporter import PublicationReporter
 from coreto.roles.role import DRAIN_MAX, Role
 
-_LIBZMQ_COMMANDS = {STOP: b"TERMINATE", PAUSE: b"PAUSE", RESUME: b"RESUME"}
-"""The worker's commands, as libzmq's steerable proxy expects them. The proxy stops if it receives any other message."""
+_TERMINATE_COMMAND = b"TERMINATE"
+"""Makes `zmq.proxy_steerable` return."""
 _STATISTICS_COMMAND = b"STATISTICS"
 """Requests libzmq's counters. The reply has one frame for each."""
+_COUNTERS_RESET = b""
+"""Sent among the replies when libzmq's proxy has returned: its next run counts from 0. Version 4.3.5 also sends this
+as its reply to TERMINATE."""
 _COUNTER = struct.Struct("=Q")
 _FRAMES_SENT_INDEX = 6
 """The position of the counter for frames sent to subscribers."""
@@ -108,6 +113,10 @@ class ProxyRole(Worker):
         self._xpub_addresses = xpub
         self._tcp_relay: TcpRelay | None = None
         self._subscribers: ConnectionLimiter | None = None
+        self._is_paused = False
+        self._frames_of_earlier_runs = 0
+        self._frames_of_this_run = 0
+        """Frames that libzmq's proxy has sent to subscribers, by its latest reply."""
 
     def open(self) -> None:
         """Bind the addresses for publishers and subscribers. Publishers connect over TCP through a `TcpRelay`, which
@@ -142,9 +151,13 @@ class ProxyRole(Worker):
             self._tcp_relay.start()
 
     def send_command(self, message: bytes) -> None:
-        """Translate a command for libzmq's proxy and send it. Commands that the proxy does not support are not sent."""
-        if message in _LIBZMQ_COMMANDS:
-            super().send_command(_LIBZMQ_COMMANDS[message])
+        """Carry out a command in the caller's thread, because the proxy's own thread is inside libzmq."""
+        if message == STOP:
+            self._stopping.set()
+            self._interrupt()
+        elif message in (PAUSE, RESUME):
+            self._is_paused = message == PAUSE
+            self._interrupt()
         elif isinstance(command := decode_command(message), Mark):
             self.on_mark(command.number)
         elif isinstance(command, RecordMessages | RecordHeartbeats) and self._tcp_relay is not None:
@@ -158,23 +171,38 @@ class ProxyRole(Worker):
         if self._subscribers is not None:
             self._subscribers.close()
 
+    def _interrupt(self) -> None:
+        """Make `loop` look whether it must pause, resume or stop."""
+        self._count_sent_publications()  # libzmq is about to forget its counters
+        super().send_command(_TERMINATE_COMMAND)
+
     def _count_sent_publications(self) -> int:
-        """Return how many publications libzmq's proxy has sent to subscribers, or 0 if the proxy does not reply."""
-        counters: list[bytes] = []
-        with self._control_lock, contextlib.suppress(zmq.Again):
-            if self._control is not None and self.is_alive():
-                self._control.send(_STATISTICS_COMMAND, zmq.DONTWAIT)
-                while self._control.poll(0 if counters else ANSWER_MS):  # an earlier reply may have come late
-                    counters = self._control.recv_multipart()
-        if not counters:
-            return 0
-        (frames_sent,) = _COUNTER.unpack(counters[_FRAMES_SENT_INDEX])
-        return int(frames_sent) // FRAMES_PER_PUBLICATION
+        """Return how many publications were sent to subscribers. If libzmq's proxy replies late, the
+        newest ones are counted by a later call."""
+        with self._control_lock:
+            if self._control is not None and not self._is_closing:
+                self._read_counters(self._control)
+                if send(self._control, [_STATISTICS_COMMAND]) and self._control.poll(ANSWER_MS):
+                    self._read_counters(self._control)
+            return (self._frames_of_earlier_runs + self._frames_of_this_run) // FRAMES_PER_PUBLICATION
+
+    def _read_counters(self, control: Socket) -> None:
+        for reply in receive_all(control, DRAIN_MAX):
+            if reply == [_COUNTERS_RESET]:
+                self._frames_of_earlier_runs += self._frames_of_this_run
+                self._frames_of_this_run = 0
+            else:
+                (self._frames_of_this_run,) = _COUNTER.unpack(reply[_FRAMES_SENT_INDEX])
 
     def _guard_subscribers(self, socket: Socket, addresses: Sequence[str]) -> None:
         self._subscribers = ConnectionLimiter(self._context, socket, default_limits(addresses))
 
-    def loop(self, control: zmq.Socket[bytes]) -> None:
-        zmq.proxy_steerable(self._xsub, self._xpub, None, control)
+    def loop(self, control: Socket) -> None:
+        while not self._stopping.is_set():
+            if self._is_paused:
+                control.recv()  # until `_interrupt`
+            else:
+                zmq.proxy_steerable(self._xsub, self._xpub, None, control)
+                send(control, [_COUNTERS_RESET])
         if self._killed.is_set():
             self.abort()
