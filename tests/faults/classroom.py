@@ -88,7 +88,7 @@ class Classroom:
             count += 1
             service, data = draw(chance, f"{name}.{count}")
             data |= {key: OWN_NAMES[data[key]] for key in ("channel", "place") if data.get(key) in OWN_NAMES}
-            yield service, data | ({"places": [*CHANNELS, *workload.CHANGING]} if service == "search" else {})
+            yield service, data | ({"places": [*CHANNELS, *workload.CHANGING_CHANNELS]} if service == "search" else {})
 
     def _study(self, name: str, chance: random.Random) -> None:
         with PlainClient(self._context, self._address, ANSWER_SECONDS) as client:
@@ -139,6 +139,6 @@ def judge_class(entries: Mapping[int, Entry], operations: Sequence[Operation]) -
 
 def without_changing(state: State) -> State:
     """Return the tables without the channels that change their names: `judge_class` covers those."""
-    messages = {key: rows for key, rows in state.messages.items() if key.partition("\n")[0] not in workload.CHANGING}
-    topics = {name: row for name, row in state.topics.items() if name not in workload.CHANGING}
+    messages = {key: rows for key, rows in state.messages.items() if key.partition("\n")[0] not in workload.CHANGING_CHANNELS}
+    topics = {name: row for name, row in state.topics.items() if name not in workload.CHANGING_CHANNELS}
     return State(state.checkpoint, messages, topics)

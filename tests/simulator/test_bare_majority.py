@@ -5,7 +5,7 @@ import itertools
 import msgspec
 import pytest
 
-from coreto.simulator.cluster import Asked
+from coreto.simulator.cluster import DirectRequest
 from coreto.simulator.random_cluster import SeededCluster
 from coreto.wire.envelope import write_request
 from tests.simulator.profiles import QUIET
@@ -27,7 +27,7 @@ def promote(cluster, name):
     def is_committed():
         if (leader := coordinator(cluster)) is None:
             return False
-        leader.receive(Asked((b"operator",), write_request("promote", {"name": name}, 1, cluster.world.now)))
+        leader.receive(DirectRequest((b"operator",), write_request("promote", {"name": name}, 1, cluster.world.now)))
         return name in {voter.name for voter in leader.node.log.config_at(leader.node.replica.commit_index).voters}
 
     run_until(cluster, is_committed)

@@ -11,7 +11,7 @@ from coreto.core.server.snapshot_sender import Transfer
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import SnapshotChanged
 from coreto.simulator.checkers import Checkers, ViolationError
-from coreto.simulator.cluster import Asked
+from coreto.simulator.cluster import DirectRequest
 from coreto.simulator.fault_profile import Profile
 from coreto.simulator.random_cluster import SeededCluster
 from coreto.wire.peer import SnapshotPart
@@ -39,7 +39,7 @@ class Lab(SeededCluster):
         self.write(MESSAGES)
 
     def ask(self, service, **data):
-        self.s3.receive(Asked((b"ana",), request(service, **data)))
+        self.s3.receive(DirectRequest((b"ana",), request(service, **data)))
 
     def write(self, count):
         for number in range(self.written, self.written + count):

@@ -25,11 +25,11 @@ class Broker(VirtualRole):
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
-        self._starts = 0
+        self._start_count = 0
         self._dispatch: Dispatch | None = None
         self._recorder: Recorder | None = None
         self._traffic: BrokerTraffic | None = None
-        self._waiting: list[tuple[Route, bytes]] = []
+        self._queued_requests: list[tuple[Route, bytes]] = []
         """Requests that were sent while the broker was down."""
         self.start()
 
@@ -38,16 +38,16 @@ class Broker(VirtualRole):
         return self._dispatch is not None
 
     def start(self) -> None:
-        self._starts += 1
+        self._start_count += 1
         clock = ApplicationClock(CLOCK_START)
-        name = f"b{self._starts}"
+        name = f"b{self._start_count}"
         dispatch = self._dispatch = Dispatch(name, clock, self._cluster.profile.settings, Catalogue("en"), CLUSTER)
         self._cluster.started(BROKER)
         if self._cluster.journal is not None:
             self._recorder = self._cluster.journal.recorder(BROKER, lamport=lambda: dispatch.lamport)
             self._traffic = BrokerTraffic(name, self._recorder)
-        waiting, self._waiting = self._waiting, []
-        for route, raw in waiting:
+        queued_requests, self._queued_requests = self._queued_requests, []
+        for route, raw in queued_requests:
             self.on_request(route, raw)
 
     def crash(self) -> None:
@@ -56,7 +56,7 @@ class Broker(VirtualRole):
 
     def on_request(self, route: Route, raw: bytes) -> None:
         if self._dispatch is None:
-            self._waiting.append((route, raw))
+            self._queued_requests.append((route, raw))
         else:
             self._dispatch.on_request(route, raw, self._world.now, self._cluster.source_of(route))
             if self._traffic is not None:

@@ -19,9 +19,9 @@ from coreto.journal.sink import Sink
 from coreto.simulator.run import SeedReport, run
 from coreto.simulator.shrink import shrink, write_failure
 
-DIFFERENT = "two runs of this seed differ"
+NOT_DETERMINISTIC = "two runs of this seed differ"
 
-SUMMED = ("operations", "coordinators", "commits", "shown", "reads", "resent", "snapshots")
+SUMMED_FIELDS = ("operations", "coordinators", "commits", "shown", "reads", "resent", "snapshots")
 """Fields of `SeedReport` that are added up."""
 
 Task = tuple[int, int, bool]
@@ -47,7 +47,7 @@ def run_seeds(campaign: Campaign, sink: Sink | None = None) -> Iterator[SeedRepo
     """Run all seeds, and yield each report as soon as its run finishes. `sink` receives the journal."""
     tasks = [(seed, campaign.servers, campaign.determinism) for seed in range(campaign.first, campaign.last + 1)]
     if campaign.jobs == 1 or sink is not None:
-        yield from (_one(task, sink) for task in tasks)
+        yield from (_run_task(task, sink) for task in tasks)
         return
     yield from _in_processes(tasks, campaign.jobs)
 
@@ -59,8 +59,8 @@ def _in_processes(tasks: Sequence[Task], jobs: int) -> Iterator[SeedReport]:
         ProcessPoolExecutor(jobs, mp_context=context, initializer=_leave_interrupts_to_the_parent) as pool,
     ):
         try:
-            for ended in as_completed([pool.submit(_one, task) for task in tasks]):
-                yield ended.result()
+            for future in as_completed([pool.submit(_run_task, task) for task in tasks]):
+                yield future.result()
         except BaseException:
             # The running seeds are not awaited, because nobody needs their results. The pool's thread is awaited:
             # otherwise Python would wake it while exiting, perhaps when it has just ended.
@@ -88,12 +88,12 @@ def _leave_interrupts_to_the_parent() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
 
 
-def keep(report: SeedReport, folder: Path, tell: Notify) -> Path | None:
+def save_failure(report: SeedReport, folder: Path, notify: Notify) -> Path | None:
     """Shrink a failed run and write it to a file for `replay`. Return the path, or None if the run cannot be replayed.
 
     Raise `OSError` if the file cannot be written.
     """
-    return None if report.violation.startswith(DIFFERENT) else write_failure(shrink(report), folder, tell)
+    return None if report.violation.startswith(NOT_DETERMINISTIC) else write_failure(shrink(report), folder, notify)
 
 
 def summarise(reports: Sequence[SeedReport]) -> dict[str, Any]:
@@ -108,14 +108,14 @@ def summarise(reports: Sequence[SeedReport]) -> dict[str, Any]:
         "fewest_operations": min((report.operations for report in reports), default=0),
         "answers": dict(codes.most_common()),
         "faults": dict(faults.most_common()),
-        **{name: sum(getattr(report, name) for report in reports) for name in SUMMED},
+        **{name: sum(getattr(report, name) for report in reports) for name in SUMMED_FIELDS},
         "virtual_seconds": sum(report.virtual for report in reports),
     }
 
 
-def _one(task: Task, sink: Sink | None = None) -> SeedReport:
+def _run_task(task: Task, sink: Sink | None = None) -> SeedReport:
     seed, servers, determinism = task
     report = run(seed, servers, sink=sink)
     if determinism and msgspec.json.encode(run(seed, servers)) != msgspec.json.encode(report):
-        report.violation = report.violation or DIFFERENT
+        report.violation = report.violation or NOT_DETERMINISTIC
     return report

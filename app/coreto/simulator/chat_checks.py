@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import accumulate
 from typing import Any
 
-from coreto.simulator.chat_model import HIDDEN, ChatModel, Room
+from coreto.simulator.chat_model import HIDDEN, ChatModel, Conversation
 from coreto.simulator.clients import Operation, Subscriber
 from coreto.simulator.workload import CONTESTED
 from coreto.wire.log import Command, Entry
@@ -21,9 +21,9 @@ from coreto.wire.services import TEACHER, WRITES
 Finding = tuple[str, str]
 """The number of a violated invariant, and what shows the violation."""
 
-_JUDGED = ("publish", "message", "channel", "change_channel")
+_FORBIDDABLE_WRITES = ("publish", "message", "channel", "change_channel")
 """The writes that the teacher can forbid."""
-_OF_NAMES = ("name_protected", "name_freed", "name_admitted", "receiver_admitted", "receiver_changed")
+_NAME_RULES = ("name_protected", "name_freed", "name_admitted", "receiver_admitted", "receiver_changed")
 """The rules that refuse a write because of who owns a name."""
 
 
@@ -40,27 +40,27 @@ def judge_chat(
         if "index" in operation.answer and operation.code in ("ok", "refused"):
             replies[operation.answer["index"]].append(operation)
     published: defaultdict[int, list[Publication]] = defaultdict(list)
-    for commit, item in publications:
-        published[commit].append(item)
+    for commit, publication in publications:
+        published[commit].append(publication)
     refusals = _Refusals(operations, len(entries))
     for index in range(1, len(entries) + 1):
         command = entries[index].body
         if isinstance(command, Command) and model.is_new(index, command):
             source = _source_of(command)
-            if command.kind in _JUDGED and (rules := model.forbids(command.user, source)):
+            if command.kind in _FORBIDDABLE_WRITES and (rules := model.forbids(command.user, source)):
                 yield "I14", f"entry {index} is {command}, in spite of {sorted(rules)}"
             model.execute(index, command, source)
         refusals.explain(index, model)
         for operation in replies[index]:
             yield from _judge_reply(model, index, operation)
-        for item in published[index]:
-            is_open_message = item.seq and item.user  # `judge_names` judges the private ones
-            if is_open_message and (item.index not in model.executed or model.text_at(item.index) != item.message):
-                yield "I15", f"{item} is published by a server that has committed {index}"
+        for publication in published[index]:
+            is_public_message = publication.seq and publication.user  # `judge_names` judges the private ones
+            if is_public_message and (publication.index not in model.executed or model.text_at(publication.index) != publication.message):
+                yield "I15", f"{publication} is published by a server that has committed {index}"
     for operation in refusals.unexplained():
         yield "I14", f"{operation} was refused by a rule that was not in force"
     for subscriber in subscribers:
-        yield from _judge_following(model, subscriber)
+        yield from _judge_subscription(model, subscriber)
 
 
 def _source_of(command: Command) -> str:
@@ -71,7 +71,7 @@ def _source_of(command: Command) -> str:
 def judge_sources(entries: Mapping[int, Entry], operations: Sequence[Operation]) -> Iterator[Finding]:
     """Check that the log has the computer of each acknowledged write."""
     for operation in operations:
-        if operation.code == "ok" and (operation.service in _JUDGED or operation.service == "login"):
+        if operation.code == "ok" and (operation.service in _FORBIDDABLE_WRITES or operation.service == "login"):
             command = entries[operation.answer["index"]].body
             if not isinstance(command, Command) or _source_of(command) != operation.source:
                 yield "I14", f"{operation} is logged as {command}"
@@ -89,26 +89,26 @@ class _Refusals:
         writes = [o for o in answered if o.service in WRITES]
         begun: list[tuple[float, int]] = sorted((o.began, int(o.answer["index"])) for o in writes)
         later: list[int] = list(accumulate([pair[1] for pair in begun[::-1]], min, initial=last))[::-1]
-        self._open: list[tuple[int, int, Operation]] = []
-        self._later = [
+        self._unexplained: list[tuple[int, int, Operation]] = []
+        self._not_yet_begun = [
             (shown[bisect_left(ended, (o.began, 0))], later[bisect_right(begun, (o.ended, last))], o)
             for o in operations
-            if o.code == "refused" and o.service in _JUDGED and "index" not in o.answer
-            if _author(o) not in CONTESTED or o.answer["rule"] not in _OF_NAMES
+            if o.code == "refused" and o.service in _FORBIDDABLE_WRITES and "index" not in o.answer
+            if _author(o) not in CONTESTED or o.answer["rule"] not in _NAME_RULES
         ]
-        self._later.sort(key=lambda refusal: -refusal[0])
+        self._not_yet_begun.sort(key=lambda refusal: -refusal[0])
 
     def explain(self, index: int, model: ChatModel) -> None:
-        while self._later and self._later[-1][0] <= index:
-            self._open.append(self._later.pop())
-        self._open = [
+        while self._not_yet_begun and self._not_yet_begun[-1][0] <= index:
+            self._unexplained.append(self._not_yet_begun.pop())
+        self._unexplained = [
             (first, last, o)
-            for first, last, o in self._open
+            for first, last, o in self._unexplained
             if not (index <= last and o.answer["rule"] in model.may_refuse(_author(o), o.source))
         ]
 
     def unexplained(self) -> list[Operation]:
-        return [operation for _first, _last, operation in self._open]
+        return [operation for _first, _last, operation in self._unexplained]
 
 
 def _author(operation: Operation) -> str:
@@ -116,19 +116,19 @@ def _author(operation: Operation) -> str:
 
 
 def _judge_reply(model: ChatModel, index: int, operation: Operation) -> Iterator[Finding]:
-    found: object = operation.code == "ok"
-    wanted: object = index in model.executed
+    actual: object = operation.code == "ok"
+    expected: object = index in model.executed
     if operation.service == "claim" or operation.data.get("action") == "confirm":
         return  # `judge_names` judges it
     if operation.service not in WRITES:
         if _author(operation) in CONTESTED:
             return  # `judge_names` judges it
-        found, wanted = _found(operation), _wanted(model, operation)
-    if found != wanted:
-        yield "I16", f"{operation} should show {wanted}"
+        actual, expected = _actual_result(operation), _expected_result(model, operation)
+    if actual != expected:
+        yield "I16", f"{operation} should show {expected}"
 
 
-def _found(operation: Operation) -> object:
+def _actual_result(operation: Operation) -> object:
     answer = operation.answer
     if operation.code != "ok":
         return None
@@ -145,8 +145,8 @@ def _found(operation: Operation) -> object:
     return [(row.get("channel") or row.get("dst", channel), row["seq"], row["index"], row["message"]) for row in rows]
 
 
-def _wanted(model: ChatModel, operation: Operation) -> object:
-    """Return what `_found` must return for a read."""
+def _expected_result(model: ChatModel, operation: Operation) -> object:
+    """Return what `_actual_result` must return for a read."""
     data, user, channels = operation.data, _author(operation), model.channels
     if (user and user not in model.users) or ("channel" in data and data["channel"] not in channels):
         return None
@@ -154,37 +154,37 @@ def _wanted(model: ChatModel, operation: Operation) -> object:
         case "users":
             return sorted(model.users.keys() - model.unlisted)
         case "channels":
-            topics = {name: model.text_at(room.topic) for name, room in channels.items() if room.topic}
+            topics = {name: model.text_at(conversation.topic) for name, conversation in channels.items() if conversation.topic}
             return sorted(channels), {name: text for name, text in topics.items() if text != HIDDEN}
         case "places":
-            marked = {name: room for name, room in channels.items() if user in room.read}
-            return {name: (user in room.members, room.read[user], len(room.messages)) for name, room in marked.items()}
+            read_channels = {name: conversation for name, conversation in channels.items() if user in conversation.read}
+            return {name: (user in conversation.members, conversation.read[user], len(conversation.messages)) for name, conversation in read_channels.items()}
         case "history":
             return _rows(model, data["channel"], channels[data["channel"]])[-data["limit"] :]
-    return _matches(model, data, operation.answer.get("before", 0))
+    return _search_results(model, data, operation.answer.get("before", 0))
 
 
-def _matches(model: ChatModel, data: Mapping[str, Any], reached: int) -> list[tuple[str, int, int, str]]:
-    """Return the result of a search that has come down to the log index `reached`."""
-    found = []
-    for name, room in (model.channels | model.users).items():
+def _search_results(model: ChatModel, data: Mapping[str, Any], lowest_index: int) -> list[tuple[str, int, int, str]]:
+    """Return the result of a search that has come down to the log index `lowest_index`."""
+    matches = []
+    for name, conversation in (model.channels | model.users).items():
         is_searched = "places" not in data or name in data["places"]
-        for row in _rows(model, name, room) if is_searched else ():
+        for row in _rows(model, name, conversation) if is_searched else ():
             author = model.executed[row[2]].user
-            is_open = name in model.channels or data["user"] in (name, author)
-            if is_open and row[3] != HIDDEN and all(word in f"{author} {row[3]}" for word in data["text"].split()):
-                found.append(row)
-    return sorted((row for row in found if row[2] >= reached), key=lambda row: row[2])[-data["limit"] :]
+            is_readable = name in model.channels or data["user"] in (name, author)
+            if is_readable and row[3] != HIDDEN and all(word in f"{author} {row[3]}" for word in data["text"].split()):
+                matches.append(row)
+    return sorted((row for row in matches if row[2] >= lowest_index), key=lambda row: row[2])[-data["limit"] :]
 
 
-def _rows(model: ChatModel, name: str, room: Room) -> list[tuple[str, int, int, str]]:
-    return [(name, seq, index, model.text_at(index)) for seq, index in enumerate(room.messages, 1)]
+def _rows(model: ChatModel, name: str, conversation: Conversation) -> list[tuple[str, int, int, str]]:
+    return [(name, seq, index, model.text_at(index)) for seq, index in enumerate(conversation.messages, 1)]
 
 
-def _judge_following(model: ChatModel, subscriber: Subscriber) -> Iterator[Finding]:
+def _judge_subscription(model: ChatModel, subscriber: Subscriber) -> Iterator[Finding]:
     """A subscriber that has got a message of a channel gets all later ones, however the channel is renamed."""
-    shown = {item.index for item in subscriber.shown}
-    for name, room in model.channels.items():
-        first = next((at for at, index in enumerate(room.messages) if index in shown), len(room.messages))
-        if missed := [index for index in room.messages[first:] if index not in shown]:
-            yield "I17", f"{subscriber.name} has missed the entries {missed} in {name}"
+    delivered_indexes = {publication.index for publication in subscriber.shown}
+    for name, conversation in model.channels.items():
+        first_delivered = next((position for position, index in enumerate(conversation.messages) if index in delivered_indexes), len(conversation.messages))
+        if missed_indexes := [index for index in conversation.messages[first_delivered:] if index not in delivered_indexes]:
+            yield "I17", f"{subscriber.name} has missed the entries {missed_indexes} in {name}"

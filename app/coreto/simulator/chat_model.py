@@ -15,7 +15,7 @@ PRIVATE = "(private message)"
 """What virtual servers show in place of a text that the reader may not see."""
 
 
-class Room:
+class Conversation:
     """A channel, or the direct messages to one user."""
 
     def __init__(self, creator: str = "") -> None:
@@ -34,8 +34,8 @@ class ChatModel:
     """The state of the chat after the commands that were given to `execute`."""
 
     def __init__(self) -> None:
-        self.users: dict[str, Room] = {}
-        self.channels: dict[str, Room] = {}
+        self.users: dict[str, Conversation] = {}
+        self.channels: dict[str, Conversation] = {}
         self.executed: dict[int, Command] = {}
         """The commands that had an effect, by log index."""
         self.unlisted: set[str] = set()
@@ -45,32 +45,32 @@ class ChatModel:
         self._machines: dict[str, str] = {}
         self._hidden: set[int] = set()
         self._hidden_until: dict[str, int] = {}
-        self._floors: dict[int, int] = {}
-        self._keys: set[tuple[int, int]] = set()
+        self._first_unanswered: dict[int, int] = {}
+        self._seen_keys: set[tuple[int, int]] = set()
         self._attempts: dict[str, tuple[bool, tuple[int, int]]] = {}
         """For each id: whether its latest attempt succeeded, and the key of its latest attempt through a broker."""
 
     def is_new(self, index: int, command: Command) -> bool:
         """Whether a command must be executed, because it is neither a repetition nor late (replication.md §7)."""
         if command.kind == "open":
-            self._floors[index] = 0
+            self._first_unanswered[index] = 0
             return False
-        start, n, floor = command.key
-        if start not in self._floors or n < self._floors[start]:
+        session_id, seq, first_unanswered = command.key
+        if session_id not in self._first_unanswered or seq < self._first_unanswered[session_id]:
             return False
-        self._floors[start] = max(self._floors[start], floor)
-        succeeded, latest = self._attempts.get(command.id, (False, (0, 0)))
-        is_copy = (start, n) in self._keys
-        self._keys.add((start, n))
-        return not (is_copy or succeeded or (floor <= n and (start, n) < latest))
+        self._first_unanswered[session_id] = max(self._first_unanswered[session_id], first_unanswered)
+        succeeded, latest_attempt = self._attempts.get(command.id, (False, (0, 0)))
+        is_copy = (session_id, seq) in self._seen_keys
+        self._seen_keys.add((session_id, seq))
+        return not (is_copy or succeeded or (first_unanswered <= seq and (session_id, seq) < latest_attempt))
 
     def execute(self, index: int, command: Command, source: str) -> bool:
         """Execute a new command from this computer; return whether it succeeds."""
         succeeds = self._execute(index, command, source)
         if command.id:
-            start, n, floor = command.key
-            _succeeded, latest = self._attempts.get(command.id, (False, (0, 0)))
-            self._attempts[command.id] = succeeds, (start, n) if floor <= n else latest
+            session_id, seq, first_unanswered = command.key
+            _succeeded, latest_attempt = self._attempts.get(command.id, (False, (0, 0)))
+            self._attempts[command.id] = succeeds, (session_id, seq) if first_unanswered <= seq else latest_attempt
         if succeeds:
             self.executed[index] = command
             is_first_login = command.kind == "login" and command.user not in self._machines
@@ -82,7 +82,7 @@ class ChatModel:
         """Return the rules by which the coordinator must refuse a message."""
         is_muted = user in self._muted or (source != "" and source in self._muted.values())
         rules = {"class_closed": self._is_closed, "muted": is_muted}
-        return {rule for rule, holds in rules.items() if holds and source != TEACHER}
+        return {rule for rule, applies in rules.items() if applies and source != TEACHER}
 
     def may_refuse(self, user: str, source: str) -> set[str]:
         """Return the rules by which the coordinator may refuse a message."""
@@ -96,45 +96,45 @@ class ChatModel:
     def _execute(self, index: int, command: Command, source: str) -> bool:
         user, target = command.user, command.target
         if isinstance(command, ModerateCommand):
-            return self._decide(index, command)
+            return self._apply_moderation(index, command)
         if command.kind in ("login", "protect"):
             if self._is_closed and user not in self.users:
                 self.unlisted.add(user)
-            self.users.setdefault(user, Room())
+            self.users.setdefault(user, Conversation())
             return True
         if command.kind == "channel":
             is_free = target not in self.channels
-            self.channels.setdefault(target, Room(user))
+            self.channels.setdefault(target, Conversation(user))
             return is_free
-        room = (self.users if command.kind == "message" else self.channels).get(target)
-        if room is None or user not in self.users:
+        conversation = (self.users if command.kind == "message" else self.channels).get(target)
+        if conversation is None or user not in self.users:
             return False
         if isinstance(command, ChannelCommand):
-            return self._change(index, command, room, is_teacher=source == TEACHER)
+            return self._change_channel(index, command, conversation, is_teacher=source == TEACHER)
         if isinstance(command, PlaceCommand):
-            room.read[user] = max(room.read.get(user, 0), min(command.read, index))
+            conversation.read[user] = max(conversation.read.get(user, 0), min(command.read, index))
             if command.joined is not None:
-                room.members = room.members | {user} if command.joined else room.members - {user}
+                conversation.members = conversation.members | {user} if command.joined else conversation.members - {user}
         else:
-            room.messages.append(index)
+            conversation.messages.append(index)
         return True
 
-    def _change(self, index: int, command: ChannelCommand, room: Room, *, is_teacher: bool) -> bool:
-        if not (is_teacher or room.creator == command.user or (command.change == "topic" and not room.creator)):
+    def _change_channel(self, index: int, command: ChannelCommand, conversation: Conversation, *, is_teacher: bool) -> bool:
+        if not (is_teacher or conversation.creator == command.user or (command.change == "topic" and not conversation.creator)):
             return False
         if command.change == "topic":
-            if room.is_pinned and not is_teacher:
+            if conversation.is_pinned and not is_teacher:
                 return False
-            room.topic, room.is_pinned = index, is_teacher
+            conversation.topic, conversation.is_pinned = index, is_teacher
             return True
         if command.change == "rename":
             if command.text in self.channels:
                 return False
-            self.channels[command.text] = room
+            self.channels[command.text] = conversation
         del self.channels[command.target]
         return True
 
-    def _decide(self, index: int, command: ModerateCommand) -> bool:
+    def _apply_moderation(self, index: int, command: ModerateCommand) -> bool:
         action, user = command.action, command.target
         if user and user not in self.users:
             return False

@@ -40,14 +40,14 @@ class Checkers:
         """The disks by replica id, including erased ones."""
         self._nodes: dict[str, Node] = {}
         """The latest node of each server, by server name."""
-        self._established: dict[Epoch, tuple[str, int]] = {}
-        self._adopted: set[Epoch] = set()
+        self._coordinator_of_epoch: dict[Epoch, tuple[str, int]] = {}
+        self._checked_epochs: set[Epoch] = set()
         self.committed: dict[int, tuple[Epoch, int]] = {}
         """The epoch and the chain hash of each committed entry, by index."""
         self.entries: dict[int, Entry] = {}
         self._committed_in: list[tuple[Epoch, int]] = []
         self._chains: dict[tuple[int, Epoch], int] = {}
-        self._commits: dict[str, int] = {}
+        self._commit_indexes: dict[str, int] = {}
         self._promised: dict[str, Epoch] = {}
         self._digests: dict[int, int] = {}
         self._lamports: dict[int, int] = {}
@@ -74,7 +74,7 @@ class Checkers:
     def started(self, node: Node) -> None:
         """Record that a server started."""
         # The commit index might be lower than before the restart.
-        self._commits[node.identity.replica] = 0
+        self._commit_indexes[node.identity.replica] = 0
         self._garbled.discard(node.identity.name)
         self._nodes[node.identity.name] = node
 
@@ -93,10 +93,10 @@ class Checkers:
         if not isinstance(message, Append):
             return
         incarnation = (message.sender, message.incarnation)
-        if self._established.setdefault(message.epoch, incarnation) != incarnation:
-            self._fail("I1", f"epoch {message.epoch} is used by {incarnation} and {self._established[message.epoch]}")
-        if message.epoch not in self._adopted:
-            self._adopted.add(message.epoch)
+        if self._coordinator_of_epoch.setdefault(message.epoch, incarnation) != incarnation:
+            self._fail("I1", f"epoch {message.epoch} is used by {incarnation} and {self._coordinator_of_epoch[message.epoch]}")
+        if message.epoch not in self._checked_epochs:
+            self._checked_epochs.add(message.epoch)
             self.coordinators += 1
             self._check_complete(source, message.epoch)
 
@@ -104,22 +104,22 @@ class Checkers:
         """Check that every acknowledged write is on the disks of a majority (I7)."""
         if not isinstance(message, Answers):
             return
-        for item in message.items:
-            if item.number > 0 and item.code in ("ok", "refused"):
+        for answer in message.items:
+            if answer.number > 0 and answer.code in ("ok", "refused"):
                 self.acknowledged += 1
-                self._check_on_majority(name, item.index)
+                self._check_on_majority(name, answer.index)
 
     def published(self, topic: bytes, body: bytes) -> None:
         """Check that a published message is committed (I10)."""
         if topic == SERVERS_TOPIC.encode():
             return
-        item = read_publication(topic, body)
-        entry = self.entries.get(item.index)
+        publication = read_publication(topic, body)
+        entry = self.entries.get(publication.index)
         command = entry.body if entry else None
-        self.publications.append((self._commit_of_turn, item))
-        is_change = isinstance(command, ChannelCommand) and not item.seq
-        if not is_change and (not isinstance(command, Command) or item.message not in (command.text, HIDDEN, PRIVATE)):
-            self._fail("I10", f"{item} is published and not committed at that index")
+        self.publications.append((self._commit_of_turn, publication))
+        is_change = isinstance(command, ChannelCommand) and not publication.seq
+        if not is_change and (not isinstance(command, Command) or publication.message not in (command.text, HIDDEN, PRIVATE)):
+            self._fail("I10", f"{publication} is published and not committed at that index")
 
     def installed(self, disk: Disk) -> None:
         """Check that the tables of a snapshot are those that applying the committed log gives (I19)."""
@@ -127,30 +127,30 @@ class Checkers:
         self.with_damaged_tables.discard(disk)
         index, digest = map(int, disk.meta["checkpoint"])
         chat = Chat(Tables(Disk("", "", "", disk.initial_config), 0, 0))
-        for at in range(1, index + 1):
-            chat.apply(at, self.entries[at])
+        for entry_index in range(1, index + 1):
+            chat.apply(entry_index, self.entries[entry_index])
         changes = chat.tables.unwritten
         for table in CHECKED:
             rows = {key: value for key, value in changes[table].items() if value is not None}
             if digest != chat.digest or rows != disk.tables[table].rows:
                 self._fail("I19", f"the snapshot of {disk.name} at {index} has other {table} than the log gives")
 
-    def discarding(self, disk: Disk, wrong: WrongTablesError) -> None:
+    def discarding(self, disk: Disk, error: WrongTablesError) -> None:
         """Check that a server finds damage only in tables that a fault has changed (I20)."""
-        if wrong.reason == "damaged" and disk not in self.with_damaged_tables:
-            self._fail("I20", f"{disk.name} takes its intact {wrong.table} for damaged")
+        if error.reason == "damaged" and disk not in self.with_damaged_tables:
+            self._fail("I20", f"{disk.name} takes its intact {error.table} for damaged")
         self.with_damaged_tables.discard(disk)
 
     def after_turn(self, node: Node) -> None:
         """Check a server's commit index and state. Call this after each of its loop iterations."""
-        name, commit = node.identity.name, self._commits[node.identity.replica]
-        now = self._commit_of_turn = node.replica.commit_index
-        if now < commit:
-            self._fail("I5", f"commit of {name} went back from {commit} to {now}")
-        if now != commit:
-            for index in range(commit + 1, now + 1):
-                self._committed_at(node, index)
-            self._commits[node.identity.replica] = now
+        name, previous_commit = node.identity.name, self._commit_indexes[node.identity.replica]
+        commit = self._commit_of_turn = node.replica.commit_index
+        if commit < previous_commit:
+            self._fail("I5", f"commit of {name} went back from {previous_commit} to {commit}")
+        if commit != previous_commit:
+            for index in range(previous_commit + 1, commit + 1):
+                self._check_committed_entry(node, index)
+            self._commit_indexes[node.identity.replica] = commit
         if name in self._garbled:
             return
         digest = self._digests.setdefault(node.chat.applied, node.chat.digest)
@@ -159,24 +159,24 @@ class Checkers:
 
     # Checks.
 
-    def _committed_at(self, node: Node, index: int) -> None:
-        mine = (node.log.position_at(index).epoch, node.log.chain_at(index))
-        known = self.committed.get(index)
-        if known is None:
-            self.committed[index] = mine
-            self._note_entry(index, node)
+    def _check_committed_entry(self, node: Node, index: int) -> None:
+        own_entry = (node.log.position_at(index).epoch, node.log.chain_at(index))
+        committed_entry = self.committed.get(index)
+        if committed_entry is None:
+            self.committed[index] = own_entry
+            self._record_entry(index, node)
             self._committed_in.append((node.replica.epoch, index))
-        elif known != mine:
-            self._fail("I2", f"{node.identity.name} committed {mine} at {index}, others {known}")
+        elif committed_entry != own_entry:
+            self._fail("I2", f"{node.identity.name} committed {own_entry} at {index}, others {committed_entry}")
 
-    def _note_entry(self, index: int, node: Node) -> None:
+    def _record_entry(self, index: int, node: Node) -> None:
         entry = node.log.entry(index)
         assert entry is not None
         self.entries[index] = entry
         if isinstance(entry.body, Config) and index > self._config_index:
             self._config, self._config_index = entry.body, index
-        before = self.entries.get(index - 1)
-        if before is not None and before.lamport >= entry.lamport:
+        previous_entry = self.entries.get(index - 1)
+        if previous_entry is not None and previous_entry.lamport >= entry.lamport:
             self._fail("I13", f"Lamport does not rise from {index - 1} to {index}")
 
     def _check_complete(self, node: Node, epoch: Epoch) -> None:
@@ -184,24 +184,24 @@ class Checkers:
         for committed_in, index in self._committed_in[-200:]:
             if committed_in >= epoch:
                 continue
-            held = node.log.chain_at(index) if index <= node.log.last.index else None
-            if held != self.committed[index][1]:
+            running_crc = node.log.chain_at(index) if index <= node.log.last.index else None
+            if running_crc != self.committed[index][1]:
                 self._fail("I4", f"{node.identity.name} coordinates {epoch} without entry {index}")
 
     def _check_on_majority(self, name: str, index: int) -> None:
-        known = self.committed.get(index)
-        holders = {replica for replica, disk in self._disks.items() if self._holds(disk, index, known)}
-        in_force = [self._config, *(node.log.config for node in self._nodes.values())]
-        if not any(is_majority(holders, config) for config in in_force):
+        committed_entry = self.committed.get(index)
+        holders = {replica for replica, disk in self._disks.items() if self._is_on_disk(disk, index, committed_entry)}
+        configs_in_force = [self._config, *(node.log.config for node in self._nodes.values())]
+        if not any(is_majority(holders, config) for config in configs_in_force):
             self._fail("I7", f"{name} acknowledged {index}, which only {sorted(holders)} hold")
 
-    def _holds(self, disk: Disk, index: int, known: tuple[Epoch, int] | None) -> bool:
+    def _is_on_disk(self, disk: Disk, index: int, committed_entry: tuple[Epoch, int] | None) -> bool:
         batch = disk.written_at(index)
-        if batch is None or known is None or batch.epoch != known[0]:
+        if batch is None or committed_entry is None or batch.epoch != committed_entry[0]:
             return False
         if index == batch.last:
-            return batch.chain == known[1]
-        return chain_at(batch, index, disk.chain_before(batch)) == known[1]
+            return batch.chain == committed_entry[1]
+        return chain_at(batch, index, disk.chain_before(batch)) == committed_entry[1]
 
     def _disk_changed(self, disk: Disk, change: int | Batch) -> None:
         counter, replica = disk.meta.get("promised", (0, ""))
@@ -216,19 +216,19 @@ class Checkers:
             self._check_configs(disk, change)
             return
         for index in range(change, disk.batches[-1].last + 1 if disk.batches else 0):
-            if self._holds(disk, index, self.committed.get(index)):
+            if self._is_on_disk(disk, index, self.committed.get(index)):
                 self._fail("I5", f"{disk.name} truncates at {change} and loses {index}, which is committed")
 
     def _check_configs(self, disk: Disk, batch: Batch) -> None:
         """Check that a configuration differs by one voter from the previous configuration, and that the previous one is
         committed (I11)."""
-        for index, new in configs_in(batch):
-            earlier = [(at, config) for at, config in disk.configs() if at < index]
-            before, config = earlier[-1] if earlier else (0, disk.initial_config)
-            if len(set(config.voters) ^ set(new.voters)) != 1:
-                self._fail("I11", f"{disk.name} goes from {config} to {new}")
-            if before and before not in self.committed:
-                self._fail("I11", f"{disk.name} changes the voters at {index}, and {before} is not committed")
+        for index, new_config in configs_in(batch):
+            earlier_configs = [(config_index, config) for config_index, config in disk.configs() if config_index < index]
+            previous_index, config = earlier_configs[-1] if earlier_configs else (0, disk.initial_config)
+            if len(set(config.voters) ^ set(new_config.voters)) != 1:
+                self._fail("I11", f"{disk.name} goes from {config} to {new_config}")
+            if previous_index and previous_index not in self.committed:
+                self._fail("I11", f"{disk.name} changes the voters at {index}, and {previous_index} is not committed")
 
     def _fail(self, invariant: str, text: str) -> None:
         raise ViolationError(invariant, self._world.now, text)

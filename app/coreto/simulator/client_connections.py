@@ -12,11 +12,11 @@ from coreto.simulator.cluster import BROKER, HINT_DELAY, Cluster
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.server_list import SERVER_LIST_KEY
 
-_GREETING = b"hello"
+_PROBE_TOKEN = b"hello"
 
 
-class Lines:
-    """Sends a client's requests to its current entrance."""
+class ClientConnections:
+    """Sends a client's requests to its current endpoint."""
 
     def __init__(
         self,
@@ -33,52 +33,52 @@ class Lines:
         self._name = name.encode()
         self._on_reply = on_reply
         self._step = step
-        self.entrances = EndpointChoice(DEFAULTS, through)
-        self.entrances.on_handshake()
-        self._breaks = 0
+        self.endpoints = EndpointChoice(DEFAULTS, through)
+        self.endpoints.on_handshake()
+        self._break_count = 0
         """How often the connection to the broker broke."""
-        self._used = self._connection()
-        self._stays = through == "broker"
+        self._connection_in_use = self._current_connection()
+        self._uses_only_broker = through == "broker"
         cluster.join(name, self, source)
-        if not self._stays:
+        if not self._uses_only_broker:
             cluster.watchers.append(self._on_role)
 
     @property
     def is_direct(self) -> bool:
-        return self.entrances.current == "server"
+        return self.endpoints.current == "server"
 
-    def steer(self, *, is_idle: bool) -> bool:
-        """Return whether the entrance has changed."""
-        self.entrances.tick(self._cluster.world.now, is_idle=is_idle)
-        for entrance, service in self.entrances.take_probes():
-            self._send(entrance, _GREETING, service, {SERVER_LIST_KEY: True})
-        before, self._used = self._used, self._connection()
-        return self._used != before
+    def choose_endpoint(self, *, is_idle: bool) -> bool:
+        """Return whether the endpoint has changed."""
+        self.endpoints.tick(self._cluster.world.now, is_idle=is_idle)
+        for endpoint, service in self.endpoints.take_probes():
+            self._send(endpoint, _PROBE_TOKEN, service, {SERVER_LIST_KEY: True})
+        previous_connection, self._connection_in_use = self._connection_in_use, self._current_connection()
+        return self._connection_in_use != previous_connection
 
     def send(self, token: bytes, service: str, data: dict[str, Any]) -> None:
-        if entrance := self.entrances.current:
-            self._send(entrance, token, service, data | self.entrances.on_request(self._cluster.world.now))
+        if endpoint := self.endpoints.current:
+            self._send(endpoint, token, service, data | self.endpoints.on_request(self._cluster.world.now))
 
     def on_answer(self, route: Route, body: bytes) -> None:
         is_direct, data, now = len(route) > 2, read_reply(body)[1], self._cluster.world.now
-        if is_direct and int(route[2]) != self.entrances.generation:
+        if is_direct and int(route[2]) != self.endpoints.generation:
             return  # that connection is closed
-        entrance: Endpoint = "server" if is_direct else "broker"
-        if route[1] == _GREETING:
-            self.entrances.on_probe_reply(entrance, data, now)
+        endpoint: Endpoint = "server" if is_direct else "broker"
+        if route[1] == _PROBE_TOKEN:
+            self.endpoints.on_probe_reply(endpoint, data, now)
         else:
-            self.entrances.on_reply(entrance, data, now)
+            self.endpoints.on_reply(endpoint, data, now)
             self._on_reply(route[1], data, is_direct)
         self._step()
 
     def on_broken(self) -> None:
         """Handle a broken connection to the broker. If the broker runs, the network has broken both connections."""
-        self._breaks += 1
-        if not self._stays:  # else its requests wait for the next broker
+        self._break_count += 1
+        if not self._uses_only_broker:  # else its requests wait for the next broker
             now, broker = self._cluster.world.now, self._cluster.broker
-            self.entrances.on_lost("broker", now)
+            self.endpoints.on_lost("broker", now)
             if broker is not None and broker.is_up:
-                self.entrances.on_lost("server", now)
+                self.endpoints.on_lost("server", now)
                 self._cluster.world.after(HINT_DELAY, self._reconnect)
         self._step()
 
@@ -86,22 +86,22 @@ class Lines:
         cluster = self._cluster
         if name == BROKER and is_up:
             cluster.world.after(HINT_DELAY, self._reconnect)
-        elif not is_up and name == self.entrances.server and cluster.is_noticed():
-            self.entrances.on_lost("server", cluster.world.now)
+        elif not is_up and name == self.endpoints.server and cluster.is_noticed():
+            self.endpoints.on_lost("server", cluster.world.now)
             self._step()
 
     def _reconnect(self) -> None:
         if self._cluster.broker is not None and self._cluster.broker.is_up:
-            self.entrances.on_handshake()
+            self.endpoints.on_handshake()
             self._step()
 
-    def _connection(self) -> tuple[Endpoint | None, int]:
-        return self.entrances.current, self.entrances.generation if self.is_direct else self._breaks
+    def _current_connection(self) -> tuple[Endpoint | None, int]:
+        return self.endpoints.current, self.endpoints.generation if self.is_direct else self._break_count
 
-    def _send(self, entrance: Endpoint, token: bytes, service: str, data: dict[str, Any]) -> None:
+    def _send(self, endpoint: Endpoint, token: bytes, service: str, data: dict[str, Any]) -> None:
         raw = write_request(service, data, 1, self._cluster.world.now)
-        if entrance == "broker":
+        if endpoint == "broker":
             self._cluster.request((self._name, token), raw)
         else:
-            route = self._name, token, str(self.entrances.generation).encode()
-            self._cluster.request_at(self.entrances.address, route, raw)
+            route = self._name, token, str(self.endpoints.generation).encode()
+            self._cluster.request_at(self.endpoints.address, route, raw)

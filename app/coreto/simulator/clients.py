@@ -15,7 +15,7 @@ from coreto.core.client.inbox import ChannelChange, Fetch, Inbox
 from coreto.core.client.session import ATTEMPTS_MAX, Session
 from coreto.core.effects import Route
 from coreto.core.settings import DEFAULTS
-from coreto.simulator.client_connections import Lines
+from coreto.simulator.client_connections import ClientConnections
 from coreto.simulator.cluster import Cluster
 from coreto.simulator.virtual_time import Alarm
 from coreto.simulator.workload import draw_decision, draw_request
@@ -94,8 +94,8 @@ class PlainClient(_Client):
 
     def on_broken(self) -> None:
         """Abandon the current request, and continue with the next one."""
-        waiting = [operation for operation in self.operations if not operation.answers]
-        for operation in waiting:
+        unanswered = [operation for operation in self.operations if not operation.answers]
+        for operation in unanswered:
             operation.code, operation.answers, operation.ended = CUT, 1, self._world.now
             self._world.after(self._random.uniform(THINK_LOW, THINK_HIGH), self.next_request)
 
@@ -106,50 +106,50 @@ class SessionClient(_Client):
     def __init__(self, cluster: Cluster, name: str, window: int, source: str = "") -> None:
         super().__init__(cluster, name, source)
         self._window = window
-        self._ids = 0
+        self._id_count = 0
         self._session = Session(self._new_id, DEFAULTS)
-        self._numbers: dict[int, Operation] = {}
+        self._open_operations: dict[int, Operation] = {}
         self.resent = 0
         """Number of retries."""
         self._alarm = Alarm(self._world, self._step)
-        self._lines = Lines(cluster, name, source, cluster.profile.through, self._on_reply, self._step)
+        self._connections = ClientConnections(cluster, name, source, cluster.profile.through, self._on_reply, self._step)
 
     def _new_id(self) -> str:
-        self._ids += 1
-        return f"{self.name}-{self._ids}"
+        self._id_count += 1
+        return f"{self.name}-{self._id_count}"
 
     def next_request(self) -> None:
         """Send requests until the maximum number of open requests is reached."""
-        while not self.stopped and len(self._numbers) < self._window:
+        while not self.stopped and len(self._open_operations) < self._window:
             self.ask(*self._draw())
         self._step()
 
     def ask(self, service: str, data: dict[str, Any]) -> None:
         operation = Operation(self.name, service, data, self._world.now, source=self._source)
         self.operations.append(operation)
-        self._numbers[self._session.submit(service, data, self._world.now)] = operation
+        self._open_operations[self._session.submit(service, data, self._world.now)] = operation
         self._step()
 
     def _on_reply(self, token: bytes, data: dict[str, Any], is_direct: bool) -> None:
-        operation = self._numbers.get(int(token) // ATTEMPTS_MAX)
+        operation = self._open_operations.get(int(token) // ATTEMPTS_MAX)
         if operation is not None:
             operation.is_direct = is_direct
         self._session.on_answer(int(token), data, self._world.now, is_direct=is_direct)
 
     def _step(self) -> None:
-        now, lines = self._world.now, self._lines
-        if lines.steer(is_idle=self._session.is_idle):
+        now, connections = self._world.now, self._connections
+        if connections.choose_endpoint(is_idle=self._session.is_idle):
             self._session.on_disconnected(now)
         self._session.tick(now)
-        for attempt in self._session.take(is_direct=lines.is_direct) if lines.entrances.current else ():
+        for attempt in self._session.take(is_direct=connections.is_direct) if connections.endpoints.current else ():
             self.resent += attempt.token % ATTEMPTS_MAX > 1
-            lines.send(str(attempt.token).encode(), attempt.service, attempt.data)
-        for ended in self._session.ended():
-            operation = self._numbers.pop(ended.number)
-            operation.ended, operation.code, operation.answer = now, ended.code, ended.data
+            connections.send(str(attempt.token).encode(), attempt.service, attempt.data)
+        for result in self._session.ended():
+            operation = self._open_operations.pop(result.number)
+            operation.ended, operation.code, operation.answer = now, result.code, result.data
             operation.answers += 1
             self._world.after(self._random.uniform(THINK_LOW, THINK_HIGH), self.next_request)
-        self._alarm.set(min(self._session.deadline(), lines.entrances.deadline()))
+        self._alarm.set(min(self._session.deadline(), connections.endpoints.deadline()))
 
 
 class Subscriber:
@@ -165,11 +165,11 @@ class Subscriber:
         self.name = name
         self.topics = topics
         self.shown: list[Publication] = []
-        self._asked: dict[bytes, Fetch] = {}
-        self._count = 0
+        self._fetches_by_token: dict[bytes, Fetch] = {}
+        self._fetch_count = 0
         self._alarm = Alarm(self._world, self._on_timer)
         through: Through = "broker" if cluster.profile.through == "broker" else "either"
-        self._lines = Lines(cluster, name, "", through, self._on_reply, self._step)
+        self._connections = ClientConnections(cluster, name, "", through, self._on_reply, self._step)
         for topic, direct in topics.items():
             self._inbox.follow(topic, direct=direct, now=self._world.now, after=0)
         self._step()
@@ -185,24 +185,24 @@ class Subscriber:
 
     def _on_reply(self, token: bytes, data: dict[str, Any], _is_direct: bool) -> None:
         """Pass a page of history to the inbox. Errors are ignored, because the inbox retries its requests."""
-        fetch = self._asked.pop(token)
+        fetch = self._fetches_by_token.pop(token)
         if data.get("status") != "erro":
             self._inbox.on_history(fetch, read_history_page(fetch.topic, data, direct=fetch.direct), self._world.now)
 
     def _step(self) -> None:
-        if self._lines.steer(is_idle=True):
+        if self._connections.choose_endpoint(is_idle=True):
             self._inbox.on_reconnected(self._world.now)
-        for item in self._inbox.take():
-            if not isinstance(item, ChannelChange):
-                self.shown.append(item)
-            elif item.change == "rename" and item.channel not in self._inbox.names():
-                self._inbox.follow(item.channel, direct=False, now=self._world.now, after=0)
+        for delivery in self._inbox.take():
+            if not isinstance(delivery, ChannelChange):
+                self.shown.append(delivery)
+            elif delivery.change == "rename" and delivery.channel not in self._inbox.names():
+                self._inbox.follow(delivery.channel, direct=False, now=self._world.now, after=0)
         for fetch in self._inbox.fetches():
-            self._count += 1
-            token = str(self._count).encode()
-            self._asked[token] = fetch
-            self._lines.send(token, "history", fetch.query())
-        self._alarm.set(min(self._inbox.deadline(), self._lines.entrances.deadline()))
+            self._fetch_count += 1
+            token = str(self._fetch_count).encode()
+            self._fetches_by_token[token] = fetch
+            self._connections.send(token, "history", fetch.query())
+        self._alarm.set(min(self._inbox.deadline(), self._connections.endpoints.deadline()))
 
     def _on_timer(self) -> None:
         self._inbox.tick(self._world.now)

@@ -71,7 +71,7 @@ TIMER_MIN = 0.0005
 """Minimum delay of a timer, in seconds, so that virtual time always advances."""
 
 
-class Broken(msgspec.Struct, frozen=True):
+class ConnectionBroken(msgspec.Struct, frozen=True):
     """Notifies a server that its connection to the replica `peer` broke."""
 
     peer: str
@@ -83,19 +83,19 @@ class Synced(msgspec.Struct, frozen=True):
     persist: Persist
 
 
-class Ranked(msgspec.Struct, frozen=True, tag="rank"):
+class RankReply(msgspec.Struct, frozen=True, tag="rank"):
     """The reference's reply with the rank of a server."""
 
     rank: int
 
 
-class Listed(msgspec.Struct, frozen=True, tag="listed"):
+class ListReply(msgspec.Struct, frozen=True, tag="listed"):
     """The reference's reply with the list of servers."""
 
     rows: list[dict[str, Any]]
 
 
-class Asked(msgspec.Struct, frozen=True):
+class DirectRequest(msgspec.Struct, frozen=True):
     """A client's request that a server receives directly, not through the broker. The reply goes to `route`."""
 
     route: Route
@@ -103,11 +103,11 @@ class Asked(msgspec.Struct, frozen=True):
     source: str = TEACHER
 
 
-class Streamed(msgspec.Struct, frozen=True):
+class StreamChanged(msgspec.Struct, frozen=True):
     """Notifies a server that the stream that holds the log has new messages."""
 
 
-Input = PeerMessage | BackendMessage | Broken | Ranked | Listed | Asked | Streamed
+Input = PeerMessage | BackendMessage | ConnectionBroken | RankReply | ListReply | DirectRequest | StreamChanged
 
 
 class Client(Protocol):
@@ -197,7 +197,7 @@ class Server(VirtualRole):
         self.may_halt = False
         """Whether a script has corrupted the server's memory or put back an old folder. Only such a server is allowed
         to halt."""
-        self._starts = 0
+        self._start_count = 0
         self._recorder: Recorder | None = None
         self._traffic: ServerTraffic | None = None
         self._inputs: list[Input] = []
@@ -205,7 +205,7 @@ class Server(VirtualRole):
         """Unfinished writes, each with the time at which it will be on disk."""
         self.address = ""
         """The address at which the other servers reach this one."""
-        self._met: dict[str, str] = {}
+        self._peer_addresses: dict[str, str] = {}
         """The address of each peer to which the server has connected since it started, by replica id."""
         cluster.give_address(self)
 
@@ -238,34 +238,34 @@ class Server(VirtualRole):
 
     def skew(self, seconds: float) -> None:
         self.clock.skew(seconds)
-        self._note(ClockSet(role="server", name=self.name, seconds=seconds))
+        self._record(ClockSet(role="server", name=self.name, seconds=seconds))
 
     def set_clock(self, seconds: float) -> None:
         """Move the application clock, as an administrator would."""
         self.clock.adjust(seconds)
-        self._note(ClockSet(role="server", name=self.name, seconds=seconds))
+        self._record(ClockSet(role="server", name=self.name, seconds=seconds))
 
-    def _note(self, event: Event) -> None:
+    def _record(self, event: Event) -> None:
         if self._recorder is not None:
             self._recorder.note(event)
 
     # Starting and stopping.
 
     def start(self) -> None:
-        self._starts += 1
-        self.link = f"{self.name}/{self._starts}".encode()
+        self._start_count += 1
+        self.link = f"{self.name}/{self._start_count}".encode()
         self.paused = self.disk_fails = False
         self.halted = ""
         self._cluster.give_address(self)
         self._cluster.started(self.name)
-        self._begin()
+        self._boot()
 
-    def _begin(self) -> None:
-        self._unless_damaged(self._load)
+    def _boot(self) -> None:
+        self._run_or_recover(self._load)
 
     def _load(self) -> None:
         self._inputs = []
-        self._met.clear()
+        self._peer_addresses.clear()
         damages, stored, profile = self.disk.damages(), self.disk.start(), self._cluster.profile
         self.wall = CLOCK_START + self._cluster.slept + self._random.uniform(-CLOCK_ERROR_MAX, CLOCK_ERROR_MAX)
         clock = self.clock = ApplicationClock(self.wall)
@@ -295,17 +295,17 @@ class Server(VirtualRole):
             self.node.start(self._world.now)
             self._checkers.started(self.node)
             if profile.is_streamed:
-                self._inputs.append(Streamed())
+                self._inputs.append(StreamChanged())
         self._schedule_turn()
 
     def crash(self, keep: int | None = None, reason: str = "killed") -> None:
         """Stop immediately. `keep`: how many of the unfinished writes still reach the disk, oldest first; None for a
         random number. `reason` is for the journal (see `RoleEnded`)."""
-        self._end(keep)
+        self._lose_memory(keep)
         self._cluster.ended(self.name, reason)
         self._cluster.crashed(self)
 
-    def _end(self, keep: int | None = None) -> None:
+    def _lose_memory(self, keep: int | None = None) -> None:
         if keep is None:
             leaves_some = self._random.random() < self._cluster.profile.keep
             keep = self._random.randint(0, len(self._unsynced)) if leaves_some else 0
@@ -349,61 +349,61 @@ class Server(VirtualRole):
         self._is_turn_scheduled = False
         if self.is_up and not self.paused:
             inputs, self._inputs = self._inputs, []
-            self._unless_damaged(partial(self._take_turn, inputs))
+            self._run_or_recover(partial(self._take_turn, inputs))
 
-    def _unless_damaged(self, step: Callable[[], None]) -> None:
+    def _run_or_recover(self, step: Callable[[], None]) -> None:
         """Run a step. If the step finds damage, restart the server to repair it."""
         try:
             step()
         except DamageError as error:
             self._cluster.show(self.name, error)
-            self._end()
-            self._begin()
+            self._lose_memory()
+            self._boot()
         except WrongTablesError as wrong:
-            self._note(TablesDiscarded(role="server", name=self.name, reason=wrong.reason, table=wrong.table))
-            self._end()
+            self._record(TablesDiscarded(role="server", name=self.name, reason=wrong.reason, table=wrong.table))
+            self._lose_memory()
             self._checkers.discarding(self.disk, wrong)
             self.disk.discard_tables()
-            self._begin()
+            self._boot()
 
     def _take_turn(self, inputs: list[Input]) -> None:
         now, node, repair = self._world.now, self.node, self.repair
         if node is not None:
             node.wake(now, now + self.wall)
             for item in inputs:
-                self._hand_in(node, item, now)
+                self._handle_input(node, item, now)
             node.tick(now)
             self._finish_turn(node)
         elif repair is not None:
             for item in inputs:
                 if isinstance(item, PeerMessage):
                     repair.on_peer(item, now)
-                elif isinstance(item, Listed):
+                elif isinstance(item, ListReply):
                     repair.on_list(item.rows)
             repair.tick(now)
-            self._finish_mending(repair)
+            self._finish_repair_turn(repair)
 
-    def _hand_in(self, node: Node, item: Input, now: float) -> None:
+    def _handle_input(self, node: Node, item: Input, now: float) -> None:
         traffic = self._traffic
         if isinstance(item, PeerMessage):
-            taken = node.on_peer(item, now)
+            was_handled = node.on_peer(item, now)
             if traffic is not None:
-                traffic.from_peer(item, was_handled=taken)
+                traffic.from_peer(item, was_handled=was_handled)
         elif isinstance(item, BackendMessage):
             node.on_backend(item, now)
             if traffic is not None:
                 traffic.from_broker(item)
-        elif isinstance(item, Asked):
+        elif isinstance(item, DirectRequest):
             node.on_request(item.route, item.raw, now, source=item.source)
             if traffic is not None:
                 traffic.from_direct_client(item.raw)
-        elif isinstance(item, Ranked):
+        elif isinstance(item, RankReply):
             node.on_rank(item.rank, now)
-        elif isinstance(item, Listed):
+        elif isinstance(item, ListReply):
             node.on_list(item.rows, now)
-        elif isinstance(item, Streamed):
-            for place, batches in enumerate(self._cluster.stream, 1):
-                node.on_stream(place, batches, now)
+        elif isinstance(item, StreamChanged):
+            for sequence, batches in enumerate(self._cluster.stream, 1):
+                node.on_stream(sequence, batches, now)
         else:
             node.on_disconnected(item.peer, now)
 
@@ -427,13 +427,13 @@ class Server(VirtualRole):
         if traffic is not None:
             traffic.report_publications()
 
-    def _finish_mending(self, repair: Repair) -> None:
+    def _finish_repair_turn(self, repair: Repair) -> None:
         for effect in repair.take(self._world.now):
             self._perform(effect)
         if repair.done and not self._unsynced:
             self._cluster.show(self.name, N_("{who} has repaired its log and is restarting"))
             self.repair = None
-            self._begin()
+            self._boot()
         else:
             self._set_alarm(repair.deadline())
 
@@ -462,14 +462,14 @@ class Server(VirtualRole):
             self._cluster.show(self.name, N_("{who} exits: its disk failed"))
             self.crash(reason="crashed")
         else:
-            self._unless_damaged(self._sync_oldest)
+            self._run_or_recover(self._sync_oldest)
 
     def _write(self, persist: Persist) -> None:
         profile = self._cluster.profile
-        begins = self._unsynced[-1][0] if self._unsynced else self._world.now
-        done = begins + self._random.uniform(profile.sync_low, profile.sync_high) + self.sync_seconds
-        self._unsynced.append((done, persist))
-        self._cluster.schedule_sync(done, self.sync_due)
+        starts_at = self._unsynced[-1][0] if self._unsynced else self._world.now
+        done_at = starts_at + self._random.uniform(profile.sync_low, profile.sync_high) + self.sync_seconds
+        self._unsynced.append((done_at, persist))
+        self._cluster.schedule_sync(done_at, self.sync_due)
 
     def _sync_oldest(self) -> None:
         _, persist = self._unsynced.popleft()
@@ -480,7 +480,7 @@ class Server(VirtualRole):
             self._finish_turn(self.node)
         elif self.repair is not None:
             self.repair.persisted(persist.number, self._world.now)
-            self._finish_mending(self.repair)
+            self._finish_repair_turn(self.repair)
 
     # Effects.
 
@@ -503,32 +503,32 @@ class Server(VirtualRole):
                 self._checkers.published(topic, body)
                 self._cluster.publish(self.name, effect)
             case Report(event):
-                self._note(event)
+                self._record(event)
                 self._cluster.show(self.name, event)
             case ReplyTo(route, body):
                 self._check_reply(body)
                 self._cluster.answer(route, body)
             case Connect(replica, name, address):
-                self._meet(replica, name, address)
+                self._connect_peer(replica, name, address)
             case Reload():
                 self._checkers.installed(self.disk)
-                self._end()
-                self._begin()
+                self._lose_memory()
+                self._boot()
             case Halt():
                 self._halt(effect)
             case _:
                 raise AssertionError(f"unexpected effect {effect!r}")
 
-    def _meet(self, replica: str, name: str, address: str) -> None:
+    def _connect_peer(self, replica: str, name: str, address: str) -> None:
         """Connect to a peer. `address` is used only if servers look up the addresses of their peers
         (`Profile.looks_up_peers`)."""
         if not self._cluster.profile.looks_up_peers:
             address = self._cluster.servers[name].address
         if address:
-            self._met[replica] = address
+            self._peer_addresses[replica] = address
 
     def _send_peer(self, to: str, message: PeerMessage) -> None:
-        target = self._cluster.server_living_at(self._met.get(to, ""))
+        target = self._cluster.server_living_at(self._peer_addresses.get(to, ""))
         if self._traffic is not None:
             self._traffic.to_peer(to, message, len(write_peer(message)))
         if target is not None:
@@ -538,7 +538,7 @@ class Server(VirtualRole):
 
     def _halt(self, effect: Halt) -> None:
         self._cluster.show(self.name, effect)
-        self._note(Halted(role="server", name=self.name, reason=effect.reason.code, fields=effect.reason.fields))
+        self._record(Halted(role="server", name=self.name, reason=effect.reason.code, fields=effect.reason.fields))
         self.crash(reason="stays_down")
         self.halted = str(effect.reason)
         if not self.may_halt:
@@ -569,14 +569,14 @@ class Cluster(ABC):
         """The messages of the stream that holds the log; empty if the servers keep the log on their disks."""
         self._clients: dict[bytes, Client] = {}
         self._sources: dict[bytes, str] = {}
-        self._connections: Counter[bytes] = Counter()
+        self._break_counts: Counter[bytes] = Counter()
         """How often each client's connection broke."""
         self._cuts: set[tuple[str, str]] = set()
-        self._folders: dict[str, int] = {}
+        self._folder_counts: dict[str, int] = {}
         """How many data folders each server name has had."""
-        self._places: dict[str, Server] = {}
+        self._servers_by_address: dict[str, Server] = {}
         """The server at each address."""
-        self._incarnation_count = self._addresses = 0
+        self._incarnation_count = self._address_count = 0
         self.watchers: list[Callable[[str, bool], None]] = []
         """Called with the name of each role that starts or ends, and whether it runs now."""
 
@@ -611,15 +611,15 @@ class Cluster(ABC):
         return chance > 0 and self._random.random() < chance
 
     @abstractmethod
-    def show(self, name: str, what: str | Persist | Synced | Halt | DamageError | Event) -> None:
-        """Show what happened at the server `name`. If `what` is a string, it is a translatable message, in which
+    def show(self, name: str, happening: str | Persist | Synced | Halt | DamageError | Event) -> None:
+        """Show what happened at the server `name`. If `happening` is a string, it is a translatable message, in which
         `{who}` stands for the server's name."""
 
     # Servers.
 
     def blank_disk(self, name: str, cluster: str, initial_config: Config) -> Disk:
         """Return the empty data folder of a new replica. The second replica with the name `s1` has the id `r-s1-2`."""
-        self._folders[name] = count = self._folders.get(name, 0) + 1
+        self._folder_counts[name] = count = self._folder_counts.get(name, 0) + 1
         return Disk(name, REPLICA_PREFIX + name + (f"-{count}" if count > 1 else ""), cluster, initial_config)
 
     def started(self, name: str) -> None:
@@ -636,10 +636,10 @@ class Cluster(ABC):
 
     def crashed(self, server: Server) -> None:
         """Report the broken connections of a crashed server to the other servers."""
-        gone = Broken(server.disk.replica)
+        notice = ConnectionBroken(server.disk.replica)
         for peer in self.servers.values():
             if peer is not server and self.happens(self.profile.hints):
-                self.world.after(HINT_DELAY, partial(peer.receive, gone))
+                self.world.after(HINT_DELAY, partial(peer.receive, notice))
 
     def random_for_incarnation(self) -> Random:
         """Return the random generator for the next server that starts."""
@@ -649,13 +649,13 @@ class Cluster(ABC):
     def give_address(self, server: Server) -> None:
         """Give a server its address. If servers look up the addresses of their peers (`Profile.looks_up_peers`), each
         call gives it a new one."""
-        self._places.pop(server.address, None)
-        self._addresses += self.profile.looks_up_peers
-        server.address = f"sim://{server.name}:{self._addresses}"
-        self._places[server.address] = server
+        self._servers_by_address.pop(server.address, None)
+        self._address_count += self.profile.looks_up_peers
+        server.address = f"sim://{server.name}:{self._address_count}"
+        self._servers_by_address[server.address] = server
 
     def server_living_at(self, address: str) -> Server | None:
-        return self._places.get(address)
+        return self._servers_by_address.get(address)
 
     def server_at(self, link: bytes) -> Server | None:
         server = self.servers[link.decode().partition("/")[0]]
@@ -688,9 +688,9 @@ class Cluster(ABC):
 
     def send_server(self, link: bytes, message: BackendMessage) -> None:
         """Send a message from the broker to the server whose connection has the id `link`."""
-        self.carry(BROKER, link.decode().partition("/")[0], message, partial(self._arrive, link, message))
+        self.carry(BROKER, link.decode().partition("/")[0], message, partial(self._deliver_to_server, link, message))
 
-    def _arrive(self, link: bytes, message: BackendMessage) -> None:
+    def _deliver_to_server(self, link: bytes, message: BackendMessage) -> None:
         server = self.server_at(link)
         if server is not None:
             server.receive(message)
@@ -701,7 +701,7 @@ class Cluster(ABC):
         if after == len(self.stream):
             self.stream.append(batches)
             for server in self.servers.values():
-                self.carry_reliably(partial(server.receive, Streamed()))
+                self.carry_reliably(partial(server.receive, StreamChanged()))
 
     def ask_reference(self, source: str, request: Request) -> None:
         if self.reference is not None:
@@ -709,7 +709,7 @@ class Cluster(ABC):
             raw = write_request(str(request.__struct_config__.tag), fields, 1, self.world.now)
             self.carry(source, REFERENCE, request, partial(self.reference.on_request, source, raw))
 
-    def answer_server(self, name: str, answer: Ranked | Listed) -> None:
+    def answer_server(self, name: str, answer: RankReply | ListReply) -> None:
         self.carry(REFERENCE, name, answer, partial(self.servers[name].receive, answer))
 
     # Clients.
@@ -731,8 +731,8 @@ class Cluster(ABC):
     def request_at(self, address: str, route: Route, raw: bytes) -> None:
         """Send a client's request directly to the server at an address, if there is one."""
         if server := self.server_living_at(address):
-            asked = Asked((self._routing_id(route[0]), *route[1:]), raw, self.source_of(route))
-            self.carry_reliably(partial(server.receive, asked))
+            request = DirectRequest((self._routing_id(route[0]), *route[1:]), raw, self.source_of(route))
+            self.carry_reliably(partial(server.receive, request))
 
     def answer(self, route: Route, body: bytes) -> None:
         """Send a reply to a client. The reply is lost if the connection is broken."""
@@ -745,13 +745,13 @@ class Cluster(ABC):
             client.on_answer((name, *route[1:]), body)
 
     def _routing_id(self, client: bytes) -> bytes:
-        broke = self._connections[client]
-        return client + f"/{broke}".encode() if broke else client
+        break_count = self._break_counts[client]
+        return client + f"/{break_count}".encode() if break_count else client
 
     def break_connection(self, random: Random) -> None:
         """Break the connection of a random client, which then reconnects."""
         name = random.choice(sorted(self._clients))
-        self._connections[name] += 1
+        self._break_counts[name] += 1
         self._clients[name].on_broken()
 
     def crash_broker(self) -> None:

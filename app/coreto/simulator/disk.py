@@ -25,9 +25,9 @@ class Table:
         self._keys: list[Key] = []
 
     def copy(self) -> Table:
-        copied = Table()
-        copied.rows, copied._keys = dict(self.rows), list(self._keys)
-        return copied
+        duplicate = Table()
+        duplicate.rows, duplicate._keys = dict(self.rows), list(self._keys)
+        return duplicate
 
     def write(self, key: Key, value: Value | None) -> None:
         """Store a row, or delete it if `value` is None."""
@@ -98,13 +98,13 @@ class Disk:
         """Return all current and former voters, each with its last known address."""
         voters = [voter for config in (self.initial_config, *(c for _, c in self._configs)) for voter in config.voters]
         addresses = dict(zip(stored.addresses[::2], stored.addresses[1::2], strict=True))
-        known = {voter.replica: Voter(voter.replica, voter.name, voter.address) for voter in voters}
-        return [Voter(v.replica, v.name, addresses.get(v.replica) or v.address) for v in known.values()]
+        voters_by_replica = {voter.replica: Voter(voter.replica, voter.name, voter.address) for voter in voters}
+        return [Voter(v.replica, v.name, addresses.get(v.replica) or v.address) for v in voters_by_replica.values()]
 
     def sync(self, persist: Persist) -> None:
         """Write the changes of a `Persist` effect to the disk."""
-        for mend in persist.repairs:
-            self._mend(mend)
+        for repair in persist.repairs:
+            self._repair(repair)
         for change in persist.log:
             self.watch(self, change)
             if isinstance(change, Batch):
@@ -131,11 +131,11 @@ class Disk:
             self.meta["checkpoint"] = write.install
 
     def copy(self) -> Disk:
-        copied = Disk(self.name, self.replica, self.cluster, self.initial_config)
-        copied.incarnation, copied.batches = self.incarnation, list(self.batches)
-        copied.meta, copied.damaged = dict(self.meta), dict(self.damaged)
-        copied.tables.update({name: table.copy() for name, table in self.tables.items()})
-        return copied
+        duplicate = Disk(self.name, self.replica, self.cluster, self.initial_config)
+        duplicate.incarnation, duplicate.batches = self.incarnation, list(self.batches)
+        duplicate.meta, duplicate.damaged = dict(self.meta), dict(self.damaged)
+        duplicate.tables.update({name: table.copy() for name, table in self.tables.items()})
+        return duplicate
 
     # LogView.
 
@@ -150,28 +150,28 @@ class Disk:
 
     def written_at(self, index: int) -> Batch | None:
         """Return the batch that was written at `index`, even if it is damaged now."""
-        place = self._place_of(index)
-        return self.batches[place] if place >= 0 and index <= self.batches[place].last else None
+        position = self._position_of(index)
+        return self.batches[position] if position >= 0 and index <= self.batches[position].last else None
 
     def chain_before(self, batch: Batch) -> int:
         """Return the chain hash of the entry before a batch, even if that entry is damaged."""
-        place = self._place_of(batch.first)
-        return self.batches[place - 1].chain if place else 0
+        position = self._position_of(batch.first)
+        return self.batches[position - 1].chain if position else 0
 
     def damages(self) -> tuple[DamagedRange, ...]:
         """Return the damaged ranges in order."""
-        found = []
-        for place, batch in enumerate(self.batches):
+        ranges = []
+        for position, batch in enumerate(self.batches):
             if batch.first in self.damaged:
-                before = self.batches[place - 1].chain if place else 0
-                chain = batch.chain if self._is_chain_known(place) else None
-                found.append(DamagedRange(batch.first, batch.last, before, chain))
-        return tuple(found)
+                chain_before = self.batches[position - 1].chain if position else 0
+                chain = batch.chain if self._is_chain_known(position) else None
+                ranges.append(DamagedRange(batch.first, batch.last, chain_before, chain))
+        return tuple(ranges)
 
-    def _is_chain_known(self, place: int) -> bool:
+    def _is_chain_known(self, position: int) -> bool:
         """Whether the chain hash at the end of a damaged batch is known."""
-        is_followed = place + 1 < len(self.batches) and self.batches[place + 1].first not in self.damaged
-        return self.damaged[self.batches[place].first] or is_followed
+        is_followed = position + 1 < len(self.batches) and self.batches[position + 1].first not in self.damaged
+        return self.damaged[self.batches[position].first] or is_followed
 
     def configs(self) -> list[tuple[int, Config]]:
         return list(self._configs)
@@ -190,7 +190,7 @@ class Disk:
     ) -> Iterable[tuple[Key, Value]]:
         return self.tables[table].scan(prefix, after, before, limit, reverse)
 
-    def _place_of(self, index: int) -> int:
+    def _position_of(self, index: int) -> int:
         """Return the position of the last batch that begins at or before `index`, or -1 if there is none."""
         return bisect_right(self.batches, index, key=_first) - 1
 
@@ -199,31 +199,31 @@ class Disk:
             raise DamageError(batch.first, batch.last)
         return batch
 
-    def _mend(self, mend: RepairWrite) -> None:
-        place = self._place_of(mend.first)
-        gone = [batch for batch in self.batches if mend.first <= batch.first <= mend.last]
-        for batch in mend.batches:
+    def _repair(self, repair: RepairWrite) -> None:
+        position = self._position_of(repair.first)
+        replaced_batches = [batch for batch in self.batches if repair.first <= batch.first <= repair.last]
+        for batch in repair.batches:
             self.watch(self, batch)
-        rest = [b for batch in gone if batch.last > mend.last for b in self._rest(batch, mend)]
-        self._forget_configs(mend.first, mend.last)
-        for batch in mend.batches:
-            self._note_configs(batch)
-        self.batches[place : place + len(gone)] = [*mend.batches, *rest]
-        for batch in gone:
+        remainder = [part for batch in replaced_batches if batch.last > repair.last for part in self._damaged_remainder(batch, repair)]
+        self._forget_configs(repair.first, repair.last)
+        for batch in repair.batches:
+            self._record_configs(batch)
+        self.batches[position : position + len(replaced_batches)] = [*repair.batches, *remainder]
+        for batch in replaced_batches:
             self.damaged.pop(batch.first, None)
-        self.damaged.update({batch.first: False for batch in rest})
+        self.damaged.update({batch.first: False for batch in remainder})
 
-    def _rest(self, batch: Batch, mend: RepairWrite) -> list[Batch]:
+    def _damaged_remainder(self, batch: Batch, repair: RepairWrite) -> list[Batch]:
         """Return the entries that follow the repaired range in a damaged batch. They are still damaged."""
-        return [slice_batch(batch, mend.last + 1, batch.last, mend.batches[-1].chain)]
+        return [slice_batch(batch, repair.last + 1, batch.last, repair.batches[-1].chain)]
 
     def _append(self, batch: Batch) -> None:
         end = self.batches[-1].last if self.batches else 0
         assert batch.first == end + 1, (self.name, batch.first, end)
         self.batches.append(batch)
-        self._note_configs(batch)
+        self._record_configs(batch)
 
-    def _note_configs(self, batch: Batch) -> None:
+    def _record_configs(self, batch: Batch) -> None:
         self._configs.extend(configs_in(batch))
         self._configs.sort(key=itemgetter(0))
 
@@ -232,13 +232,13 @@ class Disk:
 
     def _truncate(self, index: int) -> None:
         self._forget_configs(index, float("inf"))
-        self.damaged = {first: known for first, known in self.damaged.items() if first < index}
+        self.damaged = {first: is_chain_intact for first, is_chain_intact in self.damaged.items() if first < index}
         while self.batches and self.batches[-1].first >= index:
             self.batches.pop()
         if self.batches and self.batches[-1].last >= index:
-            cut = self._checked(self.batches.pop())
-            before = self.batches[-1].chain if self.batches else 0
-            self.batches.append(slice_batch(cut, cut.first, index - 1, before))
+            cut_batch = self._checked(self.batches.pop())
+            chain_before = self.batches[-1].chain if self.batches else 0
+            self.batches.append(slice_batch(cut_batch, cut_batch.first, index - 1, chain_before))
 
 
 def configs_in(batch: Batch) -> list[tuple[int, Config]]:

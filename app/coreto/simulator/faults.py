@@ -18,7 +18,7 @@ from coreto.core.chat.tables import CHECKED
 from coreto.core.consensus.replica import Role
 from coreto.core.interfaces import Key, Value
 from coreto.core.server.node import Node
-from coreto.simulator.cluster import BROKER, Asked, BrokerPort, ReferencePort, Server
+from coreto.simulator.cluster import BROKER, DirectRequest, BrokerPort, ReferencePort, Server
 from coreto.simulator.random_cluster import SeededCluster
 from coreto.wire.envelope import write_request
 from coreto.wire.log import Config
@@ -55,8 +55,8 @@ SLEEP = 8 * 3600.0
 """Seconds for which most computers sleep, once in a run."""
 SLEEP_WITHIN = 10.0
 """Maximum seconds between the start of the faults and this sleep."""
-LIAR_SKEW = 3600.0
-LIAR_SERVERS_MIN = 3
+WRONG_CLOCK_SKEW = 3600.0
+WRONG_CLOCK_SERVERS_MIN = 3
 """Minimum servers in a run in which one clock is always wrong."""
 
 
@@ -68,7 +68,7 @@ class Variant(msgspec.Struct, frozen=True):
     skipped: tuple[str, ...] = ()
 
 
-WHOLE = Variant()
+ALL_FAULTS = Variant()
 
 
 class Faults:
@@ -81,7 +81,7 @@ class Faults:
         self._variant = variant
         self._random = random.Random()
         """The random generator of the current fault."""
-        self._calm = False
+        self._is_calm = False
         self.churn = Churn(cluster)
         self.happened: list[str] = []
         """The name of every fault, in order."""
@@ -92,21 +92,21 @@ class Faults:
     def start(self) -> None:
         """Schedule the first fault of each kind."""
         profile = self._profile
-        self._begin("crash", profile.crash_rate, self._crash)
-        self._begin("partition", profile.partition_rate, self._partition)
-        self._begin("pause", profile.pause_rate, self._pause)
-        self._begin("disk failure", profile.disk_failure_rate, self._fail_disk)
-        self._begin("broker crash", profile.broker_crash_rate, self._crash_broker)
-        self._begin("proxy crash", profile.proxy_crash_rate, self._crash_proxy)
-        self._begin("reference crash", profile.reference_crash_rate, self._crash_reference)
-        self._begin("broken connection", profile.reconnect_rate, lambda: self._cluster.break_connection(self._random))
-        self._begin("move", profile.move_rate if profile.looks_up_peers else 0.0, lambda: self._pick().move())
-        self._begin("table damage", profile.table_damage_rate, self._damage_tables)
-        self._begin("change", profile.churn_rate, lambda: self.churn.happen(self._random))
+        self._start_kind("crash", profile.crash_rate, self._crash)
+        self._start_kind("partition", profile.partition_rate, self._partition)
+        self._start_kind("pause", profile.pause_rate, self._pause)
+        self._start_kind("disk failure", profile.disk_failure_rate, self._fail_disk)
+        self._start_kind("broker crash", profile.broker_crash_rate, self._crash_broker)
+        self._start_kind("proxy crash", profile.proxy_crash_rate, self._crash_proxy)
+        self._start_kind("reference crash", profile.reference_crash_rate, self._crash_reference)
+        self._start_kind("broken connection", profile.reconnect_rate, lambda: self._cluster.break_connection(self._random))
+        self._start_kind("move", profile.move_rate if profile.looks_up_peers else 0.0, lambda: self._pick_victim().move())
+        self._start_kind("table damage", profile.table_damage_rate, self._damage_tables)
+        self._start_kind("change", profile.churn_rate, lambda: self.churn.happen(self._random))
 
     def calm(self) -> None:
         """Stop causing faults, repair the network, and restart every role that is down."""
-        self._calm = True
+        self._is_calm = True
         self._cluster.calm()
         self._cluster.set_proxy(is_up=True)
         for server in self._cluster.servers.values():
@@ -117,13 +117,13 @@ class Faults:
             if role is not None:
                 _start_if_down(role)
 
-    def _begin(self, kind: str, rate: float, action: Callable[[], None]) -> None:
+    def _start_kind(self, kind: str, rate: float, action: Callable[[], None]) -> None:
         if rate > 0:
             self._schedule(kind, 1, self._world.stream(f"faults {kind}"), rate, action)
 
-    def _schedule(self, kind: str, number: int, times: random.Random, rate: float, action: Callable[[], None]) -> None:
-        def happen() -> None:
-            if self._calm:
+    def _schedule(self, kind: str, number: int, timing_random: random.Random, rate: float, action: Callable[[], None]) -> None:
+        def inject() -> None:
+            if self._is_calm:
                 return
             name = f"{kind} {number}"
             if name not in self._variant.skipped:
@@ -131,25 +131,25 @@ class Faults:
                 self.counts[kind] += 1
                 self._random = self._world.stream(name)
                 action()
-            self._schedule(kind, number + 1, times, rate, action)
+            self._schedule(kind, number + 1, timing_random, rate, action)
 
-        self._world.after(times.expovariate(rate), happen)
+        self._world.after(timing_random.expovariate(rate), inject)
 
     # The kinds of faults.
 
     def _crash(self) -> None:
-        victim = self._pick()
+        victim = self._pick_victim()
         if victim.is_up:
             victim.crash()
             self._restart(victim)
 
     def _fail_disk(self) -> None:
-        victim = self._pick()
+        victim = self._pick_victim()
         victim.disk_fails = True
         self._restart(victim)
 
     def _damage_tables(self) -> None:
-        victim, damaged = self._pick(), self._cluster.checkers.with_damaged_tables
+        victim, damaged = self._pick_victim(), self._cluster.checkers.with_damaged_tables
         damage = self._random.choice((self._damage_while_down, self._damage_while_running))
         if victim.disk not in damaged and damage(victim):
             damaged.add(victim.disk)
@@ -187,35 +187,35 @@ class Faults:
 
         self._world.after(self._random.uniform(0.01, self._profile.down_high), restart)
 
-    def _pick(self) -> Server:
+    def _pick_victim(self) -> Server:
         servers = list(self._cluster.servers.values())
-        leading = [s for s in servers if s.node is not None and s.node.replica.coordinator_state is not None]
-        if leading and self._random.random() < self._profile.crash_coordinator:
-            return self._random.choice(leading)
+        coordinators = [server for server in servers if server.node is not None and server.node.replica.coordinator_state is not None]
+        if coordinators and self._random.random() < self._profile.crash_coordinator:
+            return self._random.choice(coordinators)
         return self._random.choice(servers)
 
     def _partition(self) -> None:
         names = list(self._cluster.servers)
-        side = {name for name in names if self._random.random() < 0.5}
+        first_group = {name for name in names if self._random.random() < 0.5}
         bridge = self._random.choice(names) if self._random.random() < BRIDGE else ""
-        both_ways = self._random.random() >= self._profile.one_way
-        for one in names:
-            for other in names:
-                apart = (one in side) != (other in side) and bridge not in (one, other)
-                if apart and (both_ways or one in side):
-                    self._cluster.cut(one, other)
+        is_symmetric = self._random.random() >= self._profile.one_way
+        for source in names:
+            for target in names:
+                are_separated = (source in first_group) != (target in first_group) and bridge not in (source, target)
+                if are_separated and (is_symmetric or source in first_group):
+                    self._cluster.cut(source, target)
         if self._random.random() < CUT_BROKER:
-            self._cut_from_broker(side)
+            self._cut_from_broker(first_group)
         self._world.after(self._random.uniform(0.1, self._profile.partition_high), self._cluster.heal)
 
-    def _cut_from_broker(self, side: set[str]) -> None:
-        for name in sorted(side):
+    def _cut_from_broker(self, names: set[str]) -> None:
+        for name in sorted(names):
             self._cluster.cut(name, BROKER)
             self._cluster.cut(BROKER, name)
 
     def _crash_broker(self) -> None:
-        longest = BROKER_DOWN_HIGH if self._profile.through == "broker" else BROKER_AWAY_HIGH
-        broker, seconds = self._cluster.broker, self._random.uniform(0.05, longest)
+        seconds_max = BROKER_DOWN_HIGH if self._profile.through == "broker" else BROKER_AWAY_HIGH
+        broker, seconds = self._cluster.broker, self._random.uniform(0.05, seconds_max)
         if broker is not None and broker.is_up:
             self.broker_downs.append((self._world.now, self._world.now + seconds))
             self._cluster.crash_broker()
@@ -232,7 +232,7 @@ class Faults:
             self._world.after(seconds, partial(_start_if_down, reference))
 
     def _pause(self) -> None:
-        victim = self._pick()
+        victim = self._pick_victim()
         victim.pause()
         self._world.after(self._random.uniform(0.1, PAUSE_HIGH), victim.resume)
 
@@ -261,7 +261,7 @@ class Churn:
     def happen(self, random: random.Random) -> None:
         """Erase or damage a disk, or add, promote or remove a server. Do nothing if that is not allowed now."""
         self._random = random
-        action = self._random.choice((self._erase_disk, self._damage, self._add_server, self._promote, self._remove))
+        action = self._random.choice((self._erase_disk, self._damage_log, self._add_server, self._promote, self._remove))
         self.changes += action()
 
     def _erase_disk(self) -> bool:
@@ -275,7 +275,7 @@ class Churn:
         self._world.after(self._random.uniform(0.01, RETURN_HIGH), partial(_start_if_down, victim))
         return True
 
-    def _damage(self) -> bool:
+    def _damage_log(self) -> bool:
         victim = self._random.choice(list(self._cluster.servers.values()))
         if not victim.disk.batches or not self._may_break_disk():
             return False
@@ -287,9 +287,9 @@ class Churn:
         """Whether a disk can be erased or damaged now. All disks must be intact, and there must be at least
         `VOTERS_MIN` voters."""
         configs = list(self._configs())
-        erased = any(voter.replica in self._erased for config in configs for voter in config.voters)
-        few = any(len(config.voters) < VOTERS_MIN for config in configs)
-        return not erased and not few and not any(server.disk.damaged for server in self._cluster.servers.values())
+        has_erased_voter = any(voter.replica in self._erased for config in configs for voter in config.voters)
+        has_few_voters = any(len(config.voters) < VOTERS_MIN for config in configs)
+        return not has_erased_voter and not has_few_voters and not any(server.disk.damaged for server in self._cluster.servers.values())
 
     def _add_server(self) -> bool:
         if len(self._cluster.servers) >= self._cluster.initial_size + ADDED_MAX:
@@ -302,19 +302,19 @@ class Churn:
         if node is None or not node.membership.learners:
             return False
         names = sorted(learner.name for learner in node.membership.learners.values())
-        self._ask(node, "promote", self._random.choice(names))
+        self._request_change(node, "promote", self._random.choice(names))
         return True
 
     def _remove(self) -> bool:
         node = self._coordinator()
         if node is None or len(node.log.config.voters) <= VOTERS_MIN:
             return False
-        self._ask(node, "remove", self._random.choice(node.log.config.voters).name)
+        self._request_change(node, "remove", self._random.choice(node.log.config.voters).name)
         return True
 
-    def _ask(self, node: Node, service: str, name: str) -> None:
+    def _request_change(self, node: Node, service: str, name: str) -> None:
         raw = write_request(service, {"name": name}, 1, self._world.now)
-        self._cluster.servers[node.identity.name].receive(Asked((b"operator",), raw))
+        self._cluster.servers[node.identity.name].receive(DirectRequest((b"operator",), raw))
 
     def _coordinator(self) -> Node | None:
         nodes = [server.node for server in self._cluster.servers.values() if server.node is not None]
@@ -327,34 +327,34 @@ class Churn:
                 yield server.node.log.config
 
 
-class Skews:
+class ClockFaults:
     """Causes clock errors until `calm` is called."""
 
     def __init__(self, cluster: SeededCluster) -> None:
         self._cluster = cluster
         self._world = cluster.world
         self._random = cluster.world.stream("skews")
-        self._naps = cluster.world.stream("naps")
-        self._calm = False
+        self._sleep_random = cluster.world.stream("naps")
+        self._is_calm = False
         servers = list(cluster.servers)
-        self._liar = self._random.choice(servers) if len(servers) >= LIAR_SERVERS_MIN else ""
+        self._server_with_wrong_clock = self._random.choice(servers) if len(servers) >= WRONG_CLOCK_SERVERS_MIN else ""
 
     def start(self) -> None:
         """Schedule the first clock error, and the moment when most computers go to sleep."""
-        self._world.after(self._naps.uniform(0.0, SLEEP_WITHIN), self._sleep)
+        self._world.after(self._sleep_random.uniform(0.0, SLEEP_WITHIN), self._sleep)
         self._schedule_skew()
 
     def _schedule_skew(self) -> None:
         self._world.after(self._random.expovariate(1 / SKEW_EVERY), self._skew)
 
     def calm(self) -> None:
-        self._calm = True
+        self._is_calm = True
 
     def _skew(self) -> None:
-        if self._calm:
+        if self._is_calm:
             return
         server = self._random.choice(list(self._cluster.servers.values()))
-        seconds = self._random.choice(SKEWS) if server.name != self._liar else LIAR_SKEW
+        seconds = self._random.choice(SKEWS) if server.name != self._server_with_wrong_clock else WRONG_CLOCK_SKEW
         if server.node is not None:
             server.skew(self._random.choice((-1, 1)) * seconds)
         self._schedule_skew()
@@ -363,9 +363,9 @@ class Skews:
         """Make most computers sleep at the same time."""
         servers = list(self._cluster.servers.values())
         self._cluster.slept += SLEEP
-        awake = self._naps.sample(servers, (len(servers) - 1) // 2)
+        awake_servers = self._sleep_random.sample(servers, (len(servers) - 1) // 2)
         for server in servers:
             server.wall += SLEEP
             # Computers that stayed awake already have the new time.
-            if server in awake and server.node is not None:
+            if server in awake_servers and server.node is not None:
                 server.clock.adjust(SLEEP)

@@ -32,38 +32,38 @@ class Rivals(SessionClient):
     """Uses the contested names with any code or without one, and asks for them. As the teacher, it answers those
     requests, frees the names and changes their codes."""
 
-    def __init__(self, cluster: Cluster, name: str, source: str, shown: dict[str, Operation]) -> None:
-        """`shown` is shared by all rivals. It has the latest successful `protect` or `claim` for each name."""
+    def __init__(self, cluster: Cluster, name: str, source: str, latest_by_name: dict[str, Operation]) -> None:
+        """`latest_by_name` is shared by all rivals. It has the latest successful `protect` or `claim` for each name."""
         super().__init__(cluster, name, 1 if source == TEACHER else 2, source)
-        self._shown = shown
+        self._latest_by_name = latest_by_name
 
     def _draw(self) -> Request:
-        choice, unique = self._random.choice, f"{self.name}.{len(self.operations)}"
-        for one in self.operations[-2:]:
-            if one.code == "ok" and one.service in ("protect", "claim"):
-                self._shown[one.data["user"]] = one
-        user, code = choice(CONTESTED), {NAME_CODE: choice(CODES)}
-        latest = self._shown.get(user)
-        likely = {NAME_CODE: latest.data[NAME_CODE]} if latest else {}
-        perhaps: dict[str, Any] = choice([code, code, likely, likely, likely, {}])
-        direct = {"src": user, "dst": choice(CONTESTED), "message": unique, "warn": choice([True, False])}
+        choice, unique_text = self._random.choice, f"{self.name}.{len(self.operations)}"
+        for operation in self.operations[-2:]:
+            if operation.code == "ok" and operation.service in ("protect", "claim"):
+                self._latest_by_name[operation.data["user"]] = operation
+        user, random_code = choice(CONTESTED), {NAME_CODE: choice(CODES)}
+        latest = self._latest_by_name.get(user)
+        likely_code = {NAME_CODE: latest.data[NAME_CODE]} if latest else {}
+        optional_code: dict[str, Any] = choice([random_code, random_code, likely_code, likely_code, likely_code, {}])
+        direct_message = {"src": user, "dst": choice(CONTESTED), "message": unique_text, "warn": choice([True, False])}
         requests: list[Request] = [
-            ("message", direct | perhaps),
-            ("message", direct | perhaps),
-            ("publish", {"user": user, "channel": CHANNELS[0], "message": unique, **perhaps}),
-            ("history", {"user": user, "limit": 5, **perhaps}),
-            ("history", {"user": user, "limit": 5, **perhaps}),
+            ("message", direct_message | optional_code),
+            ("message", direct_message | optional_code),
+            ("publish", {"user": user, "channel": CHANNELS[0], "message": unique_text, **optional_code}),
+            ("history", {"user": user, "limit": 5, **optional_code}),
+            ("history", {"user": user, "limit": 5, **optional_code}),
         ]
         if self._source != TEACHER:
             return choice(
-                [*requests, *((service, {"user": user, **code}) for service in ("protect", "claim", "claim"))]
+                [*requests, *((service, {"user": user, **random_code}) for service in ("protect", "claim", "claim"))]
             )
         free, admit = {"action": "free", "user": user}, {"action": "admit"}
         decisions: list[dict[str, Any]] = [
             free,
             free,
             {"action": "free_all"},
-            {"action": "code", "user": user, **code},
+            {"action": "code", "user": user, **random_code},
             *[admit] * 10,
         ]
         if latest and "digits" in latest.answer:
@@ -84,17 +84,17 @@ def judge_names(
         command = entries[index].body
         if isinstance(command, Command) and chat.is_new(index, command):
             source = str(getattr(command, "machine", "")) or TEACHER
-            if chat.execute(index, command, source) and (fault := chat.follow(index, command)):
+            if chat.execute(index, command, source) and (fault := chat.apply_to_owners(index, command)):
                 yield "I18", f"entry {index} is {command}, {fault}"
         for operation in replies[index]:
             if not chat.explains(index, operation):
                 yield "I18", f"{operation} does not fit the owner of the name at entry {index}"
-    for _commit, item in publications:
-        if (item.index in chat.private) != (item.message == PRIVATE):
-            yield "I18", f"{item} is published, but private messages are {sorted(chat.private)}"
+    for _commit, publication in publications:
+        if (publication.index in chat.private) != (publication.message == PRIVATE):
+            yield "I18", f"{publication} is published, but private messages are {sorted(chat.private)}"
 
 
-def _hash(operation: Operation) -> str:
+def _code_hash_of(operation: Operation) -> str:
     return hash_of(operation.data.get(NAME_CODE, ""))
 
 
@@ -115,7 +115,7 @@ class _Claim(msgspec.Struct):
     is_owner_here: bool = False
 
 
-class _Name:
+class _ContestedName:
     """One contested name."""
 
     def __init__(self) -> None:
@@ -162,9 +162,9 @@ class _ChatWithNames(ChatModel):
     def __init__(self, entries: Mapping[int, Entry], operations: Sequence[Operation]) -> None:
         super().__init__()
         self._entries = entries
-        self._sent = {one.data["message"]: one for one in operations if "message" in one.data}
-        self._digits = {one.answer["index"]: one.answer["digits"] for one in operations if "digits" in one.answer}
-        self._names = {name: _Name() for name in CONTESTED}
+        self._operations_by_text = {operation.data["message"]: operation for operation in operations if "message" in operation.data}
+        self._digits = {operation.answer["index"]: operation.answer["digits"] for operation in operations if "digits" in operation.answer}
+        self._names = {name: _ContestedName() for name in CONTESTED}
         self.private: set[int] = set()
 
     def _execute(self, index: int, command: Command, source: str) -> bool:
@@ -183,16 +183,16 @@ class _ChatWithNames(ChatModel):
         name, time = self._names[command.user], self._entries[index].time
         if not name.holders:
             return False
-        for each in self._names.values():
-            each.claims = each.open_claims(time)
+        for contested_name in self._names.values():
+            contested_name.claims = contested_name.open_claims(time)
         claim = name.claims.setdefault(command.text, _Claim(time))
         claim.time, claim.digits = time, self._digits.get(index, claim.digits)
         return True
 
-    def follow(self, index: int, command: Command) -> str:
+    def apply_to_owners(self, index: int, command: Command) -> str:
         """Change the owners as a successful command does. Return why it was not allowed, or an empty string."""
         if isinstance(command, ModerateCommand):
-            self._follow_decision(index, command)
+            self._apply_decision(index, command)
         if command.user not in CONTESTED or command.kind == "claim":
             return ""
         name = self._names[command.user]
@@ -204,9 +204,9 @@ class _ChatWithNames(ChatModel):
         return self._deliver(index, command) if command.kind == "message" else ""
 
     def _is_of_owner(self, command: Command) -> bool:
-        return _hash(self._sent[command.text]) == self._names[command.user].owner
+        return _code_hash_of(self._operations_by_text[command.text]) == self._names[command.user].owner
 
-    def _follow_decision(self, index: int, command: ModerateCommand) -> None:
+    def _apply_decision(self, index: int, command: ModerateCommand) -> None:
         for user, name in self._names.items():
             if command.action == "admit":
                 name.admit(self._entries[index].time)
@@ -222,18 +222,18 @@ class _ChatWithNames(ChatModel):
             self.private.add(index)
             holder.mail.add(index)
             holder.senders.add(command.user)
-        return "without a warning to its sender" if is_new_to_sender and self._sent[command.text].data["warn"] else ""
+        return "without a warning to its sender" if is_new_to_sender and self._operations_by_text[command.text].data["warn"] else ""
 
     def explains(self, index: int, operation: Operation) -> bool:
         """Whether the reply to an operation is right, if it names the log index that was executed last."""
         if operation.service != "history":
             return (operation.code == "ok") == (index in self.executed)
-        name, code_hash = self._names[operation.data["user"]], _hash(operation)
+        name, code_hash = self._names[operation.data["user"]], _code_hash_of(operation)
         if code_hash != name.owner:
             refusal = "name_admitted" if code_hash in name.codes() else "name_protected"
             return operation.answer.get("rule") == (refusal if name.owner else "name_freed")
         if operation.code != "ok":
             return operation.data["user"] not in self.users
-        closed = self.private - (name.holders[-1].mail if name.holders else set())
+        unreadable_indexes = self.private - (name.holders[-1].mail if name.holders else set())
         rows = [row for row in operation.answer["messages"] if row["message"] != HIDDEN]
-        return all((row["message"] == PRIVATE) == (row["index"] in closed) for row in rows)
+        return all((row["message"] == PRIVATE) == (row["index"] in unreadable_indexes) for row in rows)

@@ -42,13 +42,13 @@ class SeededCluster(Cluster):
         """`without` names the kinds of faults to disable (fields of `Profile`). If `profile` is given, it replaces the
         profile that is drawn from the seed."""
         world = World(seed)
-        drawn = profile or draw_profile(world.stream("profile"))
-        super().__init__(world, msgspec.structs.replace(drawn, **dict.fromkeys(without, 0.0)), sink)
+        full_profile = profile or draw_profile(world.stream("profile"))
+        super().__init__(world, msgspec.structs.replace(full_profile, **dict.fromkeys(without, 0.0)), sink)
         self.initial_size = servers
         """Number of servers at the start."""
         self.subscribers: list[Subscriber] = []
         self.has_proxy = True
-        self._copied: set[tuple[str, int]] = set()
+        self._sent_requests: set[tuple[str, int]] = set()
         self._busy_until: dict[tuple[str, str], float] = {}
         """When each link between two servers has sent all that waits for it."""
         self._part_sent_at: dict[tuple[object, ...], float] = {}
@@ -57,8 +57,8 @@ class SeededCluster(Cluster):
         """Number of retries."""
         names = [f"s{number}" for number in range(1, servers + 1)]
         self._initial_config = Config(tuple(Voter(REPLICA_PREFIX + name, name) for name in names))
-        streamed = StreamCheckers(world, self._initial_config, self.stream)
-        self.checkers = streamed if drawn.is_streamed else Checkers(world, self._initial_config)
+        stream_checkers = StreamCheckers(world, self._initial_config, self.stream)
+        self.checkers = stream_checkers if full_profile.is_streamed else Checkers(world, self._initial_config)
         self.broker = Broker(self)
         self.reference = Reference(self)
         for _ in names:
@@ -66,8 +66,8 @@ class SeededCluster(Cluster):
 
     def start(self) -> None:
         """Start the servers one after another."""
-        for place, server in enumerate(self.servers.values()):
-            self.world.after(0.01 * place, server.start)
+        for position, server in enumerate(self.servers.values()):
+            self.world.after(0.01 * position, server.start)
 
     def add_server(self) -> Server:
         """Add a server. If the cluster has already started, the new server is a learner."""
@@ -109,8 +109,8 @@ class SeededCluster(Cluster):
         if not bandwidth:
             super().send_peer(source, target, message)
             return
-        begins = max(now, self._busy_until.get((source, target), now))
-        sent_at = self._busy_until[source, target] = begins + len(write_peer(message)) / bandwidth
+        starts_at = max(now, self._busy_until.get((source, target), now))
+        sent_at = self._busy_until[source, target] = starts_at + len(write_peer(message)) / bandwidth
         if isinstance(message, SnapshotPart):
             part = message.sender, message.incarnation, message.receiver, message.transfer, message.number
             if self._part_sent_at.get(part, now) > now:
@@ -139,15 +139,15 @@ class SeededCluster(Cluster):
     def _delay(self) -> float:
         return self._random.uniform(self.profile.delay_low, self.profile.delay_high)
 
-    def show(self, name: str, what: str | Persist | Synced | Halt | DamageError | Event) -> None:
+    def show(self, name: str, happening: str | Persist | Synced | Halt | DamageError | Event) -> None:
         """Do nothing: random runs print nothing."""
 
     def send_server(self, link: bytes, message: BackendMessage) -> None:
         """Send a message from the broker to a server, and count the repeated requests in the message."""
         if isinstance(message, Work):
             for item in message.items:
-                self.resent += (message.broker, item.number) in self._copied
-                self._copied.add((message.broker, item.number))
+                self.resent += (message.broker, item.number) in self._sent_requests
+                self._sent_requests.add((message.broker, item.number))
         if self.server_at(link) is None and self.is_noticed() and self.broker is not None:
             self.broker.on_unsent(link, message)
         else:

@@ -7,7 +7,7 @@ from coreto.core.effects import (
     ReplyTo,
 )
 from coreto.core.reference.registry import Registry
-from coreto.simulator.cluster import CLUSTER, REFERENCE, Cluster, Listed, Ranked
+from coreto.simulator.cluster import CLUSTER, REFERENCE, Cluster, ListReply, RankReply
 from coreto.simulator.virtual_time import CLOCK_START
 from coreto.texts import Catalogue
 from coreto.wire.envelope import read_reply
@@ -36,8 +36,8 @@ class Reference:
 
     def crash(self, *, forgets: bool) -> None:
         """Stop immediately. If `forgets` is true, also erase the disk."""
-        known = self._registry.live_servers(float("-inf")) if self._registry is not None and not forgets else ()
-        self._ranks = {server.name: (server.rank, server.address) for server in known}
+        remembered_servers = self._registry.live_servers(float("-inf")) if self._registry is not None and not forgets else ()
+        self._ranks = {server.name: (server.rank, server.address) for server in remembered_servers}
         self._registry = None
         self._cluster.ended(REFERENCE)
 
@@ -48,7 +48,7 @@ class Reference:
         for effect in self._registry.flush(self._world.now):
             if isinstance(effect, ReplyTo):
                 data = read_reply(effect.body)[1]
-                answer = Listed(data["list"]) if "list" in data else Ranked(int(data.get("rank", 0)))
+                answer = ListReply(data["list"]) if "list" in data else RankReply(int(data.get("rank", 0)))
                 self._cluster.answer_server(source, answer)
 
     def listed(self) -> list[str]:

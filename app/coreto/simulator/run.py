@@ -26,11 +26,11 @@ from coreto.simulator.checkers import ViolationError
 from coreto.simulator.clients import Operation, PlainClient, SessionClient, Subscriber
 from coreto.simulator.cluster import DRIFT_PPM_MAX, Server
 from coreto.simulator.fault_profile import Profile
-from coreto.simulator.faults import WHOLE, Faults, Skews, Variant
+from coreto.simulator.faults import ALL_FAULTS, Faults, ClockFaults, Variant
 from coreto.simulator.name_rivals import Rivals, judge_names
 from coreto.simulator.random_cluster import SeededCluster
 from coreto.simulator.virtual_time import CLOCK_START, StormError
-from coreto.simulator.workload import CHANGING, CHANNELS, USERS
+from coreto.simulator.workload import CHANGING_CHANNELS, CHANNELS, USERS
 from coreto.wire.log import Command
 from coreto.wire.name_codes import NAME_CODE, hash_of
 from coreto.wire.services import TEACHER, WRITES
@@ -58,7 +58,7 @@ COPIES_MAX, ENTRIES_PER_COORDINATOR, ENTRIES_FREE = 3, 4, 200
 """Maximum log entries for each operation, for each coordinator, and for all starts of the broker."""
 SETUP = 0.5
 """Seconds between the start of the cluster and the first request."""
-ASTRAY_MAX = 600.0
+CLOCK_ASTRAY_MAX = 600.0
 """Maximum difference between a clock and the true time, in seconds."""
 ROWS_MAX = 1_000_000
 """Limit for reading all messages."""
@@ -89,7 +89,7 @@ class SeedReport(msgspec.Struct):
     """Number of snapshots that were installed."""
 
 
-def run(seed: int, servers: int, variant: Variant = WHOLE, sink: Sink | None = None) -> SeedReport:
+def run(seed: int, servers: int, variant: Variant = ALL_FAULTS, sink: Sink | None = None) -> SeedReport:
     """Run one seed and return its report, with the violation if there was one. `sink` receives the journal."""
     report = SeedReport(seed, servers)
     simulation = Simulation(seed, servers, variant, sink=sink)
@@ -105,14 +105,14 @@ class Simulation:
         self,
         seed: int,
         servers: int,
-        variant: Variant = WHOLE,
+        variant: Variant = ALL_FAULTS,
         profile: Profile | None = None,
         sink: Sink | None = None,
     ) -> None:
         """If `profile` is given, it replaces the profile that is drawn from the seed."""
         self.cluster = SeededCluster(seed, servers, variant.without, profile, sink)
         self.faults = Faults(self.cluster, variant)
-        self.skews = Skews(self.cluster)
+        self.skews = ClockFaults(self.cluster)
         self.plain = [PlainClient(self.cluster, f"p{number}", f"10.0.0.{number}") for number in range(3)]
         self.sessions = [
             SessionClient(self.cluster, f"c{number}", window, f"10.0.1.{number}")
@@ -121,10 +121,10 @@ class Simulation:
         if self.cluster.profile.has_teacher:
             self.sessions.append(SessionClient(self.cluster, "teacher", 1, TEACHER))
         sources = {"rivals": "10.0.2.0", "keeper": TEACHER} if self.cluster.profile.has_names else {}
-        shown: dict[str, Operation] = {}
-        self.rivals = [Rivals(self.cluster, name, at, shown) for name, at in sources.items()]
+        latest_by_name: dict[str, Operation] = {}
+        self.rivals = [Rivals(self.cluster, name, source, latest_by_name) for name, source in sources.items()]
         self.sessions += self.rivals
-        topics = dict.fromkeys((*CHANNELS, *CHANGING), False) | dict.fromkeys(USERS, True)
+        topics = dict.fromkeys((*CHANNELS, *CHANGING_CHANNELS), False) | dict.fromkeys(USERS, True)
         self.subscribers: list[Subscriber] = []
         self._topics = topics
 
@@ -155,17 +155,17 @@ class Simulation:
         self.faults.calm()
         self.skews.calm()
         self.cluster.add_server().start()
-        calm = world.now
+        calm_began_at = world.now
         for client in self._clients():
             client.stopped = True
-        world.run_until(calm + CALM_SECONDS - 8)
-        last = PlainClient(self.cluster, "last")
-        last.stopped = True
-        last.ask("login", {"user": "zeca"})
-        world.run_until(calm + CALM_SECONDS)
+        world.run_until(calm_began_at + CALM_SECONDS - 8)
+        last_client = PlainClient(self.cluster, "last")
+        last_client.stopped = True
+        last_client.ask("login", {"user": "zeca"})
+        world.run_until(calm_began_at + CALM_SECONDS)
         # A handover might be under way, and learners notice a new coordinator later than voters.
-        self._comes_true(self._is_settled, SETTLE_MAX)
-        self._judge(last)
+        self._wait_until(self._is_settled, SETTLE_MAX)
+        self._judge(last_client)
         self._judge_handover()
         if self.cluster.profile.wears_out:
             self._judge_replacement()
@@ -202,27 +202,27 @@ class Simulation:
         for client in self._clients()[1:]:
             client.next_request()
 
-    def _comes_true(self, condition: Callable[[], bool], within: float, step: float = SETTLE_STEP) -> bool:
+    def _wait_until(self, condition: Callable[[], bool], seconds: float, step: float = SETTLE_STEP) -> bool:
         world = self.cluster.world
-        until = world.now + within
+        deadline = world.now + seconds
         while not condition():
-            if world.now >= until:
+            if world.now >= deadline:
                 return False
             world.run_until(world.now + step)
         return True
 
     def _is_settled(self) -> bool:
         nodes = self._nodes()
-        leading = [node for node in nodes if node.replica.role is Role.COORDINATOR]
-        return len(leading) == 1 and len({node.replica.commit_index for node in nodes}) == 1
+        coordinators = [node for node in nodes if node.replica.role is Role.COORDINATOR]
+        return len(coordinators) == 1 and len({node.replica.commit_index for node in nodes}) == 1
 
     def _nodes(self) -> list[Node]:
         return [server.node for server in self.cluster.servers.values() if server.node is not None]
 
     def _judge_handover(self) -> None:
         """Check that the server with the highest rank becomes the coordinator within `HANDOVER_MAX` seconds (L2)."""
-        if not self._comes_true(lambda: self._highest().replica.role is Role.COORDINATOR, HANDOVER_MAX, HANDOVER_STEP):
-            self._fail("L2", f"{self._highest().identity.name}, which has the highest rank, does not coordinate")
+        if not self._wait_until(lambda: self._highest_ranked_voter().replica.role is Role.COORDINATOR, HANDOVER_MAX, HANDOVER_STEP):
+            self._fail("L2", f"{self._highest_ranked_voter().identity.name}, which has the highest rank, does not coordinate")
 
     def _judge_replacement(self) -> None:
         for server in list(self.cluster.servers.values()):
@@ -230,11 +230,11 @@ class Simulation:
                 server.crash()
                 self.cluster.replace_disk(server)
                 server.start()
-                if not self._comes_true(partial(self._is_replaced, server), REPLACED_MAX):
+                if not self._wait_until(partial(self._is_replaced, server), REPLACED_MAX):
                     self._fail("M5", f"{server.name} does not vote again after its disk was replaced")
         newcomer = self.cluster.add_server()
         newcomer.start()
-        if not self._comes_true(
+        if not self._wait_until(
             lambda: newcomer.node is not None and newcomer.node.replica.commit_index > 0, SETTLE_MAX
         ):
             self._fail("M1", "nobody can join after every disk was replaced")
@@ -242,18 +242,18 @@ class Simulation:
     def _is_replaced(self, server: Server) -> bool:
         """Whether this server is a voter again, and every replica whose disk was erased has been removed from the
         voters."""
-        living = {each.disk.replica for each in self.cluster.servers.values()}
-        voters = (node.log.voters for node in self._nodes())
-        return _is_voter(server) and self._is_settled() and all(replicas <= living for replicas in voters)
+        current_replicas = {other_server.disk.replica for other_server in self.cluster.servers.values()}
+        voter_sets = (node.log.voters for node in self._nodes())
+        return _is_voter(server) and self._is_settled() and all(replicas <= current_replicas for replicas in voter_sets)
 
-    def _highest(self) -> Node:
+    def _highest_ranked_voter(self) -> Node:
         voters = [node for node in self._nodes() if node.replica.is_voter]
         return max(voters, key=lambda node: (node.election.rank, node.identity.replica))
 
     # Checks at the end.
 
-    def _judge(self, last: PlainClient) -> None:
-        self._judge_liveness(last)
+    def _judge(self, last_client: PlainClient) -> None:
+        self._judge_liveness(last_client)
         self._judge_tables()
         for operation in self.operations():
             self._judge_operation(operation)
@@ -265,13 +265,13 @@ class Simulation:
         for subscriber in self.subscribers:
             self._judge_subscriber(subscriber)
 
-    def _judge_liveness(self, last: PlainClient) -> None:
-        if last.operations[0].code != "ok":
-            self._fail("L1", f"a new write ended as {last.operations[0].code or 'unanswered'}")
+    def _judge_liveness(self, last_client: PlainClient) -> None:
+        if last_client.operations[0].code != "ok":
+            self._fail("L1", f"a new write ended as {last_client.operations[0].code or 'unanswered'}")
         nodes = self._nodes()
-        leading = [node.identity.name for node in nodes if node.replica.role is Role.COORDINATOR]
-        if len(leading) != 1:
-            self._fail("L1", f"coordinators after calm: {leading}")
+        coordinators = [node.identity.name for node in nodes if node.replica.role is Role.COORDINATOR]
+        if len(coordinators) != 1:
+            self._fail("L1", f"coordinators after calm: {coordinators}")
         if len({node.replica.commit_index for node in nodes}) != 1 or len(nodes) != len(self.cluster.servers):
             self._fail("L1", f"commits after calm: {[node.replica.commit_index for node in nodes]}")
 
@@ -283,9 +283,9 @@ class Simulation:
     def _judge_operation(self, operation: Operation) -> None:
         if operation.answers != 1:
             self._fail("one answer", f"{operation} was answered {operation.answers} times")
-        overlaps = (min(until, operation.ended) - max(at, operation.began) for at, until in self.faults.broker_downs)
-        down = sum(seconds for seconds in overlaps if seconds > 0)
-        if operation.plain and operation.ended - operation.began > PLAIN_ANSWER_MAX + down:
+        overlaps = (min(restarted_at, operation.ended) - max(killed_at, operation.began) for killed_at, restarted_at in self.faults.broker_downs)
+        broker_down_seconds = sum(seconds for seconds in overlaps if seconds > 0)
+        if operation.plain and operation.ended - operation.began > PLAIN_ANSWER_MAX + broker_down_seconds:
             self._fail("one answer", f"{operation} took too long")
         is_logged = operation.code == "ok" or (operation.code == "refused" and "index" in operation.answer)
         if is_logged and operation.service in WRITES:
@@ -294,88 +294,88 @@ class Simulation:
     def _judge_index(self, operation: Operation) -> None:
         entry = self.cluster.checkers.entries.get(operation.answer["index"])
         command = entry.body if entry is not None else None
-        asked = operation.data
-        user = asked.get("user") or asked.get("src") or ""
-        target = asked.get("channel") or asked.get("dst") or asked.get("place") or ""
+        data = operation.data
+        user = data.get("user") or data.get("src") or ""
+        target = data.get("channel") or data.get("dst") or data.get("place") or ""
         if operation.service == "moderate":
             user, target = "", user
-        wanted = (
+        expected = (
             operation.service,
             user,
             target,
-            asked.get("message") or asked.get("topic") or asked.get("rename") or hash_of(asked.get(NAME_CODE, "")),
+            data.get("message") or data.get("topic") or data.get("rename") or hash_of(data.get(NAME_CODE, "")),
         )
-        if not isinstance(command, Command) or (command.kind, command.user, command.target, command.text) != wanted:
+        if not isinstance(command, Command) or (command.kind, command.user, command.target, command.text) != expected:
             self._fail("I8", f"{operation} names an index that holds {command}")
 
     def _judge_log_length(self) -> None:
         """Check that retries do not fill the log."""
-        entries, asked = len(self.cluster.checkers.entries), len(self.operations())
-        most = COPIES_MAX * asked + ENTRIES_PER_COORDINATOR * self.cluster.checkers.coordinators + ENTRIES_FREE
-        if entries > most:
-            self._fail("bounded log", f"{entries} entries for {asked} operations")
+        entry_count, operation_count = len(self.cluster.checkers.entries), len(self.operations())
+        entries_max = COPIES_MAX * operation_count + ENTRIES_PER_COORDINATOR * self.cluster.checkers.coordinators + ENTRIES_FREE
+        if entry_count > entries_max:
+            self._fail("bounded log", f"{entry_count} entries for {operation_count} operations")
 
     def _judge_effects(self) -> None:
         """Check how often each request took effect: once if it succeeded, never if it failed, at most once if the
         result is unknown (I8)."""
-        effects = Counter(row.message for row in self._messages())
+        effects = Counter(row.message for row in self._stored_messages())
         for operation in self.operations():
             if operation.service not in ("publish", "message"):
                 continue
             count = effects[operation.data["message"]]
-            none = operation.code in DEFINITE_FAILURES or operation.code == "refused"
-            if count > 1 or (operation.code == "ok" and count != 1) or (none and count):
+            has_failed = operation.code in DEFINITE_FAILURES or operation.code == "refused"
+            if count > 1 or (operation.code == "ok" and count != 1) or (has_failed and count):
                 self._fail("I8", f"{operation} has {count} effects")
 
     def _judge_reads(self) -> None:
         """Check that a read reflects everything that any client had received before the read began (I9). A read through
         the broker may miss what other clients have received without it."""
-        ended = deque(sorted((o for o in self.operations() if o.ended), key=lambda o: o.ended))
-        reads = [o for o in self.operations() if o.code == "ok" and o.service not in WRITES]
-        by_broker, by_client = 0, Counter[str]()
-        for operation in sorted(reads, key=lambda o: o.began):
-            while ended and ended[0].ended < operation.began:
-                earlier = ended.popleft()
+        ended_operations = deque(sorted((candidate for candidate in self.operations() if candidate.ended), key=lambda candidate: candidate.ended))
+        reads = [candidate for candidate in self.operations() if candidate.code == "ok" and candidate.service not in WRITES]
+        index_via_broker, index_by_client = 0, Counter[str]()
+        for operation in sorted(reads, key=lambda candidate: candidate.began):
+            while ended_operations and ended_operations[0].ended < operation.began:
+                earlier = ended_operations.popleft()
                 index = earlier.answer.get("index", 0)
-                by_client[earlier.client] = max(by_client[earlier.client], index)
-                by_broker = by_broker if earlier.is_direct else max(by_broker, index)
+                index_by_client[earlier.client] = max(index_by_client[earlier.client], index)
+                index_via_broker = index_via_broker if earlier.is_direct else max(index_via_broker, index)
             is_linear = operation.is_direct or operation.data.get("level") == "linear"
-            seen = max(by_client.values(), default=0) if is_linear else max(by_broker, by_client[operation.client])
-            if operation.answer["index"] < seen:
-                self._fail("I9", f"{operation} reads an older state than {seen}")
+            required_index = max(index_by_client.values(), default=0) if is_linear else max(index_via_broker, index_by_client[operation.client])
+            if operation.answer["index"] < required_index:
+                self._fail("I9", f"{operation} reads an older state than {required_index}")
 
     def _judge_chat(self) -> None:
         checkers, operations = self.cluster.checkers, self.operations()
         findings = judge_chat(checkers.entries, operations, checkers.publications, self.subscribers)
-        contested = [operation for client in self.rivals for operation in client.operations]
-        names = judge_names(checkers.entries, contested, checkers.publications)
-        for invariant, text in chain(judge_sources(checkers.entries, operations), findings, names):
+        rival_operations = [operation for client in self.rivals for operation in client.operations]
+        name_findings = judge_names(checkers.entries, rival_operations, checkers.publications)
+        for invariant, text in chain(judge_sources(checkers.entries, operations), findings, name_findings):
             self._fail(invariant, text)
 
     def _judge_clocks(self) -> None:
         """Check that the clocks agree within their error bounds after the calm phase (replication.md §11)."""
-        apart, most = spread(self.cluster), bound(self.cluster)
-        if apart > most:
-            self._fail("clocks", f"they are {apart:.4f} s apart, more than {most:.4f} s")
-        if astray(self.cluster) > ASTRAY_MAX:
-            self._fail("clocks", f"one is {astray(self.cluster):.0f} s away from the true time")
+        spread, spread_max = clock_spread(self.cluster), clock_spread_max(self.cluster)
+        if spread > spread_max:
+            self._fail("clocks", f"they are {spread:.4f} s apart, more than {spread_max:.4f} s")
+        if largest_clock_error(self.cluster) > CLOCK_ASTRAY_MAX:
+            self._fail("clocks", f"one is {largest_clock_error(self.cluster):.0f} s away from the true time")
 
     def _judge_subscriber(self, subscriber: Subscriber) -> None:
-        stored = Counter((row.topic, row.message) for row in self._messages())
+        stored_counts = Counter((row.topic, row.message) for row in self._stored_messages())
         for topic in (*CHANNELS, *USERS):
-            seqs = [item.seq for item in subscriber.shown if item.topic == topic]
-            total = sum(count for (name, _), count in stored.items() if name == topic)
+            seqs = [publication.seq for publication in subscriber.shown if publication.topic == topic]
+            total = sum(count for (name, _), count in stored_counts.items() if name == topic)
             if seqs != list(range(1, total + 1)):
                 self._fail("I10", f"{subscriber.name} saw {seqs} of {total} in {topic}")
 
-    def _messages(self) -> list[_Row]:
+    def _stored_messages(self) -> list[_StoredMessage]:
         node = self.cluster.servers["s1"].node
         assert node is not None
         rows = []
         for key, value in node.chat.tables.scan("messages", (), limit=ROWS_MAX):
             command = self.cluster.checkers.entries[int(value[0])].body
             assert isinstance(command, Command), value
-            rows.append(_Row(str(key[0]), command.text))
+            rows.append(_StoredMessage(str(key[0]), command.text))
         return rows
 
     def _fail(self, invariant: str, text: str) -> None:
@@ -386,12 +386,12 @@ def _is_voter(server: Server) -> bool:
     return server.node is not None and server.node.replica.is_voter
 
 
-class _Row(msgspec.Struct, frozen=True):
+class _StoredMessage(msgspec.Struct, frozen=True):
     topic: str
     message: str
 
 
-def astray(cluster: SeededCluster) -> float:
+def largest_clock_error(cluster: SeededCluster) -> float:
     """Return the largest difference between a clock and the true time, in seconds."""
     now = cluster.world.now
     return max(
@@ -401,18 +401,18 @@ def astray(cluster: SeededCluster) -> float:
     )
 
 
-def spread(cluster: SeededCluster) -> float:
+def clock_spread(cluster: SeededCluster) -> float:
     """Return the largest difference between the clocks of running servers, in seconds."""
-    reads = _clocks(cluster)
-    return max(reads) - min(reads)
+    readings = _clock_readings(cluster)
+    return max(readings) - min(readings)
 
 
-def _clocks(cluster: SeededCluster) -> list[float]:
+def _clock_readings(cluster: SeededCluster) -> list[float]:
     now = cluster.world.now
     return [server.clock.read(now) for server in cluster.servers.values() if server.node is not None]
 
 
-def bound(cluster: SeededCluster) -> float:
+def clock_spread_max(cluster: SeededCluster) -> float:
     """Return the allowed difference between clocks in a calm network, in seconds."""
     profile = cluster.profile
     error = profile.delay_high + ERROR_MARGIN

@@ -78,42 +78,42 @@ def parse(text: str) -> list[Item]:
     """Parse a script and return its items, but do not run them. Raise `ScriptError` for a syntax error."""
     items: list[Item] = []
     lines = text.splitlines()
-    at = 0
-    while at < len(lines):
-        line = lines[at]
-        at += 1
+    position = 0
+    while position < len(lines):
+        line = lines[position]
+        position += 1
         if not line.strip() or line.startswith("#"):
             items.append(Item([line.strip()]))
         elif line == SEPARATOR:
             if not items or items[-1].command is None:
-                raise ScriptError(at, Line(N_("`----` stands behind a command, and there is none")))
-            at = _end_of_output(lines, at)
+                raise ScriptError(position, Line(N_("`----` stands behind a command, and there is none")))
+            position = _end_of_output(lines, position)
         else:
-            _add(items, line.rstrip(), at)
+            _add_command(items, line.rstrip(), position)
     return items
 
 
-def render(shown: list[tuple[Item, list[str]]]) -> str:
+def render(items_with_output: list[tuple[Item, list[str]]]) -> str:
     """Return the text of a script from its items and their output."""
     lines: list[str] = []
-    for place, (item, output) in enumerate(shown):
+    for position, (item, output) in enumerate(items_with_output):
         lines.extend(item.lines)
         if output:
-            following = shown[place + 1][0] if place + 1 < len(shown) else None
+            next_item = items_with_output[position + 1][0] if position + 1 < len(items_with_output) else None
             lines.extend([SEPARATOR, *output])
-            if following is not None and following.lines != [""]:
+            if next_item is not None and next_item.lines != [""]:
                 lines.append("")
     return "\n".join(lines).rstrip("\n") + "\n"
 
 
-def _end_of_output(lines: list[str], at: int) -> int:
+def _end_of_output(lines: list[str], position: int) -> int:
     """Return the position of the empty line after the output."""
-    while at < len(lines) and lines[at].strip():
-        at += 1
-    return at
+    while position < len(lines) and lines[position].strip():
+        position += 1
+    return position
 
 
-def _add(items: list[Item], line: str, number: int) -> None:
+def _add_command(items: list[Item], line: str, number: int) -> None:
     command = Command(number, line.strip(), _split(line, number), [])
     if not line[0].isspace():
         items.append(Item([line], command))
@@ -161,8 +161,8 @@ class Run:
 
     def written(self, command: Command) -> list[str]:
         """Run one command and return its output as lines of a script."""
-        shown = self.execute(command)
-        return [line.written if count == 1 else f"{line.written} (x{count})" for line, count in shown]
+        output = self.execute(command)
+        return [line.written if count == 1 else f"{line.written} (x{count})" for line, count in output]
 
     def execute(self, command: Command) -> list[tuple[Line, int]]:
         """Run one command and return its output. Identical lines are returned once, with their count."""
@@ -170,7 +170,7 @@ class Run:
             if command.words[0] == "repeat":
                 self._repeat(command)
             else:
-                self._do(command)
+                self._execute_one(command)
         except AssertionError as error:
             if not getattr(error, "__notes__", []):
                 error.add_note(f"line {command.line}: {command.text}")
@@ -178,24 +178,24 @@ class Run:
         return self.stage.take_output() if self.stage is not None else []
 
     def _repeat(self, command: Command) -> None:
-        for turn in range(1, int(command.words[1]) + 1):
-            for inner in command.body:
-                words = [word.replace(TURN_MARK, str(turn)) for word in inner.words]
-                self._do(msgspec.structs.replace(inner, words=words))
+        for repetition in range(1, int(command.words[1]) + 1):
+            for repeated_command in command.body:
+                words = [word.replace(TURN_MARK, str(repetition)) for word in repeated_command.words]
+                self._execute_one(msgspec.structs.replace(repeated_command, words=words))
 
-    def _do(self, command: Command) -> None:
-        name, words = command.words[0], command.words[1:]
+    def _execute_one(self, command: Command) -> None:
+        name, arguments = command.words[0], command.words[1:]
         try:
             if name == "stage":
-                self.stage = stage_in(words, self._sink)
+                self.stage = stage_in(arguments, self._sink)
             elif name == "genesis":
-                self.stage = geneses_in(words, self._sink)
+                self.stage = geneses_in(arguments, self._sink)
             elif name not in COMMANDS:
                 raise ScriptError(command.line, Line(N_("there is no command `{name}`"), (("name", name),)))
             elif self.stage is None:
                 raise ScriptError(command.line, Line(N_("a script begins with `stage` or `genesis`")))
             else:
-                COMMANDS[name][0](self.stage, words)
+                COMMANDS[name][0](self.stage, arguments)
                 self.stage.greet()
         except UsageError as error:
             usage = {"stage": STAGE_USAGE, "genesis": GENESIS_USAGE}.get(name) or COMMANDS[name][1]

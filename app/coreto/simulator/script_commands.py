@@ -10,8 +10,8 @@ import msgspec
 
 from coreto.core.server.node import Node
 from coreto.journal.sink import Sink
-from coreto.simulator.cluster import BROKER, REFERENCE, Broken, Ranked, Server
-from coreto.simulator.script_stage import ANY, FLAGS, Selector, Stage, Waiting, new_geneses, new_stage
+from coreto.simulator.cluster import BROKER, REFERENCE, ConnectionBroken, RankReply, Server
+from coreto.simulator.script_stage import ANY, FLAGS, Selector, Stage, QueuedMessage, new_geneses, new_stage
 from coreto.simulator.script_text import ROLE_NAMES, Line, entry_text, epoch_text, messages_of, role_text, server_text
 from coreto.texts import N_
 from coreto.wire.broker_messages import AnyBackendMessage
@@ -112,9 +112,9 @@ def servers_in(stage: Stage, names: list[str]) -> list[Server]:
     return list(stage.servers.values()) if names == [ANY] else [server_in(stage, name) for name in names]
 
 
-def place_in(stage: Stage, name: str) -> str:
+def endpoint_in(stage: Stage, name: str) -> str:
     """Return `name` if it is `all` or the name of a possible sender or receiver. Otherwise raise `UsageError`."""
-    if name != ANY and name not in stage.places:
+    if name != ANY and name not in stage.endpoint_names:
         raise UsageError(N_("there is no `{name}` here"), name=name)
     return name
 
@@ -123,30 +123,30 @@ def selector_in(stage: Stage, arguments: list[str]) -> Selector:
     """Parse the arguments `[FROM [TO [KIND]]]`, which select messages."""
     if len(arguments) > 3:
         raise UsageError(N_("too many arguments"))
-    places = [place_in(stage, word) for word in arguments[:2]]
+    endpoints = [endpoint_in(stage, word) for word in arguments[:2]]
     if arguments[2:] and arguments[2] not in KINDS:
         raise UsageError(N_("unknown message type `{kind}`"), kind=arguments[2])
-    return Selector(*places, *arguments[2:])
+    return Selector(*endpoints, *arguments[2:])
 
 
-def messages_in(stage: Stage, arguments: list[str]) -> list[Waiting]:
+def messages_in(stage: Stage, arguments: list[str]) -> list[QueuedMessage]:
     """Return the waiting messages that the arguments `[FROM [TO [KIND [NTH]]]]` select. If there are none, say so in
     the output."""
-    found = stage.links.select(selector_in(stage, arguments[:3]))
+    messages = stage.links.select(selector_in(stage, arguments[:3]))
     if len(arguments) > 4:
         raise UsageError(N_("too many arguments"))
     if arguments[3:]:
         nth = int(number_in(arguments[3], NTH_MAX))
-        found = found[nth - 1 : nth] if nth else []
-    if not found:
+        messages = messages[nth - 1 : nth] if nth else []
+    if not messages:
         stage.say(N_("no such message is on its way"))
-    return found
+    return messages
 
 
-def parsed_options(arguments: list[str], *known: str) -> tuple[list[str], dict[str, str]]:
+def parsed_options(arguments: list[str], *option_names: str) -> tuple[list[str], dict[str, str]]:
     """Split off option pairs such as `at SERVER` or `id ID` at the end of the arguments."""
     options: dict[str, str] = {}
-    while len(arguments) >= 2 and arguments[-2] in known:
+    while len(arguments) >= 2 and arguments[-2] in option_names:
         *arguments, key, value = arguments
         options[key] = value
     return arguments, options
@@ -181,13 +181,13 @@ def position_in(word: str) -> Position:
     return Position(epoch_in(epoch), int(index))
 
 
-def one(arguments: list[str]) -> str:
+def one_argument(arguments: list[str]) -> str:
     if len(arguments) != 1:
         raise UsageError(N_("this command takes one word"))
     return arguments[0]
 
 
-def two(arguments: list[str]) -> tuple[str, str]:
+def two_arguments(arguments: list[str]) -> tuple[str, str]:
     if len(arguments) != 2:
         raise UsageError(N_("this command takes two words"))
     return arguments[0], arguments[1]
@@ -223,27 +223,27 @@ def geneses_in(arguments: list[str], sink: Sink | None = None) -> Stage:
 
 @command("deliver [FROM [TO [KIND [NTH]]]]")
 def _deliver(stage: Stage, arguments: list[str]) -> None:
-    for item in messages_in(stage, arguments):
-        stage.deliver(item)
+    for message in messages_in(stage, arguments):
+        stage.deliver(message)
 
 
 @command("drop [FROM [TO [KIND [NTH]]]]")
 def _drop(stage: Stage, arguments: list[str]) -> None:
-    for item in messages_in(stage, arguments):
-        stage.links.take(item)
-        if not item.quiet:
+    for message in messages_in(stage, arguments):
+        stage.links.take(message)
+        if not message.quiet:
             stage.detail(
                 N_("the message from {who} to {peer} is lost: {what}"),
-                who=item.source,
-                peer=item.target,
-                what=item.text,
+                who=message.source,
+                peer=message.target,
+                what=message.text,
             )
 
 
 @command("duplicate [FROM [TO [KIND [NTH]]]]")
 def _duplicate(stage: Stage, arguments: list[str]) -> None:
-    for item in messages_in(stage, arguments):
-        stage.links.duplicate(item)
+    for message in messages_in(stage, arguments):
+        stage.links.duplicate(message)
 
 
 @command("hold [FROM [TO [KIND]]]")
@@ -263,7 +263,7 @@ def _forge(stage: Stage, arguments: list[str]) -> None:
         raise UsageError(N_("a message between servers"))
     source, target = server_in(stage, arguments[0]), server_in(stage, arguments[1])
     kind = PEER_KINDS[arguments[2]]
-    fields = dict(_field(word) for word in arguments[3:])
+    fields = dict(_parse_field(word) for word in arguments[3:])
     if not fields.keys() <= set(kind.__struct_encode_fields__):
         raise UsageError(N_("this message has the fields {fields}"), fields=", ".join(kind.__struct_encode_fields__))
     header = {"cluster": source.disk.cluster, "sender": source.disk.replica, "incarnation": source.disk.incarnation}
@@ -277,7 +277,7 @@ def _forge(stage: Stage, arguments: list[str]) -> None:
 _FORGED_DEFAULTS = {"batches": [], "published": 0, "nonce": 1, "commit": 0, "prev": POSITION_ZERO}
 
 
-def _field(word: str) -> tuple[str, object]:
+def _parse_field(word: str) -> tuple[str, object]:
     name, equals, value = word.partition("=")
     if not equals:
         raise UsageError(N_("`{word}` does not have the form FIELD=VALUE"), word=word)
@@ -304,23 +304,23 @@ def _sync(stage: Stage, arguments: list[str]) -> None:
 
 @command("slow NAME SECONDS")
 def _slow(stage: Stage, arguments: list[str]) -> None:
-    name, seconds = two(arguments)
+    name, seconds = two_arguments(arguments)
     server_in(stage, name).sync_seconds = number_in(seconds, SECONDS_MAX)
 
 
 @command("fail NAME")
 def _fail(stage: Stage, arguments: list[str]) -> None:
-    server_in(stage, one(arguments)).disk_fails = True
+    server_in(stage, one_argument(arguments)).disk_fails = True
 
 
 @command("tick SECONDS")
 def _tick(stage: Stage, arguments: list[str]) -> None:
-    stage.tick(number_in(one(arguments), SECONDS_MAX))
+    stage.tick(number_in(one_argument(arguments), SECONDS_MAX))
 
 
 @command("run SECONDS")
 def _run(stage: Stage, arguments: list[str]) -> None:
-    stage.run(number_in(one(arguments), SECONDS_MAX))
+    stage.run(number_in(one_argument(arguments), SECONDS_MAX))
 
 
 @command("crash NAME [keep N]")
@@ -363,27 +363,27 @@ def _resume(stage: Stage, arguments: list[str]) -> None:
 
 @command("elect NAME")
 def _elect(stage: Stage, arguments: list[str]) -> None:
-    undamaged_in(stage, one(arguments)).elect()
+    undamaged_in(stage, one_argument(arguments)).elect()
 
 
 @command("disconnect NAME FROM")
 def _disconnect(stage: Stage, arguments: list[str]) -> None:
-    name, peer = two(arguments)
-    running_in(stage, name).receive(Broken(server_in(stage, peer).disk.replica))
+    name, peer = two_arguments(arguments)
+    running_in(stage, name).receive(ConnectionBroken(server_in(stage, peer).disk.replica))
 
 
 @command("rank NAME NUMBER")
 def _rank(stage: Stage, arguments: list[str]) -> None:
-    name, rank = two(arguments)
+    name, rank = two_arguments(arguments)
     value = int(number_in(rank, NTH_MAX))
     if not value:
         raise UsageError(N_("ranks begin at 1"))
-    server_in(stage, name).receive(Ranked(value))
+    server_in(stage, name).receive(RankReply(value))
 
 
 @command("clock NAME SECONDS")
 def _clock(stage: Stage, arguments: list[str]) -> None:
-    name, seconds = two(arguments)
+    name, seconds = two_arguments(arguments)
     sign, digits = (-1, seconds[1:]) if seconds.startswith("-") else (1, seconds)
     undamaged_in(stage, name).set_clock(sign * number_in(digits, CLOCK_JUMP_MAX))
 
@@ -397,20 +397,20 @@ def _partition(stage: Stage, arguments: list[str]) -> None:
     if len(groups) < 2:
         raise UsageError(N_("at least two groups"))
     for source, target in _pairs(groups):
-        stage.cut(place_in(stage, source), place_in(stage, target))
+        stage.cut(endpoint_in(stage, source), endpoint_in(stage, target))
 
 
 def _pairs(groups: list[list[str]]) -> Iterator[tuple[str, str]]:
     for group in groups:
-        for other in groups:
-            if other is not group:
-                yield from ((one, two) for one in group for two in other)
+        for other_group in groups:
+            if other_group is not group:
+                yield from ((source, target) for source in group for target in other_group)
 
 
 @command("cut FROM TO")
 def _cut(stage: Stage, arguments: list[str]) -> None:
-    source, target = two(arguments)
-    stage.cut(place_in(stage, source), place_in(stage, target))
+    source, target = two_arguments(arguments)
+    stage.cut(endpoint_in(stage, source), endpoint_in(stage, target))
 
 
 @command("heal")
@@ -432,19 +432,19 @@ def _client(stage: Stage, arguments: list[str]) -> None:
 @command("subscribe NAME CHANNEL")
 def _subscribe(stage: Stage, arguments: list[str]) -> None:
     _receiver_in(stage, {})
-    stage.clients.add_subscriber(*two(arguments))
+    stage.clients.add_subscriber(*two_arguments(arguments))
 
 
 @command("propose SERVER NAME")
 def _propose(stage: Stage, arguments: list[str]) -> None:
-    server, name = two(arguments)
+    server, name = two_arguments(arguments)
     stage.clients.ask(name, "login", {"user": name}, server_in(stage, server).name)
 
 
 @command("fill SERVER COUNT")
 def _fill(stage: Stage, arguments: list[str]) -> None:
-    server, count = two(arguments)
-    with stage.unseen():
+    server, count = two_arguments(arguments)
+    with stage.without_details():
         stage.clients.fill(int(number_in(count, NTH_MAX)), undamaged_in(stage, server).name)
 
 
@@ -471,7 +471,7 @@ def _message(stage: Stage, arguments: list[str]) -> None:
 @command("read NAME CHANNEL [level local|session|linear] [at SERVER]")
 def _read(stage: Stage, arguments: list[str]) -> None:
     arguments, options = parsed_options(arguments, "level", "at")
-    name, channel = two(arguments)
+    name, channel = two_arguments(arguments)
     level = options.get("level", "session")
     if level not in ("local", "session", "linear"):
         raise UsageError(N_("there is no read level `{level}`"), level=level)
@@ -505,35 +505,35 @@ def _ask(stage: Stage, service: str, arguments: list[str], fields: tuple[str, ..
 
 @command("add NAME")
 def _add(stage: Stage, arguments: list[str]) -> None:
-    name = one(arguments)
-    if name in stage.places:
+    name = one_argument(arguments)
+    if name in stage.endpoint_names:
         raise UsageError(N_("the name `{name}` is already in use"), name=name)
-    if len(stage.judges) != 1 or len(stage.servers) >= SERVERS_MAX:
+    if len(stage.checkers_by_cluster) != 1 or len(stage.servers) >= SERVERS_MAX:
         raise UsageError(N_("this command needs a single cluster with fewer than {most} servers"), most=SERVERS_MAX)
     stage.add_server(name).start()
 
 
 @command("promote NAME [at SERVER]")
 def _promote(stage: Stage, arguments: list[str]) -> None:
-    _change(stage, "promote", arguments)
+    _change_members(stage, "promote", arguments)
 
 
 @command("remove NAME [at SERVER]")
 def _remove(stage: Stage, arguments: list[str]) -> None:
-    _change(stage, "remove", arguments)
+    _change_members(stage, "remove", arguments)
 
 
 @command("members NAME")
 def _members(stage: Stage, arguments: list[str]) -> None:
-    stage.clients.ask(OPERATOR, "members", {}, undamaged_in(stage, one(arguments)).name)
+    stage.clients.ask(OPERATOR, "members", {}, undamaged_in(stage, one_argument(arguments)).name)
 
 
-def _change(stage: Stage, service: str, arguments: list[str]) -> None:
+def _change_members(stage: Stage, service: str, arguments: list[str]) -> None:
     arguments, options = parsed_options(arguments, "at")
     servers = [options["at"]] if "at" in options else stage.coordinators()
     if len(servers) != 1:
         raise UsageError(N_("it is not clear which server is the coordinator: name one with `at SERVER`"))
-    stage.clients.ask(OPERATOR, service, {"name": one(arguments)}, undamaged_in(stage, servers[0]).name)
+    stage.clients.ask(OPERATOR, service, {"name": one_argument(arguments)}, undamaged_in(stage, servers[0]).name)
 
 
 # Folders and memory.
@@ -548,7 +548,7 @@ def _down_in(stage: Stage, name: str) -> Server:
 
 @command("erase NAME")
 def _erase(stage: Stage, arguments: list[str]) -> None:
-    server = _down_in(stage, one(arguments))
+    server = _down_in(stage, one_argument(arguments))
     rank = {key: value for key, value in server.disk.meta.items() if key == "rank"}
     server.insert(stage.blank_disk(server.name, server.disk.cluster, server.disk.initial_config))
     server.disk.meta.update(rank)
@@ -556,18 +556,18 @@ def _erase(stage: Stage, arguments: list[str]) -> None:
 
 @command("copy NAME")
 def _copy(stage: Stage, arguments: list[str]) -> None:
-    server = server_in(stage, one(arguments))
-    stage.kept[server.name] = server.disk.copy()
+    server = server_in(stage, one_argument(arguments))
+    stage.disk_copies[server.name] = server.disk.copy()
 
 
 @command("put back NAME")
 def _put(stage: Stage, arguments: list[str]) -> None:
     if arguments[:1] != ["back"]:
         raise UsageError(N_("write `put back NAME`"))
-    server = _down_in(stage, one(arguments[1:]))
-    if server.name not in stage.kept:
+    server = _down_in(stage, one_argument(arguments[1:]))
+    if server.name not in stage.disk_copies:
         raise UsageError(N_("there is no copy of {name}'s folder"), name=server.name)
-    server.insert(stage.kept[server.name].copy())
+    server.insert(stage.disk_copies[server.name].copy())
     server.may_halt = True
 
 
@@ -576,22 +576,22 @@ def _damage(stage: Stage, arguments: list[str]) -> None:
     if len(arguments) not in (2, 3) or arguments[2:] not in ([], ["header"]):
         raise UsageError(N_("this command takes a server and an index"))
     disk, index = server_in(stage, arguments[0]).disk, int(number_in(arguments[1], NTH_MAX))
-    found = [batch for batch in disk.batches if batch.first <= index <= batch.last]
-    if not found:
+    batches = [batch for batch in disk.batches if batch.first <= index <= batch.last]
+    if not batches:
         raise UsageError(N_("entry {index} is not on the disk of {name}"), index=index, name=disk.name)
-    disk.damaged[found[0].first] = not arguments[2:]
+    disk.damaged[batches[0].first] = not arguments[2:]
 
 
 @command("garble NAME")
 def _garble(stage: Stage, arguments: list[str]) -> None:
-    undamaged_in(stage, one(arguments)).garble()
+    undamaged_in(stage, one_argument(arguments)).garble()
 
 
 # Output and expectations.
 
 
-def _insist(holds: bool, message: str, /, **fields: Line | str | int) -> None:
-    if not holds:
+def _require(is_met: bool, message: str, /, **fields: Line | str | int) -> None:
+    if not is_met:
         raise ExpectationError(Line(message, tuple(fields.items())))
 
 
@@ -601,10 +601,10 @@ def _show(stage: Stage, arguments: list[str]) -> None:
         for server in servers_in(stage, arguments):
             stage.say("{what}", what=server_text(server))
         return
-    waiting = [item for item in stage.links.select(Selector()) if not item.quiet]
-    for item in waiting:
-        stage.say("{who} -> {peer} {what}", who=item.source, peer=item.target, what=item.text)
-    if not waiting:
+    messages = [message for message in stage.links.select(Selector()) if not message.quiet]
+    for message in messages:
+        stage.say("{who} -> {peer} {what}", who=message.source, peer=message.target, what=message.text)
+    if not messages:
         stage.say(N_("no message is on its way"))
 
 
@@ -612,31 +612,31 @@ def _show(stage: Stage, arguments: list[str]) -> None:
 def _expect(stage: Stage, arguments: list[str]) -> None:
     if len(arguments) < 2:
         raise UsageError(N_("write a name and its expected state, for example: expect s1 follower"))
-    subject, what = arguments[0], arguments[1:]
-    general = _GENERAL.get(subject)
-    if general is not None:
-        general(stage, what)
+    subject, expectation = arguments[0], arguments[1:]
+    expect_of_cluster = _CLUSTER_EXPECTATIONS.get(subject)
+    if expect_of_cluster is not None:
+        expect_of_cluster(stage, expectation)
     elif subject in stage.servers:
-        _expect_server(stage, server_in(stage, subject), what)
-    elif what[0] == "sees":
-        _expect_seen(stage, subject, what[1:])
+        _expect_server(stage, server_in(stage, subject), expectation)
+    elif expectation[0] == "sees":
+        _expect_received(stage, subject, expectation[1:])
     else:
-        _expect_answer(stage, subject, what)
+        _expect_answer(stage, subject, expectation)
 
 
 # The whole cluster.
 
 
 def _expect_coordinator(stage: Stage, arguments: list[str]) -> None:
-    found = stage.coordinators()
-    wanted = [] if arguments == ["none"] else sorted(arguments)
-    _insist(found == wanted, N_("coordinators: {names}"), names=" ".join(found) or Line(N_("none")))
+    actual = stage.coordinators()
+    expected = [] if arguments == ["none"] else sorted(arguments)
+    _require(actual == expected, N_("coordinators: {names}"), names=" ".join(actual) or Line(N_("none")))
 
 
 def _expect_coordinators(stage: Stage, arguments: list[str]) -> None:
-    most = number_in(one([word for word in arguments if word not in ("at", "most")]), COUNT_MAX)
-    count = sum(judge.coordinators for judge in stage.judges)
-    _insist(count <= most, N_("{count} epochs had a coordinator"), count=count)
+    count_max = number_in(one_argument([word for word in arguments if word not in ("at", "most")]), COUNT_MAX)
+    count = sum(checkers.coordinators for checkers in stage.checkers_by_cluster)
+    _require(count <= count_max, N_("{count} epochs had a coordinator"), count=count)
 
 
 def _expect_effects(stage: Stage, arguments: list[str]) -> None:
@@ -648,23 +648,23 @@ def _expect_effects(stage: Stage, arguments: list[str]) -> None:
     rows = node.chat.tables.scan("messages", (), limit=ROWS_MAX)
     entries = [node.log.entry(int(value[0])) for _, value in rows]
     bodies = [entry.body for entry in entries if entry is not None]
-    found = sum(isinstance(body, Command) and body.text == arguments[0] for body in bodies)
-    _insist(
-        found == number_in(arguments[1], COUNT_MAX),
+    count = sum(isinstance(body, Command) and body.text == arguments[0] for body in bodies)
+    _require(
+        count == number_in(arguments[1], COUNT_MAX),
         N_("the number of stored messages with the text {text} is {count}"),
         text=arguments[0],
-        count=found,
+        count=count,
     )
 
 
 def _expect_reference(stage: Stage, arguments: list[str]) -> None:
     if stage.reference is None or arguments[0] != "lists":
         raise UsageError(N_("begin with `stage N reference`, and write `expect reference lists NAMES`"))
-    found = stage.reference.listed()
-    _insist(sorted(found) == sorted(arguments[1:]), N_("the reference lists {names}"), names=" ".join(found))
+    listed_names = stage.reference.listed()
+    _require(sorted(listed_names) == sorted(arguments[1:]), N_("the reference lists {names}"), names=" ".join(listed_names))
 
 
-_GENERAL: dict[str, Callable[[Stage, list[str]], None]] = {
+_CLUSTER_EXPECTATIONS: dict[str, Callable[[Stage, list[str]], None]] = {
     "coordinator": _expect_coordinator,
     "coordinators": _expect_coordinators,
     "effects": _expect_effects,
@@ -676,43 +676,43 @@ _GENERAL: dict[str, Callable[[Stage, list[str]], None]] = {
 
 
 def _expect_server(stage: Stage, server: Server, arguments: list[str]) -> None:
-    what, rest = arguments[0], arguments[1:]
-    if what == "disk":
-        last = server.disk.batches[-1].last if server.disk.batches else 0
-        _insist(
-            last == number_in(one(rest), COUNT_MAX),
+    aspect, expected = arguments[0], arguments[1:]
+    if aspect == "disk":
+        last_index = server.disk.batches[-1].last if server.disk.batches else 0
+        _require(
+            last_index == number_in(one_argument(expected), COUNT_MAX),
             N_("the log on the disk of {name} ends at entry {index}"),
             name=server.name,
-            index=last,
+            index=last_index,
         )
-    elif what == "calls":
-        _insist(
-            stage.calls[server.name] == number_in(one(rest), COUNT_MAX),
+    elif aspect == "calls":
+        _require(
+            stage.pre_vote_counts[server.name] == number_in(one_argument(expected), COUNT_MAX),
             N_("{name} started {count} pre-votes"),
             name=server.name,
-            count=stage.calls[server.name],
+            count=stage.pre_vote_counts[server.name],
         )
-    elif what == "halted":
-        _insist(
+    elif aspect == "halted":
+        _require(
             bool(server.halted),
             N_("{name} is still running, with the role {role}"),
             name=server.name,
             role=Line(role_text(server)),
         )
-    elif what in ROLE_NAMES and not rest:
-        _insist(role_text(server) == what, N_("{name} is {role}"), name=server.name, role=Line(role_text(server)))
-    elif what in _STATE and server.node is None:
-        _insist(False, N_("{name} is {role}"), name=server.name, role=Line(role_text(server)))
-    elif what in _STATE and server.node is not None:
-        found = _STATE[what](server.node)
-        _insist(found == rest, N_("{what} is {found}"), what=what, found=" ".join(found) or Line(N_("empty")))
+    elif aspect in ROLE_NAMES and not expected:
+        _require(role_text(server) == aspect, N_("{name} is {role}"), name=server.name, role=Line(role_text(server)))
+    elif aspect in _NODE_STATES and server.node is None:
+        _require(False, N_("{name} is {role}"), name=server.name, role=Line(role_text(server)))
+    elif aspect in _NODE_STATES and server.node is not None:
+        actual = _NODE_STATES[aspect](server.node)
+        _require(actual == expected, N_("{what} is {found}"), what=aspect, found=" ".join(actual) or Line(N_("empty")))
     else:
         raise UsageError(
-            N_("choose one of these: {words}"), words=", ".join([*_STATE, "disk", "calls", "halted", *ROLE_NAMES])
+            N_("choose one of these: {words}"), words=", ".join([*_NODE_STATES, "disk", "calls", "halted", *ROLE_NAMES])
         )
 
 
-_STATE: dict[str, Callable[[Node], list[str]]] = {
+_NODE_STATES: dict[str, Callable[[Node], list[str]]] = {
     "log": lambda node: [entry_text(entry) for _, entry in node.log.entries(1, node.log.last.index)],
     "commit": lambda node: [str(node.replica.commit_index)],
     "promised": lambda node: [epoch_text(node.replica.promised)],
@@ -724,12 +724,12 @@ _STATE: dict[str, Callable[[Node], list[str]]] = {
 # A client.
 
 
-def _expect_seen(stage: Stage, name: str, arguments: list[str]) -> None:
+def _expect_received(stage: Stage, name: str, arguments: list[str]) -> None:
     subscriber = stage.clients.subscribers.get(name)
     if subscriber is None:
         raise UsageError(N_("no subscriber is named `{name}`"), name=name)
-    found = [item.message for item in subscriber.shown]
-    _insist(found == arguments, N_("{name} received {texts}"), name=name, texts=" ".join(found) or Line(N_("nothing")))
+    texts = [publication.message for publication in subscriber.shown]
+    _require(texts == arguments, N_("{name} received {texts}"), name=name, texts=" ".join(texts) or Line(N_("nothing")))
 
 
 def _expect_answer(stage: Stage, name: str, arguments: list[str]) -> None:
@@ -737,25 +737,25 @@ def _expect_answer(stage: Stage, name: str, arguments: list[str]) -> None:
     if operation is None:
         raise UsageError(N_("no client named `{name}` has sent a request"), name=name)
     code = operation.code if operation.answers else "waiting"
-    what = N_("the reply to {name} is {code}") if operation.answers else N_("{name} is still waiting for a reply")
-    _insist(arguments[0] == code, what, name=name, code=code)
+    message = N_("the reply to {name} is {code}") if operation.answers else N_("{name} is still waiting for a reply")
+    _require(arguments[0] == code, message, name=name, code=code)
     if arguments[1:2] == ["index"]:
-        found = operation.answer.get("index")
-        _insist(
-            found == number_in(one(arguments[2:]), COUNT_MAX),
+        index = operation.answer.get("index")
+        _require(
+            index == number_in(one_argument(arguments[2:]), COUNT_MAX),
             N_("the index in the reply to {name} is {index}"),
             name=name,
-            index=str(found),
+            index=str(index),
         )
     elif arguments[1:2] == ["reads"]:
         texts = messages_of(operation)
-        _insist(
+        _require(
             texts == arguments[2:], N_("{name} reads {texts}"), name=name, texts=" ".join(texts) or Line(N_("nothing"))
         )
     elif arguments[1:2] == ["rule"]:
         rule = str(operation.answer.get("rule", ""))
-        _insist(
-            rule == one(arguments[2:]),
+        _require(
+            rule == one_argument(arguments[2:]),
             N_("the request of {name} broke the rule {rule}") if rule else N_("the request of {name} broke no rule"),
             name=name,
             rule=rule,

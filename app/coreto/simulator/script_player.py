@@ -33,8 +33,8 @@ EXPECT = "expect"
 """The command that checks a condition."""
 SCRIPT_BYTES_MAX = 1_000_000
 """Maximum size of a script."""
-TWIN = "pt:"
-_KEY = re.compile(r"^(lesson|rule|mutation|verdict|watch|chapter|without|ending|ending-without): (.+)$")
+TRANSLATION_PREFIX = "pt:"
+_HEADER = re.compile(r"^(lesson|rule|mutation|verdict|watch|chapter|without|ending|ending-without): (.+)$")
 _NUMBER = re.compile(r"^[A-Z]+\d+\. ")
 
 
@@ -146,72 +146,72 @@ def read_lessons() -> list[ScriptPlayer]:
 def read_script(file: Path) -> ScriptPlayer:
     """Read a script that a user wrote. Raise `OSError`, `UnreadableError` or `ScriptError` if it cannot be played."""
     lines = as_typed(read_file(file, SCRIPT_BYTES_MAX)).splitlines()
-    return _lesson(file, "\n".join("" if line.startswith("```") else line.rstrip() for line in lines))
+    return _parse_lesson(file, "\n".join("" if line.startswith("```") else line.rstrip() for line in lines))
 
 
 def _read(file: Path) -> ScriptPlayer:
-    return _lesson(file, file.read_text("utf-8"))
+    return _parse_lesson(file, file.read_text("utf-8"))
 
 
-def _lesson(file: Path, text: str) -> ScriptPlayer:
-    commands = _commands(parse(text))
+def _parse_lesson(file: Path, text: str) -> ScriptPlayer:
+    commands = _commands_with_comments(parse(text))
     if not commands:
         raise ScriptError(1, Line(N_("a script begins with `stage` or `genesis`")))
-    keys = _keys(commands[0][0])
+    headers = _headers(commands[0][0])
     parts: list[Part] = []
     story = Words()
     for comments, command in commands:
-        story = _words(comments) if comments else story
+        story = _text_of_comments(comments) if comments else story
         if command.words[0] == EXPECT and parts:
             parts[-1] = msgspec.structs.replace(parts[-1], checks=(*parts[-1].checks, command))
         else:
-            own = _keys(comments)
-            title, other = _pair(own.get("chapter", "")), _pair(own.get("without", ""))
-            parts.append(Part(command, story, (), title, other, own.get("watch", parts[-1].watched if parts else "")))
+            part_headers = _headers(comments)
+            title, story_without = _split_languages(part_headers.get("chapter", "")), _split_languages(part_headers.get("without", ""))
+            parts.append(Part(command, story, (), title, story_without, part_headers.get("watch", parts[-1].watched if parts else "")))
             story = Words()
-    first = parts[0].story
-    summary = Words(first.en.partition("\n")[0], first.pt.partition("\n")[0])
+    first_story = parts[0].story
+    summary = Words(first_story.en.partition("\n")[0], first_story.pt.partition("\n")[0])
     return ScriptPlayer(
-        name=file.stem.partition("-")[2] if "lesson" in keys and file.parent == SCRIPTS else file.stem,
-        title=_pair(keys["lesson"]) if "lesson" in keys else Words(file.stem),
+        name=file.stem.partition("-")[2] if "lesson" in headers and file.parent == SCRIPTS else file.stem,
+        title=_split_languages(headers["lesson"]) if "lesson" in headers else Words(file.stem),
         summary=summary,
-        rule=_pair(keys.get("rule", keys.get("mutation", ""))),
-        removal=keys.get("mutation", ""),
+        rule=_split_languages(headers.get("rule", headers.get("mutation", ""))),
+        removal=headers.get("mutation", ""),
         parts=tuple(parts),
-        is_lesson="lesson" in keys,
-        ending=_pair(keys.get("ending", "")),
-        ending_without=_pair(keys.get("ending-without", "")),
+        is_lesson="lesson" in headers,
+        ending=_split_languages(headers.get("ending", "")),
+        ending_without=_split_languages(headers.get("ending-without", "")),
     )
 
 
-def _keys(comments: list[list[str]]) -> dict[str, str]:
-    return {found[1]: found[2] for comment in comments for line in comment if (found := _KEY.match(line))}
+def _headers(comments: list[list[str]]) -> dict[str, str]:
+    return {match[1]: match[2] for comment in comments for line in comment if (match := _HEADER.match(line))}
 
 
-def _commands(items: list[Item]) -> list[tuple[list[list[str]], Command]]:
+def _commands_with_comments(items: list[Item]) -> list[tuple[list[list[str]], Command]]:
     """Return each command with the comments before it. An empty line begins a new comment."""
-    found: list[tuple[list[list[str]], Command]] = []
+    commands: list[tuple[list[list[str]], Command]] = []
     comments: list[list[str]] = [[]]
     for item in items:
         if item.command is not None:
-            found.append(([comment for comment in comments if comment], item.command))
+            commands.append(([comment for comment in comments if comment], item.command))
             comments = [[]]
         elif item.lines == [""]:
             comments.append([])
         else:
             comments[-1].extend(line.removeprefix("#").strip() for line in item.lines)
-    return found
+    return commands
 
 
-def _words(comments: list[list[str]]) -> Words:
+def _text_of_comments(comments: list[list[str]]) -> Words:
     """Return the text of these comments in English and Portuguese."""
     en: list[str] = []
     pt: list[str] = []
     for comment in comments:
-        lines = [line for line in comment if not _KEY.match(line)]
-        at = next((place for place, line in enumerate(lines) if line.startswith(TWIN)), len(lines))
-        en += ["", *lines[:at]]
-        pt += ["", *(line.removeprefix(TWIN).strip() for line in lines[at:])]
+        lines = [line for line in comment if not _HEADER.match(line)]
+        translation_start = next((position for position, line in enumerate(lines) if line.startswith(TRANSLATION_PREFIX)), len(lines))
+        en += ["", *lines[:translation_start]]
+        pt += ["", *(line.removeprefix(TRANSLATION_PREFIX).strip() for line in lines[translation_start:])]
     return Words(_NUMBER.sub("", _paragraphs(en)), _paragraphs(pt))
 
 
@@ -220,7 +220,7 @@ def _paragraphs(lines: list[str]) -> str:
     return "\n".join(" ".join(part.split()) for part in parts if part.strip())
 
 
-def _pair(text: str) -> Words:
+def _split_languages(text: str) -> Words:
     en, _, pt = text.partition(" | ")
     return Words(en, pt)
 
@@ -235,14 +235,14 @@ class Game:
         self.lesson = lesson
         self.lacks_rule = lacks_rule
         self.steps: list[Step] = []
-        self._done: list[Part] = []
+        self._played_parts: list[Part] = []
         self._events: list[Event] = []
         self._run = Run(self._events.append)
 
     @property
     def place(self) -> int:
         """Number of lesson commands executed so far."""
-        return sum(part in self.lesson.parts for part in self._done)
+        return sum(part in self.lesson.parts for part in self._played_parts)
 
     @property
     def is_over(self) -> bool:
@@ -252,7 +252,7 @@ class Game:
     @property
     def is_scripted(self) -> bool:
         """Whether every step so far is one of the lesson. Otherwise its texts may be false, and are left out."""
-        return self.place == len(self._done)
+        return self.place == len(self._played_parts)
 
     @property
     def ending(self) -> Words:
@@ -265,7 +265,7 @@ class Game:
         """Execute the next command of the lesson; raise `PlayError` if there is none."""
         if self.is_over:
             raise PlayError(Line(N_("The script ends here.")))
-        return self._take(self.lesson.parts[self.place])
+        return self._play_and_record(self.lesson.parts[self.place])
 
     def do(self, text: str) -> Step:
         """Execute a command that the player typed; raise `PlayError` if the command is unknown or cannot be used
@@ -278,69 +278,69 @@ class Game:
             item = Item([text])
         if item.command is None or item.command.words[0] not in COMMANDS:
             raise PlayError(Line(N_("there is no command `{name}`"), (("name", text.partition(" ")[0]),)))
-        if not self._done:
+        if not self._played_parts:
             raise PlayError(Line(N_("no servers are running yet: begin with `next`")))
-        return self._take(Part(item.command, Words(), ()))
+        return self._play_and_record(Part(item.command, Words(), ()))
 
     def back(self) -> None:
         """Undo the last step; raise `PlayError` if there is none."""
-        if not self._done:
+        if not self._played_parts:
             raise PlayError(Line(N_("The script begins here.")))
-        done = self._done[:-1]
-        self.steps, self._done, self._run = [], [], Run(self._events.append)
-        for part in done:
-            self._take(part)
+        kept_parts = self._played_parts[:-1]
+        self.steps, self._played_parts, self._run = [], [], Run(self._events.append)
+        for part in kept_parts:
+            self._play_and_record(part)
 
-    def _take(self, part: Part) -> Step:
+    def _play_and_record(self, part: Part) -> Step:
         with without(self.lesson.removal) if self.lacks_rule else nullcontext():
             step = self._play(part)
-        self._done.append(part)
+        self._played_parts.append(part)
         self.steps.append(step)
         return step
 
     def _play(self, part: Part) -> Step:
-        shown: list[tuple[Line, int]] = []
-        broken: Line | None = None
+        output: list[tuple[Line, int]] = []
+        violation: Line | None = None
         command = part.command
         try:
-            shown += self._run.execute(command)
+            output += self._run.execute(command)
             for command in part.checks:
                 self._run.execute(command)
         except ScriptError as error:
             raise PlayError(error.why, error.usage, error.line) from None
         except ViolationError as error:
-            what = Line(INVARIANTS[error.invariant]) if error.invariant in INVARIANTS else str(error)
-            broken = Line(N_("This must never happen: {what}."), (("what", what),))
+            description = Line(INVARIANTS[error.invariant]) if error.invariant in INVARIANTS else str(error)
+            violation = Line(N_("This must never happen: {what}."), (("what", description),))
             if self._run.stage is not None and self._run.stage.journal is not None:
                 self._run.stage.journal.violated(error.invariant, str(error))
         except ExpectationError as error:
-            wanted = command.text.removeprefix(EXPECT).strip()
-            broken = Line(N_("Expected `{wanted}`, but {what}."), (("wanted", wanted), ("what", error.what)))
-        if broken and self._run.stage is not None:
-            shown += self._run.stage.take_output()
-        checks = () if broken else tuple(check.text.removeprefix(EXPECT).strip() for check in part.checks)
+            expectation = command.text.removeprefix(EXPECT).strip()
+            violation = Line(N_("Expected `{wanted}`, but {what}."), (("wanted", expectation), ("what", error.what)))
+        if violation and self._run.stage is not None:
+            output += self._run.stage.take_output()
+        checks = () if violation else tuple(check.text.removeprefix(EXPECT).strip() for check in part.checks)
         events = tuple(self._events)
         self._events.clear()
         servers, messages = self._servers(), self._messages()
         story = part.story_without if self.lacks_rule and part.story_without.en else part.story
         story = story if self.is_scripted else Words()
-        return Step(part.command.text, story, tuple(shown), checks, servers, messages, broken, events)
+        return Step(part.command.text, story, tuple(output), checks, servers, messages, violation, events)
 
     def _servers(self) -> tuple[ServerView, ...]:
-        return tuple(_view(server) for server in self._run.stage.servers.values()) if self._run.stage else ()
+        return tuple(_server_view(server) for server in self._run.stage.servers.values()) if self._run.stage else ()
 
     def _messages(self) -> tuple[Message, ...]:
         waiting = self._run.stage.links.select(Selector()) if self._run.stage else []
-        return tuple(Message(item.source, item.target, item.text, item.kind) for item in waiting if not item.quiet)
+        return tuple(Message(message.source, message.target, message.text, message.kind) for message in waiting if not message.quiet)
 
 
-def _view(server: Server) -> ServerView:
-    disk = server.disk.batches[-1].last if server.disk.batches else 0
+def _server_view(server: Server) -> ServerView:
+    last_index_on_disk = server.disk.batches[-1].last if server.disk.batches else 0
     if server.node is None:
-        return ServerView(server.name, role_text(server), "", (), 0, disk)
+        return ServerView(server.name, role_text(server), "", (), 0, last_index_on_disk)
     log, replica = server.node.log, server.node.replica
     entries = [
-        (epoch_text(log.position_at(at).epoch), entry_text(entry)) for at, entry in log.entries(1, log.last.index)
+        (epoch_text(log.position_at(index).epoch), entry_text(entry)) for index, entry in log.entries(1, log.last.index)
     ]
     return ServerView(
         server.name,
@@ -348,6 +348,6 @@ def _view(server: Server) -> ServerView:
         epoch_text(replica.promised),
         tuple(entries),
         replica.commit_index,
-        disk,
+        last_index_on_disk,
         server.has_unsynced,
     )

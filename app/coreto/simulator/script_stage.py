@@ -31,7 +31,7 @@ from coreto.journal.sink import Sink
 from coreto.simulator.broker import Broker
 from coreto.simulator.checkers import Checkers
 from coreto.simulator.clients import Operation, PlainClient, SessionClient, Subscriber
-from coreto.simulator.cluster import BROKER, CLUSTER, REFERENCE, REPLICA_PREFIX, Asked, Cluster, Server, Synced
+from coreto.simulator.cluster import BROKER, CLUSTER, REFERENCE, REPLICA_PREFIX, DirectRequest, Cluster, Server, Synced
 from coreto.simulator.disk import Disk
 from coreto.simulator.fault_profile import CALM
 from coreto.simulator.reference import Reference
@@ -61,7 +61,7 @@ FLOW_STEP = 0.01
 """Virtual seconds between two deliveries during `run`."""
 FLOW_ROUNDS_MAX = 1000
 """Maximum rounds of deliveries at one moment."""
-LIVES_MAX = 1 << 20
+INCARNATIONS_MAX = 1 << 20
 """Maximum number of times that servers can start on one stage."""
 QUIET_KINDS = frozenset({"ready", "clock_ask", "clock_tell", "clock_adjust"})
 """Kinds of frequent messages that are not shown."""
@@ -71,7 +71,7 @@ WINDOW = 1
 """Maximum open requests of a session client."""
 
 
-class Waiting(msgspec.Struct, eq=False):
+class QueuedMessage(msgspec.Struct, eq=False):
     """A message on its way."""
 
     source: str
@@ -90,31 +90,31 @@ class Selector(NamedTuple):
     target: str = ANY
     kind: str = ANY
 
-    def matches(self, item: Waiting) -> bool:
-        return self.source in (ANY, item.source) and self.target in (ANY, item.target) and self.kind in (ANY, item.kind)
+    def matches(self, message: QueuedMessage) -> bool:
+        return self.source in (ANY, message.source) and self.target in (ANY, message.target) and self.kind in (ANY, message.kind)
 
 
 class Links:
     """The waiting messages, oldest first, and the selectors for messages that `run` and `flow` must not deliver."""
 
     def __init__(self) -> None:
-        self._waiting: list[Waiting] = []
+        self._waiting: list[QueuedMessage] = []
         self._holds: list[Selector] = []
 
-    def put(self, item: Waiting) -> None:
+    def put(self, message: QueuedMessage) -> None:
         assert len(self._waiting) < WAITING_MAX, "too many messages wait"
-        self._waiting.append(item)
+        self._waiting.append(message)
 
-    def select(self, selector: Selector) -> list[Waiting]:
-        return [item for item in self._waiting if selector.matches(item)]
+    def select(self, selector: Selector) -> list[QueuedMessage]:
+        return [message for message in self._waiting if selector.matches(message)]
 
-    def take(self, item: Waiting) -> None:
+    def take(self, message: QueuedMessage) -> None:
         """Remove a message from the waiting messages, because it is delivered or lost."""
-        self._waiting.remove(item)
+        self._waiting.remove(message)
 
-    def duplicate(self, item: Waiting) -> None:
+    def duplicate(self, message: QueuedMessage) -> None:
         """Add a copy of a message right after the original."""
-        self._waiting.insert(self._waiting.index(item) + 1, msgspec.structs.replace(item))
+        self._waiting.insert(self._waiting.index(message) + 1, msgspec.structs.replace(message))
 
     def hold(self, selector: Selector) -> None:
         """Keep these messages waiting during `run` and `flow`."""
@@ -124,37 +124,37 @@ class Links:
         """Stop holding messages: `run` and `flow` deliver all of them again."""
         self._holds.clear()
 
-    def flowing(self) -> list[Waiting]:
+    def deliverable(self) -> list[QueuedMessage]:
         """Return the messages that are not held, oldest first."""
-        return [item for item in self._waiting if not any(hold.matches(item) for hold in self._holds)]
+        return [message for message in self._waiting if not any(hold.matches(message) for hold in self._holds)]
 
 
-class Midpoint(random.Random):
+class MidpointRandom(random.Random):
     """Returns the middle of every range instead of a random number."""
 
     def random(self) -> float:
         return 0.5
 
 
-class IncarnationRandom(Midpoint):
-    """Like `Midpoint`, except for the first number, which is different each time a server starts."""
+class IncarnationRandom(MidpointRandom):
+    """Like `MidpointRandom`, except for the first number, which is different each time a server starts."""
 
     def __init__(self, number: int) -> None:
         super().__init__()
-        self._first = number / LIVES_MAX
+        self._first = number / INCARNATIONS_MAX
 
     def random(self) -> float:
-        drawn, self._first = self._first, 0.5
-        return drawn
+        number, self._first = self._first, 0.5
+        return number
 
 
-class StillWorld(World):
+class WorldWithoutRandomness(World):
     """Virtual time without randomness."""
 
     def stream(self, purpose: str) -> random.Random:
-        """Return an `IncarnationRandom` for a server that starts, and a `Midpoint` for every other purpose."""
+        """Return an `IncarnationRandom` for a server that starts, and a `MidpointRandom` for every other purpose."""
         kind, _, number = purpose.partition(" ")
-        return IncarnationRandom(int(number)) if kind == "life" else Midpoint()
+        return IncarnationRandom(int(number)) if kind == "life" else MidpointRandom()
 
 
 class Clients:
@@ -165,9 +165,9 @@ class Clients:
         self._clients: dict[str, PlainClient | SessionClient] = {}
         self._reported: set[tuple[str, int]] = set()
         self.subscribers: dict[str, Subscriber] = {}
-        self._shown: dict[str, int] = {}
-        self._crowd = 0
-        self._unseen: set[str] = set()
+        self._reported_counts: dict[str, int] = {}
+        self._crowd_size = 0
+        self._hidden_clients: set[str] = set()
         self.receiver = ""
         """The server that receives the current request directly; empty if the broker receives it."""
 
@@ -191,10 +191,10 @@ class Clients:
 
     def fill(self, count: int, receiver: str) -> None:
         """Log in `count` users, one after the other, without output."""
-        self._unseen.add(CROWD)
+        self._hidden_clients.add(CROWD)
         for _ in range(count):
-            self._crowd += 1
-            self.ask(CROWD, "login", {"user": f"u{self._crowd}"}, receiver)
+            self._crowd_size += 1
+            self.ask(CROWD, "login", {"user": f"u{self._crowd_size}"}, receiver)
 
     def last(self, name: str) -> Operation | None:
         client = self._clients.get(name)
@@ -202,17 +202,17 @@ class Clients:
 
     def report(self) -> None:
         """Show the replies and messages that clients have received since the last call."""
-        seen = {name: client for name, client in self._clients.items() if name not in self._unseen}
-        for name, client in seen.items():
+        visible_clients = {name: client for name, client in self._clients.items() if name not in self._hidden_clients}
+        for name, client in visible_clients.items():
             for number, operation in enumerate(client.operations):
                 if operation.answers and (name, number) not in self._reported:
                     self._reported.add((name, number))
                     self._stage.say("{who}: {what}", who=name, what=answer_text(operation))
         for name, subscriber in self.subscribers.items():
-            for item in subscriber.shown[self._shown.get(name, 0) :]:
-                text = f"{item.topic}/{item.seq} {item.message}"
+            for publication in subscriber.shown[self._reported_counts.get(name, 0) :]:
+                text = f"{publication.topic}/{publication.seq} {publication.message}"
                 self._stage.say(N_("{who} receives {what}"), who=name, what=text)
-            self._shown[name] = len(subscriber.shown)
+            self._reported_counts[name] = len(subscriber.shown)
 
 
 class Stage(Cluster):
@@ -221,27 +221,27 @@ class Stage(Cluster):
     checkers_type = Checkers
 
     def __init__(self, settings: Settings = DEFAULTS, sink: Sink | None = None) -> None:
-        super().__init__(StillWorld(0), msgspec.structs.replace(CALM, settings=settings), sink)
-        self.judges: list[Checkers] = []
+        super().__init__(WorldWithoutRandomness(0), msgspec.structs.replace(CALM, settings=settings), sink)
+        self.checkers_by_cluster: list[Checkers] = []
         """The checkers, one for each cluster."""
         self.links = Links()
         self.clients = Clients(self)
-        self.calls: Counter[str] = Counter()
+        self.pre_vote_counts: Counter[str] = Counter()
         """Number of bully rounds that each server has started."""
-        self.kept: dict[str, Disk] = {}
+        self.disk_copies: dict[str, Disk] = {}
         """Copies of data folders, by server name."""
-        self._ranked = False
+        self._has_ranks = False
         self._lines: Counter[Line] = Counter()
-        self._is_flowing = False
-        self._greetings: list[Callable[[], None]] = []
+        self._hides_details = False
+        self._hello_deliveries: list[Callable[[], None]] = []
 
     # Setting up.
 
     def add_cluster(self, cluster: str, names: list[str], ranks: dict[str, int]) -> None:
         """Add the servers of a cluster, but do not start them."""
         initial_config = Config(tuple(Voter(REPLICA_PREFIX + name, name) for name in names))
-        self.judges.append(self.checkers_type(self.world, initial_config))
-        self._ranked = bool(ranks)
+        self.checkers_by_cluster.append(self.checkers_type(self.world, initial_config))
+        self._has_ranks = bool(ranks)
         for name in names:
             self._put_server(self.blank_disk(name, cluster, initial_config), ranks.get(name, 0))
 
@@ -249,17 +249,17 @@ class Stage(Cluster):
         """Add a server with an empty data folder and the next rank."""
         first = next(iter(self.servers.values())).disk
         disk = self.blank_disk(name, first.cluster, first.initial_config)
-        return self._put_server(disk, len(self.servers) + 1 if self._ranked else 0)
+        return self._put_server(disk, len(self.servers) + 1 if self._has_ranks else 0)
 
     def _put_server(self, disk: Disk, rank: int) -> Server:
         if rank:
             disk.meta["rank"] = (rank,)
-        server = self.servers[disk.name] = Server(self, disk, self.judges[-1])
+        server = self.servers[disk.name] = Server(self, disk, self.checkers_by_cluster[-1])
         return server
 
     def start(self) -> None:
         """Start every server."""
-        with self.unseen():
+        with self.without_details():
             for server in self.servers.values():
                 server.start()
             self.greet()
@@ -270,7 +270,7 @@ class Stage(Cluster):
         return [node.identity.name for node in nodes if node.replica.role is Role.COORDINATOR]
 
     @property
-    def places(self) -> set[str]:
+    def endpoint_names(self) -> set[str]:
         """The names of all possible senders and receivers of messages."""
         return {*self.servers, BROKER, REFERENCE, *self.clients.subscribers}
 
@@ -282,28 +282,28 @@ class Stage(Cluster):
 
     def detail(self, message: str, /, **fields: Line | str | int) -> None:
         """Add a line of output, except during `run` and `flow`."""
-        if not self._is_flowing:
+        if not self._hides_details:
             self.say(message, **fields)
 
     @contextmanager
-    def unseen(self) -> Iterator[None]:
+    def without_details(self) -> Iterator[None]:
         """Run the block without printing details."""
-        self._is_flowing = True
+        self._hides_details = True
         yield
-        self._is_flowing = False
+        self._hides_details = False
 
     def take_output(self) -> list[tuple[Line, int]]:
         """Return the output since the last call. Identical lines are returned once, with their count."""
         lines, self._lines = self._lines, Counter()
         return list(lines.items())
 
-    def show(self, name: str, what: str | Persist | Synced | Halt | DamageError | Event) -> None:
+    def show(self, name: str, happening: str | Persist | Synced | Halt | DamageError | Event) -> None:
         """Add an event of a server to the output."""
-        match what:
+        match happening:
             case str():
-                self.say(what, who=name)
+                self.say(happening, who=name)
             case Persist():
-                self.detail(N_("{who} writes {what}"), who=name, what=persist_text(what))
+                self.detail(N_("{who} writes {what}"), who=name, what=persist_text(happening))
             case Synced(persist):
                 self.detail(N_("{who} has synced {what} to disk"), who=name, what=persist_text(persist))
             case Halt(reason):
@@ -311,7 +311,7 @@ class Stage(Cluster):
             case DamageError(first=first):
                 self.say(N_("{who} finds damage in entry {index}, and restarts"), who=name, index=first)
             case Event():
-                self._show_event(name, what)
+                self._show_event(name, happening)
 
     def _show_event(self, name: str, event: Event) -> None:
         match event:
@@ -320,7 +320,7 @@ class Stage(Cluster):
                 message = N_("{who} is {state} in epoch {epoch}: {why}")
                 self.say(message, who=name, state=state, epoch=event.epoch, why=why)
             case PreVoteStarted():
-                self.calls[name] += 1
+                self.pre_vote_counts[name] += 1
                 self.detail(N_("{who} starts a pre-vote: {why}"), who=name, why=Line(PRE_VOTE_REASONS[event.reason]))
             case MembersChanged():
                 self.say(N_("{who} proposes the voters {voters}"), who=name, voters=" ".join(event.voters))
@@ -338,7 +338,7 @@ class Stage(Cluster):
         is_quiet = kind in QUIET_KINDS or REFERENCE in (source, target)
         if not is_quiet:
             self.detail(N_("{who} sends {peer} {what}"), who=source, peer=target, what=text)
-        self.links.put(Waiting(source, target, kind, text, arrive, is_quiet))
+        self.links.put(QueuedMessage(source, target, kind, text, arrive, is_quiet))
 
     def carry_reliably(self, arrive: Callable[[], None]) -> None:
         arrive()
@@ -349,33 +349,33 @@ class Stage(Cluster):
     def schedule_sync(self, moment: float, sync: Callable[[], None]) -> None:
         """Do nothing: only `sync` and `flow` finish writes."""
 
-    def deliver(self, item: Waiting) -> None:
+    def deliver(self, item: QueuedMessage) -> None:
         """Deliver one message. The message is lost if the link is cut or the receiver is down."""
         self.links.take(item)
         if self.is_cut(item.source, item.target):
-            message = N_("the link from {who} to {peer} is cut: {what} is lost")
-            self.detail(message, who=item.source, peer=item.target, what=item.text)
+            sentence = N_("the link from {who} to {peer} is cut: {what} is lost")
+            self.detail(sentence, who=item.source, peer=item.target, what=item.text)
             return
         target = self.servers.get(item.target)
         if target is not None and not target.is_up:
-            message = N_("{who} is down: {what} from {peer} is lost")
-            self.detail(message, who=item.target, what=item.text, peer=item.source)
+            sentence = N_("{who} is down: {what} from {peer} is lost")
+            self.detail(sentence, who=item.target, what=item.text, peer=item.source)
             return
         if not item.quiet:
-            message = N_("{who} gets {what} from {peer}")
-            self.detail(message, who=item.target, what=item.text, peer=item.source)
+            sentence = N_("{who} gets {what} from {peer}")
+            self.detail(sentence, who=item.target, what=item.text, peer=item.source)
         item.arrive()
 
     def flow(self) -> None:
         """Deliver all messages and finish all writes until nothing is left. Time does not advance."""
         for _ in range(FLOW_ROUNDS_MAX):
-            moved = self.links.flowing()
-            for item in moved:
-                self.deliver(item)
-            syncing = [server for server in self.servers.values() if server.is_sync_due]
-            for server in syncing:
+            messages = self.links.deliverable()
+            for message in messages:
+                self.deliver(message)
+            syncing_servers = [server for server in self.servers.values() if server.is_sync_due]
+            for server in syncing_servers:
                 server.sync()
-            if not moved and not syncing:
+            if not messages and not syncing_servers:
                 return
         raise AssertionError("the messages of this moment cause each other without end")
 
@@ -386,11 +386,11 @@ class Stage(Cluster):
 
     def run(self, seconds: float) -> None:
         """Advance the time, and deliver all messages that are not held."""
-        until = self.world.now + seconds
-        with self.unseen():
+        end_time = self.world.now + seconds
+        with self.without_details():
             self.flow()
-            while self.world.now < until:
-                self.world.run_until(min(until, self.world.now + FLOW_STEP))
+            while self.world.now < end_time:
+                self.world.run_until(min(end_time, self.world.now + FLOW_STEP))
                 self.flow()
         self.clients.report()
 
@@ -404,7 +404,7 @@ class Stage(Cluster):
     def send_peer(self, source: str, target: str, message: PeerMessage) -> None:
         """Queue a message for another server. HELLO messages need no command: `greet` delivers them."""
         if isinstance(message, Hello | HelloReply):
-            self._greetings.append(partial(self._greet, source, target, message))
+            self._hello_deliveries.append(partial(self._deliver_hello, source, target, message))
             self.world.at(self.world.now, self.greet)
         else:
             super().send_peer(source, target, message)
@@ -412,14 +412,14 @@ class Stage(Cluster):
     def greet(self) -> None:
         """Deliver the HELLO messages of servers that have just started, and the replies to them."""
         for _ in range(FLOW_ROUNDS_MAX):
-            greetings, self._greetings = self._greetings, []
-            for greeting in greetings:
-                greeting()
-            if not greetings:
+            deliveries, self._hello_deliveries = self._hello_deliveries, []
+            for deliver in deliveries:
+                deliver()
+            if not deliveries:
                 return
         raise AssertionError("the greetings of this moment cause each other without end")
 
-    def _greet(self, source: str, target: str, message: PeerMessage) -> None:
+    def _deliver_hello(self, source: str, target: str, message: PeerMessage) -> None:
         if not self.is_cut(source, target):
             self.servers[target].receive(message)
 
@@ -429,13 +429,13 @@ class Stage(Cluster):
         for name, subscriber in self.clients.subscribers.items():
             self.detail(N_("{who} publishes {what}"), who=source, what=text)
             arrive = partial(subscriber.on_publication, publication.topic, publication.body)
-            self.links.put(Waiting(source, name, text.partition(" ")[0], text, arrive, False))
+            self.links.put(QueuedMessage(source, name, text.partition(" ")[0], text, arrive, False))
 
     def request(self, route: Route, raw: bytes) -> None:
         """Deliver a request to the server or the broker that its client chose. The request is lost if the receiver is
         down."""
         if self.clients.receiver in self.servers:
-            self.servers[self.clients.receiver].receive(Asked(route, raw))
+            self.servers[self.clients.receiver].receive(DirectRequest(route, raw))
         elif self.broker is not None:
             super().request(route, raw)
 
@@ -452,8 +452,8 @@ def new_stage(count: int, flags: Collection[str] = (), sink: Sink | None = None)
         settings = msgspec.structs.replace(settings, batch_bytes=ONE_BATCH)
     stage = Stage(settings, sink)
     names = [f"s{number}" for number in range(1, count + 1)]
-    ranked = {} if {"silent", "reference"} & set(flags) else {name: at for at, name in enumerate(names, 1)}
-    stage.add_cluster(CLUSTER, names, ranked)
+    ranks = {} if {"silent", "reference"} & set(flags) else {name: rank for rank, name in enumerate(names, 1)}
+    stage.add_cluster(CLUSTER, names, ranks)
     if "broker" in flags:
         stage.broker = Broker(stage)
     if "reference" in flags:
@@ -471,6 +471,6 @@ def new_geneses(groups: list[list[str]], sink: Sink | None = None) -> Stage:
             bootstrap.on_answer({"genesis": [[REPLICA_PREFIX + name, name] for name in group], "rank": 1})
         clusters = {bootstrap.cluster for bootstrap in bootstraps.values()}
         assert len(clusters) == 1, clusters
-        stage.add_cluster(clusters.pop(), group, {name: at for at, name in enumerate(group, 1)})
+        stage.add_cluster(clusters.pop(), group, {name: rank for rank, name in enumerate(group, 1)})
     stage.start()
     return stage

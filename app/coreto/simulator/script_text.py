@@ -92,7 +92,7 @@ def _command_text(command: Command) -> str:
 
 
 def entries_text(batches: Iterable[Batch]) -> str:
-    words = [f"{i}:{entry_text(e)}" for batch in batches for i, e in enumerate(batch.entries(), batch.first)]
+    words = [f"{index}:{entry_text(entry)}" for batch in batches for index, entry in enumerate(batch.entries(), batch.first)]
     return " ".join(words) or "nothing"
 
 
@@ -104,8 +104,8 @@ def log_text(entries: Iterable[tuple[Epoch, Entry]]) -> str:
 
 
 def persist_text(persist: Persist) -> Line:
-    parts = [f"mended {entries_text(mend.batches)}" for mend in persist.repairs]
-    parts += [f"cut at {c}" if isinstance(c, int) else entries_text((c,)) for c in persist.log]
+    parts = [f"mended {entries_text(repair.batches)}" for repair in persist.repairs]
+    parts += [f"cut at {change}" if isinstance(change, int) else entries_text((change,)) for change in persist.log]
     entries = ", ".join(parts)
     meta = dict(persist.meta)
     if "promised" not in meta:
@@ -128,8 +128,8 @@ def message_text(message: msgspec.Struct) -> str:
 def publication_text(topic: bytes, body: bytes) -> str:
     if topic == SERVERS_TOPIC.encode():
         return "announcement"
-    item = read_publication(topic, body)
-    return f"publication {item.topic}/{item.seq} {item.message}"
+    publication = read_publication(topic, body)
+    return f"publication {publication.topic}/{publication.seq} {publication.message}"
 
 
 def request_text(incoming: Incoming) -> str:
@@ -160,7 +160,7 @@ def _promise_text(message: Promise) -> str:
     return f"{epoch_text(message.epoch)}, last {position_text(message.last)}"
 
 
-def _answer_text(message: PreVoteReply) -> str:
+def _pre_vote_reply_text(message: PreVoteReply) -> str:
     return f"rank {message.rank}, hears {'a coordinator' if message.coordinator_is_alive else 'nobody'}"
 
 
@@ -174,25 +174,25 @@ def _answers_text(message: Answers) -> str:
 
 _DESCRIBE: dict[type, Callable[[Any], str]] = {
     Append: _append_text,
-    AppendAccepted: lambda m: f"{epoch_text(m.epoch)} up to {m.match}",
-    AppendRejected: lambda m: f"{epoch_text(m.epoch)}, hint {m.hint}",
-    PreVote: lambda m: f"rank {m.rank}",
-    PreVoteReply: _answer_text,
-    Prepare: lambda m: epoch_text(m.epoch) + (" handover" if m.handover else ""),
+    AppendAccepted: lambda message: f"{epoch_text(message.epoch)} up to {message.match}",
+    AppendRejected: lambda message: f"{epoch_text(message.epoch)}, hint {message.hint}",
+    PreVote: lambda message: f"rank {message.rank}",
+    PreVoteReply: _pre_vote_reply_text,
+    Prepare: lambda message: epoch_text(message.epoch) + (" handover" if message.handover else ""),
     Promise: _promise_text,
-    StaleEpoch: lambda m: f"promised {epoch_text(m.promised)}",
-    Fetch: lambda m: f"{epoch_text(m.epoch)} after {m.after} up to {m.upto}",
-    Entries: lambda m: f"{epoch_text(m.epoch)} after {m.prev.index}: {entries_text(m.batches)}",
-    Join: lambda m: m.name,
-    JoinRedirect: lambda m: f"ask {m.name}",
-    JoinRefused: lambda m: m.rule,
-    RepairRequest: lambda m: f"after {m.after} up to {m.upto}",
-    RepairReply: lambda m: f"{entries_text(m.batches)}, commit {m.commit}",
-    Forward: lambda m: request_text(m.incoming) + _key_text(m.key),
-    ForwardReply: lambda m: f"{m.code} {m.index}" if m.index else m.code,
+    StaleEpoch: lambda message: f"promised {epoch_text(message.promised)}",
+    Fetch: lambda message: f"{epoch_text(message.epoch)} after {message.after} up to {message.upto}",
+    Entries: lambda message: f"{epoch_text(message.epoch)} after {message.prev.index}: {entries_text(message.batches)}",
+    Join: lambda message: message.name,
+    JoinRedirect: lambda message: f"ask {message.name}",
+    JoinRefused: lambda message: message.rule,
+    RepairRequest: lambda message: f"after {message.after} up to {message.upto}",
+    RepairReply: lambda message: f"{entries_text(message.batches)}, commit {message.commit}",
+    Forward: lambda message: request_text(message.incoming) + _key_text(message.key),
+    ForwardReply: lambda message: f"{message.code} {message.index}" if message.index else message.code,
     Work: _work_text,
     Answers: _answers_text,
-    SessionRegistered: lambda m: f"start {m.session_id}",
+    SessionRegistered: lambda message: f"start {message.session_id}",
 }
 
 
@@ -234,7 +234,7 @@ def server_text(server: Server) -> str:
     if server.node is None:
         return f"{name} is {role_text(server)}, {disk}"
     replica, log = server.node.replica, server.node.log
-    of = f" of {replica_name(replica.coordinator)}" if replica.coordinator and replica.coordinator_state is None else ""
+    coordinator_text = f" of {replica_name(replica.coordinator)}" if replica.coordinator and replica.coordinator_state is None else ""
     entries = ((log.position_at(index).epoch, entry) for index, entry in log.entries(1, log.last.index))
     state = f"promised {epoch_text(replica.promised)}, log {log_text(entries)}, {disk}, commit {replica.commit_index}"
-    return f"{name} is {role_text(server)}{of}, {state}"
+    return f"{name} is {role_text(server)}{coordinator_text}, {state}"

@@ -47,10 +47,10 @@ def shrink(report: SeedReport) -> Failure:
     return _Shrinker(report).shrink()
 
 
-def write_failure(failure: Failure, folder: Path, tell: Notify) -> Path:
+def write_failure(failure: Failure, folder: Path, notify: Notify) -> Path:
     """Write `failure` to a file for `replay`, and return the path. Raise `OSError` if the file cannot be written."""
     path = folder / f"coreto-seed-{failure.seed}-servers-{failure.servers}.json"
-    write_new(path, msgspec.json.format(msgspec.json.encode(failure)).decode() + "\n", tell)
+    write_new(path, msgspec.json.format(msgspec.json.encode(failure)).decode() + "\n", notify)
     return path
 
 
@@ -67,40 +67,40 @@ class _Shrinker:
         self._invariant = report.violation.partition(" at ")[0]
         self._violation = report.violation
         self._variant = Variant()
-        self._happened: list[str] = []
-        self._runs = 0
+        self._remaining_faults: list[str] = []
+        self._run_count = 0
 
     def shrink(self) -> Failure:
-        self._try(self._variant)
+        self._try_variant(self._variant)
         for kind in KINDS:
-            self._try(Variant((*self._variant.without, kind), self._variant.skipped))
-        size = max(1, len(self._happened) // 2)
-        while self._runs < RUNS_MAX:
-            smaller = self._skip_groups(size)
-            if size == 1 and not smaller:
+            self._try_variant(Variant((*self._variant.without, kind), self._variant.skipped))
+        size = max(1, len(self._remaining_faults) // 2)
+        while self._run_count < RUNS_MAX:
+            has_shrunk = self._skip_groups(size)
+            if size == 1 and not has_shrunk:
                 break
             size = max(1, size // 2)
         variant = self._variant
         return Failure(
-            self._seed, self._servers, self._violation, variant.without, variant.skipped, tuple(self._happened)
+            self._seed, self._servers, self._violation, variant.without, variant.skipped, tuple(self._remaining_faults)
         )
 
     def _skip_groups(self, size: int) -> bool:
         """Try to omit each group of `size` faults, the last group first. Return whether any group was omitted."""
-        found = False
-        for start in range(len(self._happened) - size, -size, -size):
-            group = self._happened[max(0, start) : start + size]
-            found |= bool(group) and self._try(Variant(self._variant.without, (*self._variant.skipped, *group)))
-        return found
+        has_shrunk = False
+        for start in range(len(self._remaining_faults) - size, -size, -size):
+            group = self._remaining_faults[max(0, start) : start + size]
+            has_shrunk |= bool(group) and self._try_variant(Variant(self._variant.without, (*self._variant.skipped, *group)))
+        return has_shrunk
 
-    def _try(self, variant: Variant) -> bool:
+    def _try_variant(self, variant: Variant) -> bool:
         """Run a variant of the failing run. Keep the variant if it still violates the invariant."""
-        if self._runs >= RUNS_MAX:
+        if self._run_count >= RUNS_MAX:
             return False
-        self._runs += 1
+        self._run_count += 1
         simulation = Simulation(self._seed, self._servers, variant)
         violation = simulation.violation()
         if violation.partition(" at ")[0] != self._invariant:
             return False
-        self._variant, self._violation, self._happened = variant, violation, list(simulation.faults.happened)
+        self._variant, self._violation, self._remaining_faults = variant, violation, list(simulation.faults.happened)
         return True

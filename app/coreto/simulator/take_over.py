@@ -69,7 +69,7 @@ class Computer:
         self._lab.survey(partial(self._claim, key))
 
     def _claim(self, key: TeacherKey | None, survey: Survey) -> None:
-        tie_break = f"{self._lab.chance.getrandbits(64):016x}"
+        tie_break = f"{self._lab.random.getrandbits(64):016x}"
         own = self.disk.first if self.disk else _BLANK
         first = next_with_key(survey, key, own, tie_break) if key else next_without_key(survey, own, tie_break)
         if survey.answers and first:
@@ -137,15 +137,15 @@ class JoinedServer:
 
     def _connect(self) -> None:
         self._lab.world.after(CONNECT_SECONDS, self._connect)
-        there = self._lab.broker_at(self._host)
-        if there is None or self.follower is None:
+        first_machine = self._lab.broker_at(self._host)
+        if first_machine is None or self.follower is None:
             self.connected_to = None
-        elif there is not self.connected_to and there.disk is not None:
-            self._lab.send(partial(self._on_greeting, there, there.disk.first))
+        elif first_machine is not self.connected_to and first_machine.disk is not None:
+            self._lab.send(partial(self._on_greeting, first_machine, first_machine.disk.first))
 
-    def _on_greeting(self, there: Computer, first: FirstMachine) -> None:
+    def _on_greeting(self, computer: Computer, first: FirstMachine) -> None:
         if self.follower is not None and first.host == self._host:
-            self.connected_to = there
+            self.connected_to = computer
             self._perform(self.follower.on_greeting(first))
 
     def _perform(self, effects: Sequence[StoreFirstMachine | Reconnect]) -> None:
@@ -153,8 +153,8 @@ class JoinedServer:
             if isinstance(effect, Reconnect):
                 self._host, self.connected_to = effect.host, None
                 continue
-            before, self.disk = self.disk, effect.first
-            if before and before.teacher == effect.first.teacher and before.generation > effect.first.generation:
+            previous, self.disk = self.disk, effect.first
+            if previous and previous.teacher == effect.first.teacher and previous.generation > effect.first.generation:
                 self._lab.violations.append(f"{self.name} went back to the replaced {effect.first.host}")
 
 
@@ -163,16 +163,16 @@ class Lab:
 
     def __init__(self, seed: int) -> None:
         self.world = World(seed)
-        self.chance = self.world.stream("take-over")
+        self.random = self.world.stream("take-over")
         self.violations: list[str] = []
-        self.computers = [Computer(self, f"up{number}") for number in range(self.chance.randint(3, 4))]
+        self.computers = [Computer(self, f"up{number}") for number in range(self.random.randint(3, 4))]
         founder = self.computers[0]
-        self.servers = [JoinedServer(self, f"s{number}", founder.host) for number in range(self.chance.randint(2, 4))]
+        self.servers = [JoinedServer(self, f"s{number}", founder.host) for number in range(self.random.randint(2, 4))]
         self._voters = [founder.name, *(server.name for server in self.servers)]
         self.claims = [(_BLANK.generation, founder)]
         """Every take-over that has begun, with its generation."""
         self._kept_key = founder.key
-        self._loses_key = self.chance.random() < 0.3
+        self._loses_key = self.random.random() < 0.3
         """Whether some take-overs of this run lack the teacher's key."""
         self._loss, self._delay = 0.0, CALM_DELAY
         founder.disk = StoreFirstMachine(_BLANK)
@@ -180,10 +180,10 @@ class Lab:
     def run(self) -> list[str]:
         self._start_all()
         self.world.run_until(5.0)
-        self._loss, self._delay = self.chance.choice([0.0, 0.2, 0.5]), self.chance.choice([0.1, 1.0, 3.0])
+        self._loss, self._delay = self.random.choice([0.0, 0.2, 0.5]), self.random.choice([0.1, 1.0, 3.0])
         while self.world.now < FAULT_SECONDS:
             self._inject_fault()
-            self.world.run_until(self.world.now + self.chance.expovariate(1 / 5))
+            self.world.run_until(self.world.now + self.random.expovariate(1 / 5))
         self.world.run_until(self.world.now + SURVEY_SECONDS)
         self._loss, self._delay = 0.0, CALM_DELAY
         self._start_all()
@@ -196,54 +196,54 @@ class Lab:
         return self.violations + self._judge(winner)
 
     def broker_at(self, host: str) -> Computer | None:
-        return next((one for one in self.computers if one.is_teacher and one.host == host), None)
+        return next((computer for computer in self.computers if computer.is_teacher and computer.host == host), None)
 
     def send(self, deliver: Callable[[], None]) -> None:
-        if self.chance.random() >= self._loss:
-            self.world.after(self.chance.uniform(0, self._delay), deliver)
+        if self.random.random() >= self._loss:
+            self.world.after(self.random.uniform(0, self._delay), deliver)
 
     def survey(self, on_end: Callable[[Survey], None]) -> None:
         """Ask every server whom it follows. Questions and answers may be lost, or come too late."""
         answers: dict[str, FirstMachine] = {}
 
-        def answer(asked: Computer | JoinedServer) -> None:
-            machine = asked.claimant if isinstance(asked, Computer) else asked.follower
+        def answer(respondent: Computer | JoinedServer) -> None:
+            machine = respondent.claimant if isinstance(respondent, Computer) else respondent.follower
             if machine is not None and machine.first is not None:
-                self.send(partial(answers.__setitem__, asked.name, machine.first))
+                self.send(partial(answers.__setitem__, respondent.name, machine.first))
 
-        for asked in self._everybody:
-            self.send(partial(answer, asked))
+        for respondent in self._all_machines:
+            self.send(partial(answer, respondent))
         self.world.after(SURVEY_SECONDS, lambda: on_end(Survey(dict(answers), self._voters)))
 
     @property
-    def _everybody(self) -> list[Computer | JoinedServer]:
+    def _all_machines(self) -> list[Computer | JoinedServer]:
         return [*self.computers, *self.servers]
 
     def _start_all(self) -> None:
-        for one in self._everybody:
-            one.start()
+        for machine in self._all_machines:
+            machine.start()
 
     def _inject_fault(self) -> None:
-        chance = self.chance
-        computer, other = chance.sample(self.computers, 2)
-        match chance.choice(["crash", "return", "return", "move", "restart", "take over", "take over twice"]):
+        random = self.random
+        computer, second_computer = random.sample(self.computers, 2)
+        match random.choice(["crash", "return", "return", "move", "restart", "take over", "take over twice"]):
             case "crash":
-                chance.choice(self._everybody).crash()
+                random.choice(self._all_machines).crash()
             case "return":
-                chance.choice(self._everybody).start()
+                random.choice(self._all_machines).start()
             case "move":
                 computer.move(f"{computer.name} at {self.world.now:.3f}")
             case "restart":
-                chance.choice(self.servers).restart_at(computer.host)
+                random.choice(self.servers).restart_at(computer.host)
             case "take over":
                 computer.take_over(None if self._loses_key else self._kept_key)
             case _:
                 computer.take_over(self._kept_key)
-                other.take_over(self._kept_key)
+                second_computer.take_over(self._kept_key)
 
     def _judge(self, winner: Computer) -> list[str]:
-        teachers = [one.name for one in self.computers if one.is_teacher]
-        wrong = [] if teachers == [winner.name] else [f"the teachers are {teachers}, and {winner.name} took over last"]
-        wrong += [f"{one.name} is not connected to {winner.name}" for one in self.servers if one.connected_to != winner]
-        sent_to = {one.name: one.disk.first.host for one in self.computers if one.disk}
-        return wrong + [f"{name} sends its user to {host}" for name, host in sent_to.items() if host != winner.host]
+        teachers = [computer.name for computer in self.computers if computer.is_teacher]
+        violations = [] if teachers == [winner.name] else [f"the teachers are {teachers}, and {winner.name} took over last"]
+        violations += [f"{server.name} is not connected to {winner.name}" for server in self.servers if server.connected_to != winner]
+        redirect_hosts = {computer.name: computer.disk.first.host for computer in self.computers if computer.disk}
+        return violations + [f"{name} sends its user to {host}" for name, host in redirect_hosts.items() if host != winner.host]

@@ -7,14 +7,14 @@ from typing import Any
 
 CHANNELS = ("geral", "redes", "lab")
 """Channels that keep their names."""
-CHANGING = ("prova", "estudo", "grupo")
+CHANGING_CHANNELS = ("prova", "estudo", "grupo")
 """Names that pass from one channel to another: users create, rename and delete these channels."""
 USERS = ("ana", "bia", "caio", "duda")
 CONTESTED = ("eva", "gil")
 """The names that are protected, asked for and freed (see `name_rivals`)."""
 CREATORS = USERS[:2]
 """The users who create and change channels. They are few, so that many changes are allowed."""
-LINEAR = 0.3
+LINEAR_READ_SHARE = 0.3
 """Probability that a read is linearizable."""
 READ_MAX = 200
 """Clients mark messages as read, and the teacher hides them, only up to log indexes below this one."""
@@ -32,19 +32,19 @@ _DECISIONS = {
 Request = tuple[str, dict[str, Any]]
 
 
-def draw_request(random: Random, unique: str) -> Request:
-    """Return a random request of a student. `unique` is the text of a new message or topic, or a new name."""
+def draw_request(random: Random, unique_text: str) -> Request:
+    """Return a random request of a student. `unique_text` is the text of a new message or topic, or a new name."""
     service = _choose(random, _REQUESTS)
-    user, channel = random.choice(USERS), random.choice((*CHANNELS, *CHANGING))
+    user, channel = random.choice(USERS), random.choice((*CHANNELS, *CHANGING_CHANNELS))
     match service:
         case "publish":
-            return service, {"user": user, "channel": channel, "message": unique}
+            return service, {"user": user, "channel": channel, "message": unique_text}
         case "message":
-            return service, {"src": user, "dst": random.choice(USERS), "message": unique}
+            return service, {"src": user, "dst": random.choice(USERS), "message": unique_text}
         case "channel":
-            return service, {"user": random.choice(CREATORS), "channel": random.choice((*CHANGING, channel, unique))}
+            return service, {"user": random.choice(CREATORS), "channel": random.choice((*CHANGING_CHANNELS, channel, unique_text))}
         case "change_channel":
-            return _draw_change(random, unique)
+            return _draw_change(random, unique_text)
         case "login":
             return service, {"user": user}
         case "place":
@@ -55,17 +55,17 @@ def draw_request(random: Random, unique: str) -> Request:
         "search": {"user": user, "text": f"{random.choice(USERS)} .{random.randrange(10)}", "limit": 5},
         "places": {"user": user},
     }
-    return service, reads.get(service, {}) | ({"level": "linear"} if random.random() < LINEAR else {})
+    return service, reads.get(service, {}) | ({"level": "linear"} if random.random() < LINEAR_READ_SHARE else {})
 
 
-def draw_decision(random: Random, unique: str) -> Request:
+def draw_decision(random: Random, unique_text: str) -> Request:
     """Return a random request of the teacher."""
     action = _choose(random, _DECISIONS)
     match action:
         case "change_channel":
-            return _draw_change(random, unique)
+            return _draw_change(random, unique_text)
         case "publish":
-            return action, {"user": random.choice(USERS), "channel": random.choice(CHANNELS), "message": unique}
+            return action, {"user": random.choice(USERS), "channel": random.choice(CHANNELS), "message": unique_text}
         case "mute" | "unmute":
             return "moderate", {"action": action, "user": random.choice(USERS[2:])}
         case "slow" | "fast":
@@ -77,11 +77,11 @@ def draw_decision(random: Random, unique: str) -> Request:
     return "moderate", {"action": action}
 
 
-def _draw_change(random: Random, unique: str) -> Request:
-    data = {"user": random.choice(CREATORS), "channel": random.choice(CHANGING)}
-    rename = {"rename": random.choice(CHANGING)}
-    changes: list[dict[str, Any]] = [rename, rename, rename, {"remove": True}, {"topic": unique}]
-    changes.append({"channel": random.choice(CHANNELS), "topic": unique})
+def _draw_change(random: Random, unique_text: str) -> Request:
+    data = {"user": random.choice(CREATORS), "channel": random.choice(CHANGING_CHANNELS)}
+    rename = {"rename": random.choice(CHANGING_CHANNELS)}
+    changes: list[dict[str, Any]] = [rename, rename, rename, {"remove": True}, {"topic": unique_text}]
+    changes.append({"channel": random.choice(CHANNELS), "topic": unique_text})
     return "change_channel", data | random.choice(changes)
 
 

@@ -19,7 +19,7 @@ from coreto.cli.viewing.journal_output import journal_to, say_how_to_open
 from coreto.journal.sink import Sink
 from coreto.output.control_characters import write_lines
 from coreto.output.json_data import as_json
-from coreto.simulator.campaign import Campaign, keep, run_seeds, summarise
+from coreto.simulator.campaign import Campaign, save_failure, run_seeds, summarise
 from coreto.simulator.run import SeedReport
 from coreto.simulator.shrink import replay
 from coreto.texts import N_, _, plural
@@ -155,7 +155,7 @@ def _save_replay(report: SeedReport) -> tuple[str, str]:
     """Save a replay file for a failed run. Return its path, and an error message if the file cannot be written. Both
     are empty if the run cannot be replayed."""
     try:
-        path = keep(report, Path.cwd(), say)
+        path = save_failure(report, Path.cwd(), say)
     except OSError as error:
         return "", _("The replay file for seed {seed} cannot be written: {error}.", seed=report.seed, error=error)
     return str(path or ""), ""

@@ -19,7 +19,7 @@ from coreto.core.server.node import Node
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import Event
 from coreto.simulator.checkers import Checkers
-from coreto.simulator.cluster import CLUSTER, Asked, Server, Synced
+from coreto.simulator.cluster import CLUSTER, DirectRequest, Server, Synced
 from coreto.simulator.puzzles.board import MessageContent, Note, log_of, role_of, tiles_in
 from coreto.simulator.script_stage import FLOW_ROUNDS_MAX, ONE_BATCH, Stage
 from coreto.simulator.script_text import kind_of
@@ -151,9 +151,9 @@ class PuzzleStage(Stage):
             free_slot = min(set(range(len(self.waiting_messages) + 1)) - used_slots)
             self.waiting_messages.append(WaitingMessage(self._held_count, free_slot, content, arrive))
 
-    def show(self, name: str, what: str | Persist | Synced | Halt | DamageError | Event) -> None:
-        if isinstance(what, Halt):
-            self.notes.append(Note("halted", name, what.reason.code))
+    def show(self, name: str, happening: str | Persist | Synced | Halt | DamageError | Event) -> None:
+        if isinstance(happening, Halt):
+            self.notes.append(Note("halted", name, happening.reason.code))
 
     # The client.
 
@@ -166,7 +166,7 @@ class PuzzleStage(Stage):
         write = self.writes[text]
         write.sent_at = self.world.now
         data = {"user": CLIENT, "channel": CHANNEL, "message": text, "id": text}
-        request = Asked((_ROUTE, text.encode()), write_request("publish", data, 1, self.world.now))
+        request = DirectRequest((_ROUTE, text.encode()), write_request("publish", data, 1, self.world.now))
         if self._can_reach(CLIENT, write.server):
             self._hold_for_player(
                 MessageContent(CLIENT, write.server, kind, text=text),
