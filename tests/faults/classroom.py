@@ -139,6 +139,8 @@ def judge_class(entries: Mapping[int, Entry], operations: Sequence[Operation]) -
 
 def without_changing(state: State) -> State:
     """Return the tables without the channels that change their names: `judge_class` covers those."""
-    messages = {key: rows for key, rows in state.messages.items() if key.partition("\n")[0] not in workload.CHANGING_CHANNELS}
+    messages = {
+        key: rows for key, rows in state.messages.items() if key.partition("\n")[0] not in workload.CHANGING_CHANNELS
+    }
     topics = {name: row for name, row in state.topics.items() if name not in workload.CHANGING_CHANNELS}
     return State(state.checkpoint, messages, topics)

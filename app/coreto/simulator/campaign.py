@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor, as_completed
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -24,7 +24,13 @@ NOT_DETERMINISTIC = "two runs of this seed differ"
 SUMMED_FIELDS = ("operations", "coordinators", "commits", "shown", "reads", "resent", "snapshots")
 """Fields of `SeedReport` that are added up."""
 
-Task = tuple[int, int, bool]
+
+class Task(NamedTuple):
+    """One seed of a campaign."""
+
+    seed: int
+    servers: int
+    determinism: bool
 
 
 class Campaign(msgspec.Struct, frozen=True):
@@ -45,7 +51,8 @@ class Campaign(msgspec.Struct, frozen=True):
 
 def run_seeds(campaign: Campaign, sink: Sink | None = None) -> Iterator[SeedReport]:
     """Run all seeds, and yield each report as soon as its run finishes. `sink` receives the journal."""
-    tasks = [(seed, campaign.servers, campaign.determinism) for seed in range(campaign.first, campaign.last + 1)]
+    seeds = range(campaign.first, campaign.last + 1)
+    tasks = [Task(seed, campaign.servers, campaign.determinism) for seed in seeds]
     if campaign.jobs == 1 or sink is not None:
         yield from (_run_task(task, sink) for task in tasks)
         return

@@ -9,7 +9,7 @@ from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import accumulate
-from typing import Any
+from typing import Any, NamedTuple
 
 from coreto.simulator.chat_model import HIDDEN, ChatModel, Conversation
 from coreto.simulator.clients import Operation, Subscriber
@@ -55,7 +55,9 @@ def judge_chat(
             yield from _judge_reply(model, index, operation)
         for publication in published[index]:
             is_public_message = publication.seq and publication.user  # `judge_names` judges the private ones
-            if is_public_message and (publication.index not in model.executed or model.text_at(publication.index) != publication.message):
+            if is_public_message and (
+                publication.index not in model.executed or model.text_at(publication.index) != publication.message
+            ):
                 yield "I15", f"{publication} is published by a server that has committed {index}"
     for operation in refusals.unexplained():
         yield "I14", f"{operation} was refused by a rule that was not in force"
@@ -77,38 +79,56 @@ def judge_sources(entries: Mapping[int, Entry], operations: Sequence[Operation])
                 yield "I14", f"{operation} is logged as {command}"
 
 
+class _Refusal(NamedTuple):
+    """A refused write. The coordinator judged it when its log ended between `first_index` and `last_index`."""
+
+    first_index: int
+    last_index: int
+    operation: Operation
+
+
 class _Refusals:
     """The writes that a decision of the teacher has forbidden. Each needs a moment between its request and its reply
     at which the decision was in force."""
 
-    def __init__(self, operations: Sequence[Operation], last: int) -> None:
-        answered = [o for o in operations if "index" in o.answer]
-        ended: list[tuple[float, int]] = sorted((o.ended, int(o.answer["index"])) for o in answered)
-        shown: list[int] = list(accumulate([pair[1] for pair in ended], max, initial=1))
+    def __init__(self, operations: Sequence[Operation], last_index: int) -> None:
+        answered = [operation for operation in operations if "index" in operation.answer]
+        ends: list[tuple[float, int]] = sorted((reply.ended, int(reply.answer["index"])) for reply in answered)
+        highest_before: list[int] = list(accumulate([index for _time, index in ends], max, initial=1))
         # A write with an id may be answered with the index of an earlier attempt, but that began with it.
-        writes = [o for o in answered if o.service in WRITES]
-        begun: list[tuple[float, int]] = sorted((o.began, int(o.answer["index"])) for o in writes)
-        later: list[int] = list(accumulate([pair[1] for pair in begun[::-1]], min, initial=last))[::-1]
-        self._unexplained: list[tuple[int, int, Operation]] = []
-        self._not_yet_begun = [
-            (shown[bisect_left(ended, (o.began, 0))], later[bisect_right(begun, (o.ended, last))], o)
-            for o in operations
-            if o.code == "refused" and o.service in _FORBIDDABLE_WRITES and "index" not in o.answer
-            if _author(o) not in CONTESTED or o.answer["rule"] not in _NAME_RULES
-        ]
-        self._not_yet_begun.sort(key=lambda refusal: -refusal[0])
+        writes = [operation for operation in answered if operation.service in WRITES]
+        starts: list[tuple[float, int]] = sorted((write.began, int(write.answer["index"])) for write in writes)
+        lowest_after: list[int] = list(accumulate([index for _time, index in starts[::-1]], min, initial=last_index))
+        lowest_after.reverse()
+        self._unexplained: list[_Refusal] = []
+        self._not_yet_begun: list[_Refusal] = []
+        for operation in filter(_is_refused_by_a_decision, operations):
+            earliest = highest_before[bisect_left(ends, (operation.began, 0))]
+            latest = lowest_after[bisect_right(starts, (operation.ended, last_index))]
+            self._not_yet_begun.append(_Refusal(earliest, latest, operation))
+        self._not_yet_begun.sort(key=lambda refusal: -refusal.first_index)
 
     def explain(self, index: int, model: ChatModel) -> None:
-        while self._not_yet_begun and self._not_yet_begun[-1][0] <= index:
+        """Forget the refusals that the rules in force after the entry `index` explain."""
+        while self._not_yet_begun and self._not_yet_begun[-1].first_index <= index:
             self._unexplained.append(self._not_yet_begun.pop())
-        self._unexplained = [
-            (first, last, o)
-            for first, last, o in self._unexplained
-            if not (index <= last and o.answer["rule"] in model.may_refuse(_author(o), o.source))
-        ]
+        self._unexplained = [refusal for refusal in self._unexplained if not _is_explained(refusal, index, model)]
 
     def unexplained(self) -> list[Operation]:
-        return [operation for _first, _last, operation in self._unexplained]
+        return [refusal.operation for refusal in self._unexplained]
+
+
+def _is_refused_by_a_decision(operation: Operation) -> bool:
+    if operation.code != "refused" or operation.service not in _FORBIDDABLE_WRITES or "index" in operation.answer:
+        return False
+    return _author(operation) not in CONTESTED or operation.answer["rule"] not in _NAME_RULES
+
+
+def _is_explained(refusal: _Refusal, index: int, model: ChatModel) -> bool:
+    operation = refusal.operation
+    if index > refusal.last_index:
+        return False
+    return operation.answer["rule"] in model.may_refuse(_author(operation), operation.source)
 
 
 def _author(operation: Operation) -> str:
@@ -123,7 +143,8 @@ def _judge_reply(model: ChatModel, index: int, operation: Operation) -> Iterator
     if operation.service not in WRITES:
         if _author(operation) in CONTESTED:
             return  # `judge_names` judges it
-        actual, expected = _actual_result(operation), _expected_result(model, operation)
+        actual = _actual_result(operation)
+        expected = _expected_result(model, operation)
     if actual != expected:
         yield "I16", f"{operation} should show {expected}"
 
@@ -147,44 +168,66 @@ def _actual_result(operation: Operation) -> object:
 
 def _expected_result(model: ChatModel, operation: Operation) -> object:
     """Return what `_actual_result` must return for a read."""
-    data, user, channels = operation.data, _author(operation), model.channels
+    data = operation.data
+    user = _author(operation)
+    channels = model.channels
     if (user and user not in model.users) or ("channel" in data and data["channel"] not in channels):
         return None
     match operation.service:
         case "users":
             return sorted(model.users.keys() - model.unlisted)
         case "channels":
-            topics = {name: model.text_at(conversation.topic) for name, conversation in channels.items() if conversation.topic}
+            topics = {
+                name: model.text_at(conversation.topic) for name, conversation in channels.items() if conversation.topic
+            }
             return sorted(channels), {name: text for name, text in topics.items() if text != HIDDEN}
         case "places":
             read_channels = {name: conversation for name, conversation in channels.items() if user in conversation.read}
-            return {name: (user in conversation.members, conversation.read[user], len(conversation.messages)) for name, conversation in read_channels.items()}
+            return {
+                name: (user in conversation.members, conversation.read[user], len(conversation.messages))
+                for name, conversation in read_channels.items()
+            }
         case "history":
             return _rows(model, data["channel"], channels[data["channel"]])[-data["limit"] :]
     return _search_results(model, data, operation.answer.get("before", 0))
 
 
-def _search_results(model: ChatModel, data: Mapping[str, Any], lowest_index: int) -> list[tuple[str, int, int, str]]:
+class _MessageRow(NamedTuple):
+    conversation: str
+    seq: int
+    log_index: int
+    text: str
+
+
+def _search_results(model: ChatModel, data: Mapping[str, Any], lowest_index: int) -> list[_MessageRow]:
     """Return the result of a search that has come down to the log index `lowest_index`."""
     matches = []
     for name, conversation in (model.channels | model.users).items():
-        is_searched = "places" not in data or name in data["places"]
-        for row in _rows(model, name, conversation) if is_searched else ():
-            author = model.executed[row[2]].user
+        if "places" in data and name not in data["places"]:
+            continue
+        for row in _rows(model, name, conversation):
+            author = model.executed[row.log_index].user
             is_readable = name in model.channels or data["user"] in (name, author)
-            if is_readable and row[3] != HIDDEN and all(word in f"{author} {row[3]}" for word in data["text"].split()):
+            has_all_words = all(word in f"{author} {row.text}" for word in data["text"].split())
+            if is_readable and has_all_words and row.text != HIDDEN and row.log_index >= lowest_index:
                 matches.append(row)
-    return sorted((row for row in matches if row[2] >= lowest_index), key=lambda row: row[2])[-data["limit"] :]
+    matches.sort(key=lambda row: row.log_index)
+    return matches[-data["limit"] :]
 
 
-def _rows(model: ChatModel, name: str, conversation: Conversation) -> list[tuple[str, int, int, str]]:
-    return [(name, seq, index, model.text_at(index)) for seq, index in enumerate(conversation.messages, 1)]
+def _rows(model: ChatModel, name: str, conversation: Conversation) -> list[_MessageRow]:
+    return [_MessageRow(name, seq, index, model.text_at(index)) for seq, index in enumerate(conversation.messages, 1)]
 
 
 def _judge_subscription(model: ChatModel, subscriber: Subscriber) -> Iterator[Finding]:
     """A subscriber that has got a message of a channel gets all later ones, however the channel is renamed."""
     delivered_indexes = {publication.index for publication in subscriber.shown}
     for name, conversation in model.channels.items():
-        first_delivered = next((position for position, index in enumerate(conversation.messages) if index in delivered_indexes), len(conversation.messages))
-        if missed_indexes := [index for index in conversation.messages[first_delivered:] if index not in delivered_indexes]:
+        first_delivered = next(
+            (position for position, index in enumerate(conversation.messages) if index in delivered_indexes),
+            len(conversation.messages),
+        )
+        if missed_indexes := [
+            index for index in conversation.messages[first_delivered:] if index not in delivered_indexes
+        ]:
             yield "I17", f"{subscriber.name} has missed the entries {missed_indexes} in {name}"

@@ -62,7 +62,9 @@ class ChatModel:
         succeeded, latest_attempt = self._attempts.get(command.id, (False, (0, 0)))
         is_copy = (session_id, seq) in self._seen_keys
         self._seen_keys.add((session_id, seq))
-        return not (is_copy or succeeded or (first_unanswered <= seq and (session_id, seq) < latest_attempt))
+        is_from_broker = first_unanswered <= seq
+        is_late = is_from_broker and (session_id, seq) < latest_attempt
+        return not (is_copy or succeeded or is_late)
 
     def execute(self, index: int, command: Command, source: str) -> bool:
         """Execute a new command from this computer; return whether it succeeds."""
@@ -70,7 +72,10 @@ class ChatModel:
         if command.id:
             session_id, seq, first_unanswered = command.key
             _succeeded, latest_attempt = self._attempts.get(command.id, (False, (0, 0)))
-            self._attempts[command.id] = succeeds, (session_id, seq) if first_unanswered <= seq else latest_attempt
+            is_from_broker = first_unanswered <= seq
+            if is_from_broker:
+                latest_attempt = (session_id, seq)
+            self._attempts[command.id] = (succeeds, latest_attempt)
         if succeeds:
             self.executed[index] = command
             is_first_login = command.kind == "login" and command.user not in self._machines
@@ -113,19 +118,28 @@ class ChatModel:
             return self._change_channel(index, command, conversation, is_teacher=source == TEACHER)
         if isinstance(command, PlaceCommand):
             conversation.read[user] = max(conversation.read.get(user, 0), min(command.read, index))
-            if command.joined is not None:
-                conversation.members = conversation.members | {user} if command.joined else conversation.members - {user}
+            if command.joined:
+                conversation.members.add(user)
+            elif command.joined is not None:
+                conversation.members.discard(user)
         else:
             conversation.messages.append(index)
         return True
 
-    def _change_channel(self, index: int, command: ChannelCommand, conversation: Conversation, *, is_teacher: bool) -> bool:
-        if not (is_teacher or conversation.creator == command.user or (command.change == "topic" and not conversation.creator)):
+    def _change_channel(
+        self, index: int, command: ChannelCommand, conversation: Conversation, *, is_teacher: bool
+    ) -> bool:
+        if not (
+            is_teacher
+            or conversation.creator == command.user
+            or (command.change == "topic" and not conversation.creator)
+        ):
             return False
         if command.change == "topic":
             if conversation.is_pinned and not is_teacher:
                 return False
-            conversation.topic, conversation.is_pinned = index, is_teacher
+            conversation.topic = index
+            conversation.is_pinned = is_teacher
             return True
         if command.change == "rename":
             if command.text in self.channels:
@@ -138,9 +152,11 @@ class ChatModel:
         action, user = command.action, command.target
         if user and user not in self.users:
             return False
-        if action in ("close", "open"):
-            self._is_closed = action == "close"
-            self.unlisted = self.unlisted if self._is_closed else set()
+        if action == "close":
+            self._is_closed = True
+        elif action == "open":
+            self._is_closed = False
+            self.unlisted = set()
         elif action == "slow":
             self._is_slow = command.number > 0
         elif action == "mute":

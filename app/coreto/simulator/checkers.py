@@ -94,7 +94,9 @@ class Checkers:
             return
         incarnation = (message.sender, message.incarnation)
         if self._coordinator_of_epoch.setdefault(message.epoch, incarnation) != incarnation:
-            self._fail("I1", f"epoch {message.epoch} is used by {incarnation} and {self._coordinator_of_epoch[message.epoch]}")
+            self._fail(
+                "I1", f"epoch {message.epoch} is used by {incarnation} and {self._coordinator_of_epoch[message.epoch]}"
+            )
         if message.epoch not in self._checked_epochs:
             self._checked_epochs.add(message.epoch)
             self.coordinators += 1
@@ -118,7 +120,9 @@ class Checkers:
         command = entry.body if entry else None
         self.publications.append((self._commit_of_turn, publication))
         is_change = isinstance(command, ChannelCommand) and not publication.seq
-        if not is_change and (not isinstance(command, Command) or publication.message not in (command.text, HIDDEN, PRIVATE)):
+        if not is_change and (
+            not isinstance(command, Command) or publication.message not in (command.text, HIDDEN, PRIVATE)
+        ):
             self._fail("I10", f"{publication} is published and not committed at that index")
 
     def installed(self, disk: Disk) -> None:
@@ -143,8 +147,10 @@ class Checkers:
 
     def after_turn(self, node: Node) -> None:
         """Check a server's commit index and state. Call this after each of its loop iterations."""
-        name, previous_commit = node.identity.name, self._commit_indexes[node.identity.replica]
-        commit = self._commit_of_turn = node.replica.commit_index
+        name = node.identity.name
+        previous_commit = self._commit_indexes[node.identity.replica]
+        commit = node.replica.commit_index
+        self._commit_of_turn = commit
         if commit < previous_commit:
             self._fail("I5", f"commit of {name} went back from {previous_commit} to {commit}")
         if commit != previous_commit:
@@ -174,7 +180,8 @@ class Checkers:
         assert entry is not None
         self.entries[index] = entry
         if isinstance(entry.body, Config) and index > self._config_index:
-            self._config, self._config_index = entry.body, index
+            self._config = entry.body
+            self._config_index = index
         previous_entry = self.entries.get(index - 1)
         if previous_entry is not None and previous_entry.lamport >= entry.lamport:
             self._fail("I13", f"Lamport does not rise from {index - 1} to {index}")
@@ -215,7 +222,8 @@ class Checkers:
                 self._fail("I3", f"{disk.name} has another log before {change.last} of {change.epoch}")
             self._check_configs(disk, change)
             return
-        for index in range(change, disk.batches[-1].last + 1 if disk.batches else 0):
+        last_index = disk.batches[-1].last if disk.batches else 0
+        for index in range(change, last_index + 1):
             if self._is_on_disk(disk, index, self.committed.get(index)):
                 self._fail("I5", f"{disk.name} truncates at {change} and loses {index}, which is committed")
 
@@ -223,7 +231,9 @@ class Checkers:
         """Check that a configuration differs by one voter from the previous configuration, and that the previous one is
         committed (I11)."""
         for index, new_config in configs_in(batch):
-            earlier_configs = [(config_index, config) for config_index, config in disk.configs() if config_index < index]
+            earlier_configs = [
+                (config_index, config) for config_index, config in disk.configs() if config_index < index
+            ]
             previous_index, config = earlier_configs[-1] if earlier_configs else (0, disk.initial_config)
             if len(set(config.voters) ^ set(new_config.voters)) != 1:
                 self._fail("I11", f"{disk.name} goes from {config} to {new_config}")

@@ -52,7 +52,8 @@ class ClientConnections:
         self.endpoints.tick(self._cluster.world.now, is_idle=is_idle)
         for endpoint, service in self.endpoints.take_probes():
             self._send(endpoint, _PROBE_TOKEN, service, {SERVER_LIST_KEY: True})
-        previous_connection, self._connection_in_use = self._connection_in_use, self._current_connection()
+        previous_connection = self._connection_in_use
+        self._connection_in_use = self._current_connection()
         return self._connection_in_use != previous_connection
 
     def send(self, token: bytes, service: str, data: dict[str, Any]) -> None:
@@ -60,7 +61,9 @@ class ClientConnections:
             self._send(endpoint, token, service, data | self.endpoints.on_request(self._cluster.world.now))
 
     def on_answer(self, route: Route, body: bytes) -> None:
-        is_direct, data, now = len(route) > 2, read_reply(body)[1], self._cluster.world.now
+        is_direct = len(route) > 2  # only a route to a server holds the connection's generation
+        _service, data = read_reply(body)
+        now = self._cluster.world.now
         if is_direct and int(route[2]) != self.endpoints.generation:
             return  # that connection is closed
         endpoint: Endpoint = "server" if is_direct else "broker"
@@ -75,7 +78,8 @@ class ClientConnections:
         """Handle a broken connection to the broker. If the broker runs, the network has broken both connections."""
         self._break_count += 1
         if not self._uses_only_broker:  # else its requests wait for the next broker
-            now, broker = self._cluster.world.now, self._cluster.broker
+            now = self._cluster.world.now
+            broker = self._cluster.broker
             self.endpoints.on_lost("broker", now)
             if broker is not None and broker.is_up:
                 self.endpoints.on_lost("server", now)
@@ -96,7 +100,9 @@ class ClientConnections:
             self._step()
 
     def _current_connection(self) -> tuple[Endpoint | None, int]:
-        return self.endpoints.current, self.endpoints.generation if self.is_direct else self._break_count
+        """Return the current endpoint, and a number that changes whenever its connection is replaced."""
+        generation = self.endpoints.generation if self.is_direct else self._break_count
+        return self.endpoints.current, generation
 
     def _send(self, endpoint: Endpoint, token: bytes, service: str, data: dict[str, Any]) -> None:
         raw = write_request(service, data, 1, self._cluster.world.now)

@@ -96,7 +96,9 @@ class PlainClient(_Client):
         """Abandon the current request, and continue with the next one."""
         unanswered = [operation for operation in self.operations if not operation.answers]
         for operation in unanswered:
-            operation.code, operation.answers, operation.ended = CUT, 1, self._world.now
+            operation.code = CUT
+            operation.answers = 1
+            operation.ended = self._world.now
             self._world.after(self._random.uniform(THINK_LOW, THINK_HIGH), self.next_request)
 
 
@@ -112,7 +114,9 @@ class SessionClient(_Client):
         self.resent = 0
         """Number of retries."""
         self._alarm = Alarm(self._world, self._step)
-        self._connections = ClientConnections(cluster, name, source, cluster.profile.through, self._on_reply, self._step)
+        self._connections = ClientConnections(
+            cluster, name, source, cluster.profile.through, self._on_reply, self._step
+        )
 
     def _new_id(self) -> str:
         self._id_count += 1
@@ -137,16 +141,21 @@ class SessionClient(_Client):
         self._session.on_answer(int(token), data, self._world.now, is_direct=is_direct)
 
     def _step(self) -> None:
-        now, connections = self._world.now, self._connections
+        now = self._world.now
+        connections = self._connections
         if connections.choose_endpoint(is_idle=self._session.is_idle):
             self._session.on_disconnected(now)
         self._session.tick(now)
-        for attempt in self._session.take(is_direct=connections.is_direct) if connections.endpoints.current else ():
-            self.resent += attempt.token % ATTEMPTS_MAX > 1
-            connections.send(str(attempt.token).encode(), attempt.service, attempt.data)
+        if connections.endpoints.current:
+            for attempt in self._session.take(is_direct=connections.is_direct):
+                if attempt.token % ATTEMPTS_MAX > 1:
+                    self.resent += 1
+                connections.send(str(attempt.token).encode(), attempt.service, attempt.data)
         for result in self._session.ended():
             operation = self._open_operations.pop(result.number)
-            operation.ended, operation.code, operation.answer = now, result.code, result.data
+            operation.ended = now
+            operation.code = result.code
+            operation.answer = result.data
             operation.answers += 1
             self._world.after(self._random.uniform(THINK_LOW, THINK_HIGH), self.next_request)
         self._alarm.set(min(self._session.deadline(), connections.endpoints.deadline()))

@@ -1,8 +1,8 @@
 """The virtual cluster: servers, broker and reference, and the network between them.
 
 Theory of operation. Servers, broker and reference behave the same in every virtual cluster. A subclass of `Cluster`
-decides *when* something happens: at random (`seeded`), or by the commands of a script (`script_stage`). The subclass
-decides when a message arrives (`carry`), when a role handles its input (`soon`), and when a write is on disk
+decides *when* something happens: at random (`random_cluster`), or by the commands of a script (`script_stage`). The
+subclass decides when a message arrives (`carry`), when a role handles its input (`soon`), and when a write is on disk
 (`schedule_sync`).
 """
 
@@ -359,15 +359,19 @@ class Server(VirtualRole):
             self._cluster.show(self.name, error)
             self._lose_memory()
             self._boot()
-        except WrongTablesError as wrong:
-            self._record(TablesDiscarded(role="server", name=self.name, reason=wrong.reason, table=wrong.table))
+        except WrongTablesError as wrong_tables:
+            self._record(
+                TablesDiscarded(role="server", name=self.name, reason=wrong_tables.reason, table=wrong_tables.table)
+            )
             self._lose_memory()
-            self._checkers.discarding(self.disk, wrong)
+            self._checkers.discarding(self.disk, wrong_tables)
             self.disk.discard_tables()
             self._boot()
 
     def _take_turn(self, inputs: list[Input]) -> None:
-        now, node, repair = self._world.now, self.node, self.repair
+        now = self._world.now
+        node = self.node
+        repair = self.repair
         if node is not None:
             node.wake(now, now + self.wall)
             for item in inputs:
@@ -619,8 +623,10 @@ class Cluster(ABC):
 
     def blank_disk(self, name: str, cluster: str, initial_config: Config) -> Disk:
         """Return the empty data folder of a new replica. The second replica with the name `s1` has the id `r-s1-2`."""
-        self._folder_counts[name] = count = self._folder_counts.get(name, 0) + 1
-        return Disk(name, REPLICA_PREFIX + name + (f"-{count}" if count > 1 else ""), cluster, initial_config)
+        count = self._folder_counts.get(name, 0) + 1
+        self._folder_counts[name] = count
+        suffix = f"-{count}" if count > 1 else ""
+        return Disk(name, REPLICA_PREFIX + name + suffix, cluster, initial_config)
 
     def started(self, name: str) -> None:
         if self.journal is not None:
@@ -650,7 +656,8 @@ class Cluster(ABC):
         """Give a server its address. If servers look up the addresses of their peers (`Profile.looks_up_peers`), each
         call gives it a new one."""
         self._servers_by_address.pop(server.address, None)
-        self._address_count += self.profile.looks_up_peers
+        if self.profile.looks_up_peers:
+            self._address_count += 1
         server.address = f"sim://{server.name}:{self._address_count}"
         self._servers_by_address[server.address] = server
 

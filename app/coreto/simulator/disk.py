@@ -26,7 +26,8 @@ class Table:
 
     def copy(self) -> Table:
         duplicate = Table()
-        duplicate.rows, duplicate._keys = dict(self.rows), list(self._keys)
+        duplicate.rows = dict(self.rows)
+        duplicate._keys = list(self._keys)
         return duplicate
 
     def write(self, key: Key, value: Value | None) -> None:
@@ -41,12 +42,17 @@ class Table:
 
     def scan(self, prefix: Key, after: Key, before: Key, limit: int, reverse: bool) -> list[tuple[Key, Value]]:
         """Return rows sorted by key; see `TableView.scan` for the bounds."""
-        keys, length = self._keys, len(prefix)
+        keys = self._keys
+        length = len(prefix)
         low = bisect_right(keys, after) if after else 0
         low = bisect_left(keys, prefix, low)
         high = bisect_left(keys, before) if before else len(keys)
         high = bisect_right(keys, prefix, low, max(low, high), key=lambda key: key[:length])
-        page = keys[max(low, high - limit) : high][::-1] if reverse else keys[low : min(high, low + limit)]
+        if reverse:
+            page = keys[max(low, high - limit) : high]
+            page.reverse()
+        else:
+            page = keys[low : min(high, low + limit)]
         return [(key, self.rows[key]) for key in page]
 
 
@@ -96,10 +102,14 @@ class Disk:
 
     def known_voters(self, stored: StoredState) -> list[Voter]:
         """Return all current and former voters, each with its last known address."""
-        voters = [voter for config in (self.initial_config, *(c for _, c in self._configs)) for voter in config.voters]
+        configs = [self.initial_config, *(config for _index, config in self._configs)]
         addresses = dict(zip(stored.addresses[::2], stored.addresses[1::2], strict=True))
-        voters_by_replica = {voter.replica: Voter(voter.replica, voter.name, voter.address) for voter in voters}
-        return [Voter(v.replica, v.name, addresses.get(v.replica) or v.address) for v in voters_by_replica.values()]
+        voters_by_replica = {}
+        for config in configs:
+            for voter in config.voters:
+                address = addresses.get(voter.replica) or voter.address
+                voters_by_replica[voter.replica] = Voter(voter.replica, voter.name, address)
+        return list(voters_by_replica.values())
 
     def sync(self, persist: Persist) -> None:
         """Write the changes of a `Persist` effect to the disk."""
@@ -121,7 +131,8 @@ class Disk:
         if write.clear:
             self._staged.clear()
         for piece in write.rows:
-            table, width = self._staged[piece.table], len(TABLES[piece.table][0])
+            table = self._staged[piece.table]
+            width = len(TABLES[piece.table][0])  # the number of key columns
             for key in piece.deleted:
                 table.write(key, None)
             for row in piece.rows:
@@ -132,8 +143,10 @@ class Disk:
 
     def copy(self) -> Disk:
         duplicate = Disk(self.name, self.replica, self.cluster, self.initial_config)
-        duplicate.incarnation, duplicate.batches = self.incarnation, list(self.batches)
-        duplicate.meta, duplicate.damaged = dict(self.meta), dict(self.damaged)
+        duplicate.incarnation = self.incarnation
+        duplicate.batches = list(self.batches)
+        duplicate.meta = dict(self.meta)
+        duplicate.damaged = dict(self.damaged)
         duplicate.tables.update({name: table.copy() for name, table in self.tables.items()})
         return duplicate
 
@@ -204,7 +217,7 @@ class Disk:
         replaced_batches = [batch for batch in self.batches if repair.first <= batch.first <= repair.last]
         for batch in repair.batches:
             self.watch(self, batch)
-        remainder = [part for batch in replaced_batches if batch.last > repair.last for part in self._damaged_remainder(batch, repair)]
+        remainder = [self._damaged_remainder(batch, repair) for batch in replaced_batches if batch.last > repair.last]
         self._forget_configs(repair.first, repair.last)
         for batch in repair.batches:
             self._record_configs(batch)
@@ -213,9 +226,9 @@ class Disk:
             self.damaged.pop(batch.first, None)
         self.damaged.update({batch.first: False for batch in remainder})
 
-    def _damaged_remainder(self, batch: Batch, repair: RepairWrite) -> list[Batch]:
+    def _damaged_remainder(self, batch: Batch, repair: RepairWrite) -> Batch:
         """Return the entries that follow the repaired range in a damaged batch. They are still damaged."""
-        return [slice_batch(batch, repair.last + 1, batch.last, repair.batches[-1].chain)]
+        return slice_batch(batch, repair.last + 1, batch.last, repair.batches[-1].chain)
 
     def _append(self, batch: Batch) -> None:
         end = self.batches[-1].last if self.batches else 0

@@ -125,7 +125,8 @@ def draw_profile(random: random.Random) -> Profile:
     )
     if random.random() >= 0.3:
         return profile
-    bandwidth, damage_rate = maybe(random.choice([30_000.0, 125_000.0])), maybe(random.choice([0.1, 0.5]))
+    bandwidth = maybe(random.choice([30_000.0, 125_000.0]))
+    damage_rate = maybe(random.choice([0.1, 0.5]))
     return msgspec.structs.replace(with_snapshots(profile), bandwidth=bandwidth, table_damage_rate=damage_rate)
 
 

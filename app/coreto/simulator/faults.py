@@ -18,7 +18,7 @@ from coreto.core.chat.tables import CHECKED
 from coreto.core.consensus.replica import Role
 from coreto.core.interfaces import Key, Value
 from coreto.core.server.node import Node
-from coreto.simulator.cluster import BROKER, DirectRequest, BrokerPort, ReferencePort, Server
+from coreto.simulator.cluster import BROKER, BrokerPort, DirectRequest, ReferencePort, Server
 from coreto.simulator.random_cluster import SeededCluster
 from coreto.wire.envelope import write_request
 from coreto.wire.log import Config
@@ -99,8 +99,12 @@ class Faults:
         self._start_kind("broker crash", profile.broker_crash_rate, self._crash_broker)
         self._start_kind("proxy crash", profile.proxy_crash_rate, self._crash_proxy)
         self._start_kind("reference crash", profile.reference_crash_rate, self._crash_reference)
-        self._start_kind("broken connection", profile.reconnect_rate, lambda: self._cluster.break_connection(self._random))
-        self._start_kind("move", profile.move_rate if profile.looks_up_peers else 0.0, lambda: self._pick_victim().move())
+        self._start_kind(
+            "broken connection", profile.reconnect_rate, lambda: self._cluster.break_connection(self._random)
+        )
+        self._start_kind(
+            "move", profile.move_rate if profile.looks_up_peers else 0.0, lambda: self._pick_victim().move()
+        )
         self._start_kind("table damage", profile.table_damage_rate, self._damage_tables)
         self._start_kind("change", profile.churn_rate, lambda: self.churn.happen(self._random))
 
@@ -121,7 +125,9 @@ class Faults:
         if rate > 0:
             self._schedule(kind, 1, self._world.stream(f"faults {kind}"), rate, action)
 
-    def _schedule(self, kind: str, number: int, timing_random: random.Random, rate: float, action: Callable[[], None]) -> None:
+    def _schedule(
+        self, kind: str, number: int, timing_random: random.Random, rate: float, action: Callable[[], None]
+    ) -> None:
         def inject() -> None:
             if self._is_calm:
                 return
@@ -149,7 +155,8 @@ class Faults:
         self._restart(victim)
 
     def _damage_tables(self) -> None:
-        victim, damaged = self._pick_victim(), self._cluster.checkers.with_damaged_tables
+        victim = self._pick_victim()
+        damaged = self._cluster.checkers.with_damaged_tables
         damage = self._random.choice((self._damage_while_down, self._damage_while_running))
         if victim.disk not in damaged and damage(victim):
             damaged.add(victim.disk)
@@ -189,7 +196,11 @@ class Faults:
 
     def _pick_victim(self) -> Server:
         servers = list(self._cluster.servers.values())
-        coordinators = [server for server in servers if server.node is not None and server.node.replica.coordinator_state is not None]
+        coordinators = [
+            server
+            for server in servers
+            if server.node is not None and server.node.replica.coordinator_state is not None
+        ]
         if coordinators and self._random.random() < self._profile.crash_coordinator:
             return self._random.choice(coordinators)
         return self._random.choice(servers)
@@ -215,7 +226,8 @@ class Faults:
 
     def _crash_broker(self) -> None:
         seconds_max = BROKER_DOWN_HIGH if self._profile.through == "broker" else BROKER_AWAY_HIGH
-        broker, seconds = self._cluster.broker, self._random.uniform(0.05, seconds_max)
+        broker = self._cluster.broker
+        seconds = self._random.uniform(0.05, seconds_max)
         if broker is not None and broker.is_up:
             self.broker_downs.append((self._world.now, self._world.now + seconds))
             self._cluster.crash_broker()
@@ -226,7 +238,8 @@ class Faults:
         self._world.after(self._random.uniform(0.05, PROXY_DOWN_HIGH), partial(self._cluster.set_proxy, is_up=True))
 
     def _crash_reference(self) -> None:
-        reference, seconds = self._cluster.reference, self._random.uniform(0.05, REFERENCE_DOWN_HIGH)
+        reference = self._cluster.reference
+        seconds = self._random.uniform(0.05, REFERENCE_DOWN_HIGH)
         if reference is not None and reference.is_up:
             reference.crash(forgets=self._random.random() < 0.5)
             self._world.after(seconds, partial(_start_if_down, reference))
@@ -239,7 +252,8 @@ class Faults:
 
 def _with_wrong_column(row: Value, column: int) -> Value:
     cell = row[column]
-    return (*row[:column], cell + 1 if isinstance(cell, int | float) else f"{cell!s}?", *row[column + 1 :])
+    wrong_cell = cell + 1 if isinstance(cell, int | float) else f"{cell!s}?"
+    return (*row[:column], wrong_cell, *row[column + 1 :])
 
 
 def _start_if_down(role: Server | BrokerPort | ReferencePort) -> None:
@@ -261,7 +275,9 @@ class Churn:
     def happen(self, random: random.Random) -> None:
         """Erase or damage a disk, or add, promote or remove a server. Do nothing if that is not allowed now."""
         self._random = random
-        action = self._random.choice((self._erase_disk, self._damage_log, self._add_server, self._promote, self._remove))
+        action = self._random.choice(
+            (self._erase_disk, self._damage_log, self._add_server, self._promote, self._remove)
+        )
         self.changes += action()
 
     def _erase_disk(self) -> bool:
@@ -289,7 +305,11 @@ class Churn:
         configs = list(self._configs())
         has_erased_voter = any(voter.replica in self._erased for config in configs for voter in config.voters)
         has_few_voters = any(len(config.voters) < VOTERS_MIN for config in configs)
-        return not has_erased_voter and not has_few_voters and not any(server.disk.damaged for server in self._cluster.servers.values())
+        return (
+            not has_erased_voter
+            and not has_few_voters
+            and not any(server.disk.damaged for server in self._cluster.servers.values())
+        )
 
     def _add_server(self) -> bool:
         if len(self._cluster.servers) >= self._cluster.initial_size + ADDED_MAX:

@@ -38,11 +38,13 @@ class Rivals(SessionClient):
         self._latest_by_name = latest_by_name
 
     def _draw(self) -> Request:
-        choice, unique_text = self._random.choice, f"{self.name}.{len(self.operations)}"
+        choice = self._random.choice
+        unique_text = f"{self.name}.{len(self.operations)}"
         for operation in self.operations[-2:]:
             if operation.code == "ok" and operation.service in ("protect", "claim"):
                 self._latest_by_name[operation.data["user"]] = operation
-        user, random_code = choice(CONTESTED), {NAME_CODE: choice(CODES)}
+        user = choice(CONTESTED)
+        random_code = {NAME_CODE: choice(CODES)}
         latest = self._latest_by_name.get(user)
         likely_code = {NAME_CODE: latest.data[NAME_CODE]} if latest else {}
         optional_code: dict[str, Any] = choice([random_code, random_code, likely_code, likely_code, likely_code, {}])
@@ -55,10 +57,10 @@ class Rivals(SessionClient):
             ("history", {"user": user, "limit": 5, **optional_code}),
         ]
         if self._source != TEACHER:
-            return choice(
-                [*requests, *((service, {"user": user, **random_code}) for service in ("protect", "claim", "claim"))]
-            )
-        free, admit = {"action": "free", "user": user}, {"action": "admit"}
+            name_requests = [(service, {"user": user, **random_code}) for service in ("protect", "claim", "claim")]
+            return choice(requests + name_requests)
+        free = {"action": "free", "user": user}
+        admit = {"action": "admit"}
         decisions: list[dict[str, Any]] = [
             free,
             free,
@@ -137,7 +139,10 @@ class _ContestedName:
     def protect(self, code_hash: str) -> bool:
         """Return whether this code may have the name."""
         if not self.holders:
-            self.holders = [self.former if self.former and self.former.code_hash == code_hash else _Holder(code_hash)]
+            if self.former and self.former.code_hash == code_hash:
+                self.holders = [self.former]
+            else:
+                self.holders = [_Holder(code_hash)]
         elif code_hash in self.codes():
             del self.holders[self.codes().index(code_hash) + 1 :]
         return self.owner == code_hash
@@ -149,11 +154,15 @@ class _ContestedName:
                 self.claims = {}
 
     def confirm(self, code_hash: str) -> None:
-        self.holders, self.claims = [_Holder(code_hash, self.holders[0].mail if self.holders else set())], {}
+        mail = self.holders[0].mail if self.holders else set()
+        self.holders = [_Holder(code_hash, mail)]
+        self.claims = {}
 
     def free(self) -> None:
-        self.former = self.holders[0] if self.holders else self.former
-        self.holders, self.claims = [], {}
+        if self.holders:
+            self.former = self.holders[0]
+        self.holders = []
+        self.claims = {}
 
 
 class _ChatWithNames(ChatModel):
@@ -162,8 +171,14 @@ class _ChatWithNames(ChatModel):
     def __init__(self, entries: Mapping[int, Entry], operations: Sequence[Operation]) -> None:
         super().__init__()
         self._entries = entries
-        self._operations_by_text = {operation.data["message"]: operation for operation in operations if "message" in operation.data}
-        self._digits = {operation.answer["index"]: operation.answer["digits"] for operation in operations if "digits" in operation.answer}
+        self._operations_by_text = {
+            operation.data["message"]: operation for operation in operations if "message" in operation.data
+        }
+        self._digits = {
+            operation.answer["index"]: operation.answer["digits"]
+            for operation in operations
+            if "digits" in operation.answer
+        }
         self._names = {name: _ContestedName() for name in CONTESTED}
         self.private: set[int] = set()
 
@@ -180,13 +195,15 @@ class _ChatWithNames(ChatModel):
         return super()._execute(index, command, source)
 
     def _claim(self, index: int, command: Command) -> bool:
-        name, time = self._names[command.user], self._entries[index].time
+        name = self._names[command.user]
+        time = self._entries[index].time
         if not name.holders:
             return False
         for contested_name in self._names.values():
             contested_name.claims = contested_name.open_claims(time)
         claim = name.claims.setdefault(command.text, _Claim(time))
-        claim.time, claim.digits = time, self._digits.get(index, claim.digits)
+        claim.time = time
+        claim.digits = self._digits.get(index, claim.digits)
         return True
 
     def apply_to_owners(self, index: int, command: Command) -> str:
@@ -222,13 +239,18 @@ class _ChatWithNames(ChatModel):
             self.private.add(index)
             holder.mail.add(index)
             holder.senders.add(command.user)
-        return "without a warning to its sender" if is_new_to_sender and self._operations_by_text[command.text].data["warn"] else ""
+        return (
+            "without a warning to its sender"
+            if is_new_to_sender and self._operations_by_text[command.text].data["warn"]
+            else ""
+        )
 
     def explains(self, index: int, operation: Operation) -> bool:
         """Whether the reply to an operation is right, if it names the log index that was executed last."""
         if operation.service != "history":
             return (operation.code == "ok") == (index in self.executed)
-        name, code_hash = self._names[operation.data["user"]], _code_hash_of(operation)
+        name = self._names[operation.data["user"]]
+        code_hash = _code_hash_of(operation)
         if code_hash != name.owner:
             refusal = "name_admitted" if code_hash in name.codes() else "name_protected"
             return operation.answer.get("rule") == (refusal if name.owner else "name_freed")

@@ -132,7 +132,9 @@ class SeededCluster(Cluster):
         self.world.at(moment, sync)
 
     def publish(self, source: str, publication: Publish) -> None:
-        for subscriber in self.subscribers if self.has_proxy else ():
+        if not self.has_proxy:
+            return
+        for subscriber in self.subscribers:
             if not self.happens(self.profile.publication_loss):
                 self.carry_reliably(partial(subscriber.on_publication, publication.topic, publication.body))
 
@@ -146,7 +148,8 @@ class SeededCluster(Cluster):
         """Send a message from the broker to a server, and count the repeated requests in the message."""
         if isinstance(message, Work):
             for item in message.items:
-                self.resent += (message.broker, item.number) in self._sent_requests
+                if (message.broker, item.number) in self._sent_requests:
+                    self.resent += 1
                 self._sent_requests.add((message.broker, item.number))
         if self.server_at(link) is None and self.is_noticed() and self.broker is not None:
             self.broker.on_unsent(link, message)

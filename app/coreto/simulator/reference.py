@@ -36,7 +36,9 @@ class Reference:
 
     def crash(self, *, forgets: bool) -> None:
         """Stop immediately. If `forgets` is true, also erase the disk."""
-        remembered_servers = self._registry.live_servers(float("-inf")) if self._registry is not None and not forgets else ()
+        remembered_servers = (
+            self._registry.live_servers(float("-inf")) if self._registry is not None and not forgets else ()
+        )
         self._ranks = {server.name: (server.rank, server.address) for server in remembered_servers}
         self._registry = None
         self._cluster.ended(REFERENCE)

@@ -12,6 +12,7 @@ from collections import Counter, deque
 from collections.abc import Callable
 from functools import partial
 from itertools import chain
+from operator import attrgetter
 
 import msgspec
 
@@ -26,7 +27,7 @@ from coreto.simulator.checkers import ViolationError
 from coreto.simulator.clients import Operation, PlainClient, SessionClient, Subscriber
 from coreto.simulator.cluster import DRIFT_PPM_MAX, Server
 from coreto.simulator.fault_profile import Profile
-from coreto.simulator.faults import ALL_FAULTS, Faults, ClockFaults, Variant
+from coreto.simulator.faults import ALL_FAULTS, ClockFaults, Faults, Variant
 from coreto.simulator.name_rivals import Rivals, judge_names
 from coreto.simulator.random_cluster import SeededCluster
 from coreto.simulator.virtual_time import CLOCK_START, StormError
@@ -42,6 +43,7 @@ OPERATIONS_MIN = 200
 FAULTS_SECONDS_MAX = 300.0
 """Maximum virtual seconds of the first phase."""
 EXTENSION = 2.0
+"""Virtual seconds by which the first phase is extended until it has enough requests."""
 CALM_SECONDS = 25.0
 """Virtual seconds of the calm phase."""
 SETTLE_MAX, SETTLE_STEP = 10.0, 0.5
@@ -183,7 +185,8 @@ class Simulation:
         report.shown = sum(len(subscriber.shown) for subscriber in self.subscribers)
         report.reads = sum(operation.service not in WRITES and operation.code == "ok" for operation in operations)
         report.resent = self.cluster.resent + sum(client.resent for client in self.sessions)
-        report.events, report.virtual = self.cluster.world.events, self.cluster.world.now
+        report.events = self.cluster.world.events
+        report.virtual = self.cluster.world.now
 
     def operations(self) -> list[Operation]:
         return [operation for client in self._clients() for operation in client.operations]
@@ -221,8 +224,12 @@ class Simulation:
 
     def _judge_handover(self) -> None:
         """Check that the server with the highest rank becomes the coordinator within `HANDOVER_MAX` seconds (L2)."""
-        if not self._wait_until(lambda: self._highest_ranked_voter().replica.role is Role.COORDINATOR, HANDOVER_MAX, HANDOVER_STEP):
-            self._fail("L2", f"{self._highest_ranked_voter().identity.name}, which has the highest rank, does not coordinate")
+        if not self._wait_until(
+            lambda: self._highest_ranked_voter().replica.role is Role.COORDINATOR, HANDOVER_MAX, HANDOVER_STEP
+        ):
+            self._fail(
+                "L2", f"{self._highest_ranked_voter().identity.name}, which has the highest rank, does not coordinate"
+            )
 
     def _judge_replacement(self) -> None:
         for server in list(self.cluster.servers.values()):
@@ -283,7 +290,10 @@ class Simulation:
     def _judge_operation(self, operation: Operation) -> None:
         if operation.answers != 1:
             self._fail("one answer", f"{operation} was answered {operation.answers} times")
-        overlaps = (min(restarted_at, operation.ended) - max(killed_at, operation.began) for killed_at, restarted_at in self.faults.broker_downs)
+        overlaps = (
+            min(restarted_at, operation.ended) - max(killed_at, operation.began)
+            for killed_at, restarted_at in self.faults.broker_downs
+        )
         broker_down_seconds = sum(seconds for seconds in overlaps if seconds > 0)
         if operation.plain and operation.ended - operation.began > PLAIN_ANSWER_MAX + broker_down_seconds:
             self._fail("one answer", f"{operation} took too long")
@@ -310,8 +320,11 @@ class Simulation:
 
     def _judge_log_length(self) -> None:
         """Check that retries do not fill the log."""
-        entry_count, operation_count = len(self.cluster.checkers.entries), len(self.operations())
-        entries_max = COPIES_MAX * operation_count + ENTRIES_PER_COORDINATOR * self.cluster.checkers.coordinators + ENTRIES_FREE
+        entry_count = len(self.cluster.checkers.entries)
+        operation_count = len(self.operations())
+        entries_max = (
+            COPIES_MAX * operation_count + ENTRIES_PER_COORDINATOR * self.cluster.checkers.coordinators + ENTRIES_FREE
+        )
         if entry_count > entries_max:
             self._fail("bounded log", f"{entry_count} entries for {operation_count} operations")
 
@@ -330,17 +343,23 @@ class Simulation:
     def _judge_reads(self) -> None:
         """Check that a read reflects everything that any client had received before the read began (I9). A read through
         the broker may miss what other clients have received without it."""
-        ended_operations = deque(sorted((candidate for candidate in self.operations() if candidate.ended), key=lambda candidate: candidate.ended))
-        reads = [candidate for candidate in self.operations() if candidate.code == "ok" and candidate.service not in WRITES]
-        index_via_broker, index_by_client = 0, Counter[str]()
-        for operation in sorted(reads, key=lambda candidate: candidate.began):
+        finished = [operation for operation in self.operations() if operation.ended]
+        ended_operations = deque(sorted(finished, key=attrgetter("ended")))
+        succeeded = [operation for operation in self.operations() if operation.code == "ok"]
+        reads = [operation for operation in succeeded if operation.service not in WRITES]
+        index_via_broker = 0
+        index_by_client: Counter[str] = Counter()
+        for operation in sorted(reads, key=attrgetter("began")):
             while ended_operations and ended_operations[0].ended < operation.began:
                 earlier = ended_operations.popleft()
                 index = earlier.answer.get("index", 0)
                 index_by_client[earlier.client] = max(index_by_client[earlier.client], index)
-                index_via_broker = index_via_broker if earlier.is_direct else max(index_via_broker, index)
-            is_linear = operation.is_direct or operation.data.get("level") == "linear"
-            required_index = max(index_by_client.values(), default=0) if is_linear else max(index_via_broker, index_by_client[operation.client])
+                if not earlier.is_direct:
+                    index_via_broker = max(index_via_broker, index)
+            if operation.is_direct or operation.data.get("level") == "linear":
+                required_index = max(index_by_client.values(), default=0)
+            else:
+                required_index = max(index_via_broker, index_by_client[operation.client])
             if operation.answer["index"] < required_index:
                 self._fail("I9", f"{operation} reads an older state than {required_index}")
 
@@ -354,7 +373,8 @@ class Simulation:
 
     def _judge_clocks(self) -> None:
         """Check that the clocks agree within their error bounds after the calm phase (replication.md §11)."""
-        spread, spread_max = clock_spread(self.cluster), clock_spread_max(self.cluster)
+        spread = clock_spread(self.cluster)
+        spread_max = clock_spread_max(self.cluster)
         if spread > spread_max:
             self._fail("clocks", f"they are {spread:.4f} s apart, more than {spread_max:.4f} s")
         if largest_clock_error(self.cluster) > CLOCK_ASTRAY_MAX:

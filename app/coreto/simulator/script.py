@@ -184,7 +184,7 @@ class Run:
                 self._execute_one(msgspec.structs.replace(repeated_command, words=words))
 
     def _execute_one(self, command: Command) -> None:
-        name, arguments = command.words[0], command.words[1:]
+        name, *arguments = command.words
         try:
             if name == "stage":
                 self.stage = stage_in(arguments, self._sink)

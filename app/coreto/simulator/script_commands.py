@@ -11,7 +11,7 @@ import msgspec
 from coreto.core.server.node import Node
 from coreto.journal.sink import Sink
 from coreto.simulator.cluster import BROKER, REFERENCE, ConnectionBroken, RankReply, Server
-from coreto.simulator.script_stage import ANY, FLAGS, Selector, Stage, QueuedMessage, new_geneses, new_stage
+from coreto.simulator.script_stage import ANY, FLAGS, QueuedMessage, Selector, Stage, new_geneses, new_stage
 from coreto.simulator.script_text import ROLE_NAMES, Line, entry_text, epoch_text, messages_of, role_text, server_text
 from coreto.texts import N_
 from coreto.wire.broker_messages import AnyBackendMessage
@@ -19,10 +19,9 @@ from coreto.wire.log import POSITION_ZERO, Command, Epoch, Position
 from coreto.wire.peer import AnyPeerMessage, PeerMessage
 
 PEER_KINDS: dict[str, type[PeerMessage]] = {str(kind.__struct_config__.tag): kind for kind in get_args(AnyPeerMessage)}
-KINDS = {
-    *PEER_KINDS, *(str(kind.__struct_config__.tag) for kind in get_args(AnyBackendMessage)),
-    "publication", "announcement", "rank", "heartbeat", ANY,
-}  # fmt: skip
+BACKEND_KINDS = [str(kind.__struct_config__.tag) for kind in get_args(AnyBackendMessage)]
+KINDS = {*PEER_KINDS, *BACKEND_KINDS, "publication", "announcement", "rank", "heartbeat", ANY}
+"""The words that select messages by their kind."""
 SECONDS_MAX = 10_000.0
 """Maximum virtual seconds of one command."""
 NTH_MAX = 10_000
@@ -384,7 +383,8 @@ def _rank(stage: Stage, arguments: list[str]) -> None:
 @command("clock NAME SECONDS")
 def _clock(stage: Stage, arguments: list[str]) -> None:
     name, seconds = two_arguments(arguments)
-    sign, digits = (-1, seconds[1:]) if seconds.startswith("-") else (1, seconds)
+    sign = -1 if seconds.startswith("-") else 1
+    digits = seconds.removeprefix("-")
     undamaged_in(stage, name).set_clock(sign * number_in(digits, CLOCK_JUMP_MAX))
 
 
@@ -575,7 +575,8 @@ def _put(stage: Stage, arguments: list[str]) -> None:
 def _damage(stage: Stage, arguments: list[str]) -> None:
     if len(arguments) not in (2, 3) or arguments[2:] not in ([], ["header"]):
         raise UsageError(N_("this command takes a server and an index"))
-    disk, index = server_in(stage, arguments[0]).disk, int(number_in(arguments[1], NTH_MAX))
+    disk = server_in(stage, arguments[0]).disk
+    index = int(number_in(arguments[1], NTH_MAX))
     batches = [batch for batch in disk.batches if batch.first <= index <= batch.last]
     if not batches:
         raise UsageError(N_("entry {index} is not on the disk of {name}"), index=index, name=disk.name)
@@ -612,7 +613,7 @@ def _show(stage: Stage, arguments: list[str]) -> None:
 def _expect(stage: Stage, arguments: list[str]) -> None:
     if len(arguments) < 2:
         raise UsageError(N_("write a name and its expected state, for example: expect s1 follower"))
-    subject, expectation = arguments[0], arguments[1:]
+    subject, *expectation = arguments
     expect_of_cluster = _CLUSTER_EXPECTATIONS.get(subject)
     if expect_of_cluster is not None:
         expect_of_cluster(stage, expectation)
@@ -661,7 +662,9 @@ def _expect_reference(stage: Stage, arguments: list[str]) -> None:
     if stage.reference is None or arguments[0] != "lists":
         raise UsageError(N_("begin with `stage N reference`, and write `expect reference lists NAMES`"))
     listed_names = stage.reference.listed()
-    _require(sorted(listed_names) == sorted(arguments[1:]), N_("the reference lists {names}"), names=" ".join(listed_names))
+    _require(
+        sorted(listed_names) == sorted(arguments[1:]), N_("the reference lists {names}"), names=" ".join(listed_names)
+    )
 
 
 _CLUSTER_EXPECTATIONS: dict[str, Callable[[Stage, list[str]], None]] = {
@@ -676,7 +679,7 @@ _CLUSTER_EXPECTATIONS: dict[str, Callable[[Stage, list[str]], None]] = {
 
 
 def _expect_server(stage: Stage, server: Server, arguments: list[str]) -> None:
-    aspect, expected = arguments[0], arguments[1:]
+    aspect, *expected = arguments
     if aspect == "disk":
         last_index = server.disk.batches[-1].last if server.disk.batches else 0
         _require(

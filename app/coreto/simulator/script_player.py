@@ -166,8 +166,10 @@ def _parse_lesson(file: Path, text: str) -> ScriptPlayer:
             parts[-1] = msgspec.structs.replace(parts[-1], checks=(*parts[-1].checks, command))
         else:
             part_headers = _headers(comments)
-            title, story_without = _split_languages(part_headers.get("chapter", "")), _split_languages(part_headers.get("without", ""))
-            parts.append(Part(command, story, (), title, story_without, part_headers.get("watch", parts[-1].watched if parts else "")))
+            title = _split_languages(part_headers.get("chapter", ""))
+            story_without = _split_languages(part_headers.get("without", ""))
+            watched_before = parts[-1].watched if parts else ""
+            parts.append(Part(command, story, (), title, story_without, part_headers.get("watch", watched_before)))
             story = Words()
     first_story = parts[0].story
     summary = Words(first_story.en.partition("\n")[0], first_story.pt.partition("\n")[0])
@@ -185,7 +187,14 @@ def _parse_lesson(file: Path, text: str) -> ScriptPlayer:
 
 
 def _headers(comments: list[list[str]]) -> dict[str, str]:
-    return {match[1]: match[2] for comment in comments for line in comment if (match := _HEADER.match(line))}
+    """Return the value of each line `KEY: VALUE` in these comments."""
+    headers = {}
+    for comment in comments:
+        for line in comment:
+            if match := _HEADER.match(line):
+                key, value = match.groups()
+                headers[key] = value
+    return headers
 
 
 def _commands_with_comments(items: list[Item]) -> list[tuple[list[list[str]], Command]]:
@@ -209,7 +218,9 @@ def _text_of_comments(comments: list[list[str]]) -> Words:
     pt: list[str] = []
     for comment in comments:
         lines = [line for line in comment if not _HEADER.match(line)]
-        translation_start = next((position for position, line in enumerate(lines) if line.startswith(TRANSLATION_PREFIX)), len(lines))
+        translation_start = next(
+            (position for position, line in enumerate(lines) if line.startswith(TRANSLATION_PREFIX)), len(lines)
+        )
         en += ["", *lines[:translation_start]]
         pt += ["", *(line.removeprefix(TRANSLATION_PREFIX).strip() for line in lines[translation_start:])]
     return Words(_NUMBER.sub("", _paragraphs(en)), _paragraphs(pt))
@@ -287,7 +298,9 @@ class Game:
         if not self._played_parts:
             raise PlayError(Line(N_("The script begins here.")))
         kept_parts = self._played_parts[:-1]
-        self.steps, self._played_parts, self._run = [], [], Run(self._events.append)
+        self.steps = []
+        self._played_parts = []
+        self._run = Run(self._events.append)
         for part in kept_parts:
             self._play_and_record(part)
 
@@ -321,17 +334,26 @@ class Game:
         checks = () if violation else tuple(check.text.removeprefix(EXPECT).strip() for check in part.checks)
         events = tuple(self._events)
         self._events.clear()
-        servers, messages = self._servers(), self._messages()
-        story = part.story_without if self.lacks_rule and part.story_without.en else part.story
-        story = story if self.is_scripted else Words()
-        return Step(part.command.text, story, tuple(output), checks, servers, messages, violation, events)
+        story = self._story_of(part)
+        return Step(
+            part.command.text, story, tuple(output), checks, self._servers(), self._messages(), violation, events
+        )
+
+    def _story_of(self, part: Part) -> Words:
+        if not self.is_scripted:
+            return Words()
+        return part.story_without if self.lacks_rule and part.story_without.en else part.story
 
     def _servers(self) -> tuple[ServerView, ...]:
         return tuple(_server_view(server) for server in self._run.stage.servers.values()) if self._run.stage else ()
 
     def _messages(self) -> tuple[Message, ...]:
         waiting = self._run.stage.links.select(Selector()) if self._run.stage else []
-        return tuple(Message(message.source, message.target, message.text, message.kind) for message in waiting if not message.quiet)
+        return tuple(
+            Message(message.source, message.target, message.text, message.kind)
+            for message in waiting
+            if not message.quiet
+        )
 
 
 def _server_view(server: Server) -> ServerView:

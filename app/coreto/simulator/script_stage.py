@@ -31,7 +31,7 @@ from coreto.journal.sink import Sink
 from coreto.simulator.broker import Broker
 from coreto.simulator.checkers import Checkers
 from coreto.simulator.clients import Operation, PlainClient, SessionClient, Subscriber
-from coreto.simulator.cluster import BROKER, CLUSTER, REFERENCE, REPLICA_PREFIX, DirectRequest, Cluster, Server, Synced
+from coreto.simulator.cluster import BROKER, CLUSTER, REFERENCE, REPLICA_PREFIX, Cluster, DirectRequest, Server, Synced
 from coreto.simulator.disk import Disk
 from coreto.simulator.fault_profile import CALM
 from coreto.simulator.reference import Reference
@@ -43,7 +43,7 @@ from coreto.simulator.script_text import (
     persist_text,
     publication_text,
     replica_name,
-)  # fmt: skip
+)
 from coreto.simulator.virtual_time import World
 from coreto.texts import N_
 from coreto.wire.log import Config, Voter
@@ -91,7 +91,11 @@ class Selector(NamedTuple):
     kind: str = ANY
 
     def matches(self, message: QueuedMessage) -> bool:
-        return self.source in (ANY, message.source) and self.target in (ANY, message.target) and self.kind in (ANY, message.kind)
+        return (
+            self.source in (ANY, message.source)
+            and self.target in (ANY, message.target)
+            and self.kind in (ANY, message.kind)
+        )
 
 
 class Links:

@@ -37,8 +37,14 @@ from coreto.wire.publication import SERVERS_TOPIC, read_publication
 from coreto.wire.services import CreateChannel, DirectText, History, Incoming, Login, PublishText
 
 ROLE_NAMES = (
-    N_("follower"), N_("candidate"), N_("establishing"), N_("coordinator"), N_("learner"), N_("damaged"), N_("down"),
-)  # fmt: skip
+    N_("follower"),
+    N_("candidate"),
+    N_("establishing"),
+    N_("coordinator"),
+    N_("learner"),
+    N_("damaged"),
+    N_("down"),
+)
 """The states of a server."""
 
 
@@ -92,7 +98,10 @@ def _command_text(command: Command) -> str:
 
 
 def entries_text(batches: Iterable[Batch]) -> str:
-    words = [f"{index}:{entry_text(entry)}" for batch in batches for index, entry in enumerate(batch.entries(), batch.first)]
+    words = []
+    for batch in batches:
+        for index, entry in enumerate(batch.entries(), batch.first):
+            words.append(f"{index}:{entry_text(entry)}")
     return " ".join(words) or "nothing"
 
 
@@ -230,11 +239,15 @@ def role_text(server: Server) -> str:
 
 def server_text(server: Server) -> str:
     """Return the state, promise, log and commit index of a server as text."""
-    name, disk = server.name, f"disk {server.disk.batches[-1].last if server.disk.batches else 0}"
+    name = server.name
+    last_index_on_disk = server.disk.batches[-1].last if server.disk.batches else 0
+    disk = f"disk {last_index_on_disk}"
     if server.node is None:
         return f"{name} is {role_text(server)}, {disk}"
     replica, log = server.node.replica, server.node.log
-    coordinator_text = f" of {replica_name(replica.coordinator)}" if replica.coordinator and replica.coordinator_state is None else ""
+    coordinator_text = (
+        f" of {replica_name(replica.coordinator)}" if replica.coordinator and replica.coordinator_state is None else ""
+    )
     entries = ((log.position_at(index).epoch, entry) for index, entry in log.entries(1, log.last.index))
     state = f"promised {epoch_text(replica.promised)}, log {log_text(entries)}, {disk}, commit {replica.commit_index}"
     return f"{name} is {role_text(server)}{coordinator_text}, {state}"

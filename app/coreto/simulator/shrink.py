@@ -23,10 +23,26 @@ RUNS_MAX = 80
 FAILURE_BYTES_MAX = 1_000_000
 """Maximum size of a file that describes a failed run."""
 KINDS = (
-    "loss", "duplication", "straggle", "keep", "one_way", "publication_loss", "hints", "reconnect_rate",
-    "broker_crash_rate", "reference_crash_rate", "churn_rate", "move_rate", "disk_failure_rate", "pause_rate",
-    "proxy_crash_rate", "bandwidth", "table_damage_rate", "partition_rate", "crash_rate",
-)  # fmt: skip
+    "loss",
+    "duplication",
+    "straggle",
+    "keep",
+    "one_way",
+    "publication_loss",
+    "hints",
+    "reconnect_rate",
+    "broker_crash_rate",
+    "reference_crash_rate",
+    "churn_rate",
+    "move_rate",
+    "disk_failure_rate",
+    "pause_rate",
+    "proxy_crash_rate",
+    "bandwidth",
+    "table_damage_rate",
+    "partition_rate",
+    "crash_rate",
+)
 """Fields of the profile that can be disabled."""
 
 
@@ -63,7 +79,8 @@ def replay(path: Path, sink: Sink | None = None) -> SeedReport:
 
 class _Shrinker:
     def __init__(self, report: SeedReport) -> None:
-        self._seed, self._servers = report.seed, report.servers
+        self._seed = report.seed
+        self._servers = report.servers
         self._invariant = report.violation.partition(" at ")[0]
         self._violation = report.violation
         self._variant = Variant()
@@ -90,7 +107,8 @@ class _Shrinker:
         has_shrunk = False
         for start in range(len(self._remaining_faults) - size, -size, -size):
             group = self._remaining_faults[max(0, start) : start + size]
-            has_shrunk |= bool(group) and self._try_variant(Variant(self._variant.without, (*self._variant.skipped, *group)))
+            if group and self._try_variant(Variant(self._variant.without, (*self._variant.skipped, *group))):
+                has_shrunk = True
         return has_shrunk
 
     def _try_variant(self, variant: Variant) -> bool:
@@ -102,5 +120,7 @@ class _Shrinker:
         violation = simulation.violation()
         if violation.partition(" at ")[0] != self._invariant:
             return False
-        self._variant, self._violation, self._remaining_faults = variant, violation, list(simulation.faults.happened)
+        self._variant = variant
+        self._violation = violation
+        self._remaining_faults = list(simulation.faults.happened)
         return True

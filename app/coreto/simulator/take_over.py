@@ -52,11 +52,13 @@ class Computer:
 
     def start(self) -> None:
         if self.claimant is None and self.disk is not None:
-            self.claimant, self.is_teacher = Claimant(self.disk, self.key), not self.disk.is_replaced
+            self.claimant = Claimant(self.disk, self.key)
+            self.is_teacher = not self.disk.is_replaced
             self.move(self.host)
 
     def crash(self) -> None:
-        self.claimant, self.is_teacher = None, False
+        self.claimant = None
+        self.is_teacher = False
 
     def move(self, host: str) -> None:
         self.host = host
@@ -74,7 +76,8 @@ class Computer:
         first = next_with_key(survey, key, own, tie_break) if key else next_without_key(survey, own, tie_break)
         if survey.answers and first:
             self.crash()
-            self.disk, self.key = StoreFirstMachine(first), key or TeacherKey(f"key {tie_break}", tie_break.encode())
+            self.disk = StoreFirstMachine(first)
+            self.key = key or TeacherKey(f"key {tie_break}", tie_break.encode())
             self._lab.claims.append((first.generation, self))
             self.start()
 
@@ -151,9 +154,11 @@ class JoinedServer:
     def _perform(self, effects: Sequence[StoreFirstMachine | Reconnect]) -> None:
         for effect in effects:
             if isinstance(effect, Reconnect):
-                self._host, self.connected_to = effect.host, None
+                self._host = effect.host
+                self.connected_to = None
                 continue
-            previous, self.disk = self.disk, effect.first
+            previous = self.disk
+            self.disk = effect.first
             if previous and previous.teacher == effect.first.teacher and previous.generation > effect.first.generation:
                 self._lab.violations.append(f"{self.name} went back to the replaced {effect.first.host}")
 
@@ -174,18 +179,21 @@ class Lab:
         self._kept_key = founder.key
         self._loses_key = self.random.random() < 0.3
         """Whether some take-overs of this run lack the teacher's key."""
-        self._loss, self._delay = 0.0, CALM_DELAY
+        self._loss = 0.0
+        self._delay = CALM_DELAY
         founder.disk = StoreFirstMachine(_BLANK)
 
     def run(self) -> list[str]:
         self._start_all()
         self.world.run_until(5.0)
-        self._loss, self._delay = self.random.choice([0.0, 0.2, 0.5]), self.random.choice([0.1, 1.0, 3.0])
+        self._loss = self.random.choice([0.0, 0.2, 0.5])
+        self._delay = self.random.choice([0.1, 1.0, 3.0])
         while self.world.now < FAULT_SECONDS:
             self._inject_fault()
             self.world.run_until(self.world.now + self.random.expovariate(1 / 5))
         self.world.run_until(self.world.now + SURVEY_SECONDS)
-        self._loss, self._delay = 0.0, CALM_DELAY
+        self._loss = 0.0
+        self._delay = CALM_DELAY
         self._start_all()
         self.world.run_until(self.world.now + CALM_SECONDS)
         winner = max(self.claims, key=lambda claim: claim[0])[1]
@@ -242,8 +250,14 @@ class Lab:
                 second_computer.take_over(self._kept_key)
 
     def _judge(self, winner: Computer) -> list[str]:
+        violations = []
         teachers = [computer.name for computer in self.computers if computer.is_teacher]
-        violations = [] if teachers == [winner.name] else [f"the teachers are {teachers}, and {winner.name} took over last"]
-        violations += [f"{server.name} is not connected to {winner.name}" for server in self.servers if server.connected_to != winner]
-        redirect_hosts = {computer.name: computer.disk.first.host for computer in self.computers if computer.disk}
-        return violations + [f"{name} sends its user to {host}" for name, host in redirect_hosts.items() if host != winner.host]
+        if teachers != [winner.name]:
+            violations.append(f"the teachers are {teachers}, and {winner.name} took over last")
+        for server in self.servers:
+            if server.connected_to != winner:
+                violations.append(f"{server.name} is not connected to {winner.name}")
+        for computer in self.computers:
+            if computer.disk and computer.disk.first.host != winner.host:
+                violations.append(f"{computer.name} sends its user to {computer.disk.first.host}")
+        return violations

@@ -20,13 +20,31 @@ READ_MAX = 200
 """Clients mark messages as read, and the teacher hides them, only up to log indexes below this one."""
 
 _REQUESTS = {
-    "publish": 46, "message": 12, "channel": 8, "change_channel": 8, "login": 3, "place": 7,
-    "history": 8, "search": 3, "places": 4, "channels": 3, "users": 1,
-}  # fmt: skip
+    "publish": 46,
+    "message": 12,
+    "channel": 8,
+    "change_channel": 8,
+    "login": 3,
+    "place": 7,
+    "history": 8,
+    "search": 3,
+    "places": 4,
+    "channels": 3,
+    "users": 1,
+}
+"""How often a student asks for which service."""
 _DECISIONS = {
-    "close": 2, "open": 10, "mute": 2, "unmute": 10, "slow": 1, "fast": 6, "hide one": 3, "hide user": 3,
-    "change_channel": 2, "publish": 2,
-}  # fmt: skip
+    "close": 2,
+    "open": 10,
+    "mute": 2,
+    "unmute": 10,
+    "slow": 1,
+    "fast": 6,
+    "hide one": 3,
+    "hide user": 3,
+    "change_channel": 2,
+    "publish": 2,
+}
 """How often the teacher does what. Limits are lifted soon, so that most writes are allowed."""
 
 Request = tuple[str, dict[str, Any]]
@@ -35,14 +53,18 @@ Request = tuple[str, dict[str, Any]]
 def draw_request(random: Random, unique_text: str) -> Request:
     """Return a random request of a student. `unique_text` is the text of a new message or topic, or a new name."""
     service = _choose(random, _REQUESTS)
-    user, channel = random.choice(USERS), random.choice((*CHANNELS, *CHANGING_CHANNELS))
+    user = random.choice(USERS)
+    channel = random.choice((*CHANNELS, *CHANGING_CHANNELS))
     match service:
         case "publish":
             return service, {"user": user, "channel": channel, "message": unique_text}
         case "message":
             return service, {"src": user, "dst": random.choice(USERS), "message": unique_text}
         case "channel":
-            return service, {"user": random.choice(CREATORS), "channel": random.choice((*CHANGING_CHANNELS, channel, unique_text))}
+            return service, {
+                "user": random.choice(CREATORS),
+                "channel": random.choice((*CHANGING_CHANNELS, channel, unique_text)),
+            }
         case "change_channel":
             return _draw_change(random, unique_text)
         case "login":

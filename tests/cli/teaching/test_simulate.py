@@ -41,7 +41,7 @@ def ran(monkeypatch):
     def ran(*reports):
         monkeypatch.setattr("coreto.cli.teaching.simulate.run_seeds", lambda campaign, sink: iter(reports))
         monkeypatch.setattr(
-            "coreto.cli.teaching.simulate.keep", lambda report, folder, tell: folder / f"{report.seed}.json"
+            "coreto.cli.teaching.simulate.save_failure", lambda report, folder, tell: folder / f"{report.seed}.json"
         )
 
     return ran
@@ -97,7 +97,7 @@ def test_campaign_continues_if_a_replay_file_cannot_be_written(ran, capsys, monk
         raise OSError("disk full")
 
     ran(BROKEN, SOUND)
-    monkeypatch.setattr("coreto.cli.teaching.simulate.keep", full)
+    monkeypatch.setattr("coreto.cli.teaching.simulate.save_failure", full)
     assert simulate("--seeds", "0-1", *flags) == 1
     said = capsys.readouterr()
     assert "seed 1 cannot be written: disk full" in said.err

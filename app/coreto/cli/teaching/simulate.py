@@ -19,7 +19,7 @@ from coreto.cli.viewing.journal_output import journal_to, say_how_to_open
 from coreto.journal.sink import Sink
 from coreto.output.control_characters import write_lines
 from coreto.output.json_data import as_json
-from coreto.simulator.campaign import Campaign, save_failure, run_seeds, summarise
+from coreto.simulator.campaign import Campaign, run_seeds, save_failure, summarise
 from coreto.simulator.run import SeedReport
 from coreto.simulator.shrink import replay
 from coreto.texts import N_, _, plural
