@@ -37,7 +37,9 @@ class PersonOperator:
     def wait_until_quiet(self) -> None:
         """The user answers only when the client is ready."""
 
-    def operate_until(self, goal: Goal, text: str, reached: Callable[[ProgramRecord], object], seconds: float) -> bool:
+    def operate_until(
+        self, goal: Goal, text: str, is_reached: Callable[[ProgramRecord], object], seconds: float
+    ) -> bool:
         wishes = {
             "login": _("Start your client and log in. The broker is on port 5555, the proxy on port 5558."),
             "join": _("In your client, join a channel (for example: geral)."),
@@ -46,7 +48,7 @@ class PersonOperator:
             "create": _("Create a channel with this name: {text}", text=text),
         }
         say(f"→ {wishes[goal]}")
-        return self._recorder.wait(PERSON_SECONDS, reached)
+        return self._recorder.wait(PERSON_SECONDS, is_reached)
 
     def failure_reason(self) -> str:
         return _("Your client has sent nothing for {minutes} minutes.", minutes=int(PERSON_SECONDS / 60))
@@ -55,16 +57,16 @@ class PersonOperator:
         """Whether the user is asked to do this."""
         return goal in ("join", "direct", "create")
 
-    def shows_message(self, act: CheckerAction, seconds: float) -> bool:
+    def shows_message(self, action: CheckerAction, seconds: float) -> bool:
         """Ask how many times the message is on the client's screen, and record the answer."""
-        text, user = " ".join(act.details["text"].split()), act.details["user"]
+        text, user = " ".join(action.details["text"].split()), action.details["user"]
         say(_("{user} wrote: {text}", user=user, text=text))
         count = _ask(
             _("How many times does the message appear in your client, with the name of its sender? 0, 1 or 2:"),
             ("0", "1", "2"),
         )
         for _time in range(int(count)):
-            self._recorder.add(PrintedText(time=0.0, text=f"{user}: {act.details['text']}\n"))
+            self._recorder.add(PrintedText(time=0.0, text=f"{user}: {action.details['text']}\n"))
         return count != "0"
 
     def wait_for_complaint(self, reason: str) -> None:

@@ -142,8 +142,8 @@ def _job(options: argparse.Namespace) -> CheckJob:
     submission = read_submission(folder)
     part = submission.part(options.action) if submission else None
     recipe = part.recipe(folder) if part else Recipe((), str(folder))
-    if options.details:
-        recipe = msgspec.structs.replace(recipe, run=tuple(options.details))
+    if options.words:
+        recipe = msgspec.structs.replace(recipe, run=tuple(options.words))
     if not recipe.run and not getattr(options, "by_hand", False):
         example = _("Give the command that starts your program, for example: coreto check {kind} -- python program.py",
                     kind=options.action)  # fmt: skip
@@ -159,8 +159,8 @@ def _checked(job: CheckJob, options: argparse.Namespace) -> CheckReport:
         from coreto.cli.tools.check_by_hand import check_by_hand
 
         return msgspec.structs.replace(check_by_hand(job), command=f"{command} --by-hand")
-    if options.details:
-        command += " -- " + " ".join(map(_quoted, options.details))
+    if options.words:
+        command += " -- " + " ".join(map(_quoted, options.words))
     return msgspec.structs.replace(run_enclosed(job), command=command)
 
 
