@@ -10,7 +10,7 @@ from coreto.page.teaching.lesson_fit import cast_card
 from coreto.page.teaching.own_lessons import read_own
 from coreto.page.teaching.progress import Progress, ProgressFile
 from coreto.teaching.lesson_file import Card, Fact, Lesson, Term, read_plan
-from coreto.teaching.lesson_roles import USUAL_CAST
+from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE
 from coreto.teaching.manual import PACKAGE, source_of, source_of_function
 from tests.support.program import run
 
@@ -57,7 +57,7 @@ def test_braces_and_a_block_marked_check_stay_text_in_format_1():
 
 def test_lesson_of_format_2_keeps_its_meaning():
     lesson = read_own(FILES / "lesson-format-2.md").lesson
-    assert cast_card(lesson.cards[0], USUAL_CAST) == Card(
+    assert cast_card(lesson.cards[0], DEFAULT_SERVERS_BY_ROLE) == Card(
         "O s3 fica isolado. Quem escreve?",
         ("O s3", "Os outros 2"),
         1,

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from coreto.teaching.lesson_roles import USUAL_CAST
+from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE
 from tests.support.tools import require
 
 SCRIPT = Path(__file__).with_name("card-models.js")
@@ -53,7 +53,7 @@ def after(*events, facts=(), ahead=None, ago=0, voters="abcde", learners="z", wa
 
 def test_page_gives_the_usual_cluster_the_roles_that_a_file_is_checked_with():
     cast = after(voters=("s1", "s2", "s3"), learners="")["cast"]
-    assert cast == {role: list(names) for role, names in USUAL_CAST.items()}
+    assert cast == {role: list(names) for role, names in DEFAULT_SERVERS_BY_ROLE.items()}
 
 
 def test_roles_count_neither_a_learner_nor_a_dead_voter():

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from coreto.teaching.lesson_file import LETTERS, lessons
-from coreto.teaching.lesson_roles import USUAL_CAST, with_names
+from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE, with_names
 from coreto.teaching.manual import documents
 
 OURS = {language: lessons(documents(), language) for language in ("en", "pt")}
@@ -21,7 +21,7 @@ in_both_languages = pytest.mark.parametrize("language", OURS)
 
 def scores(language):
     cards = [card for lesson in OURS[language] for card in lesson.cards if card.choices]
-    asked = [([len(with_names(choice, USUAL_CAST)) for choice in card.choices], card.answer) for card in cards]
+    asked = [([len(with_names(choice, DEFAULT_SERVERS_BY_ROLE)) for choice in card.choices], card.answer) for card in cards]
     return {name: sum(habit(*one) for one in asked) / len(asked) for name, habit in HABITS.items()}
 
 
@@ -47,7 +47,7 @@ def test_card_or_step_marks_at_most_two_terms_that_are_new_on_the_path(language)
 
 def test_challenge_is_not_solved_by_the_faults_of_one_card():
     def faults(card):
-        return [with_names(line, USUAL_CAST) for line in card.action if line.startswith("/")]
+        return [with_names(line, DEFAULT_SERVERS_BY_ROLE) for line in card.action if line.startswith("/")]
 
     for lesson in OURS["en"]:
         assert faults(lesson.challenge) not in filter(None, map(faults, lesson.cards)), lesson.name

@@ -6,7 +6,7 @@ from coreto.journal.event import Event
 from coreto.journal.events import BrokerOpened, RoleChanged, Violated
 from coreto.journal.file import VERSION, Header, read_journal
 from coreto.journal.sink import EventRing
-from coreto.teaching.monitor_runner import DUMPS_MAX, Watch
+from coreto.teaching.monitor_runner import DUMPS_MAX, MonitoringSink
 
 HEADER = Header(journal="coreto", version=VERSION, program="1.0", command="up", started=12.5)
 
@@ -19,13 +19,13 @@ def established(name, epoch):
 
 
 class Watching:
-    """A `Watch` with the events of no real cluster."""
+    """A `MonitoringSink` with the events of no real cluster."""
 
     def __init__(self, folder):
         self.seen: list[Event] = []
         self.said: list[str] = []
         self.ring = EventRing()
-        self.watch = Watch(self.seen.append, HEADER, self.said.append, self.ring, folder)
+        self.watch = MonitoringSink(self.seen.append, HEADER, self.said.append, self.ring, folder)
 
     def happen(self, *events):
         for event in events:

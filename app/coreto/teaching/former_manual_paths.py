@@ -83,21 +83,21 @@ _LINK = re.compile(r"(?<=\]\()(?![a-z]+:|#)[^)\s]+")
 
 def former_files(files: Mapping[str, bytes]) -> dict[str, bytes]:
     """Return the content for each former path, given today's files."""
-    found = {f"screens/{name}.txt": _SCREEN_NOTE.encode() for name in _SCREENS}
-    found["screens/README.md"] = _SCREEN_NOTE.encode()
-    found |= {f"growth-{name}.svg": _PLOT_NOTE.encode() for name in _PLOTS}
-    return found | {former: _copy(files[path], path, former) for former, path in _moves(files)}
+    former_contents = {f"screens/{name}.txt": _SCREEN_NOTE.encode() for name in _SCREENS}
+    former_contents["screens/README.md"] = _SCREEN_NOTE.encode()
+    former_contents |= {f"growth-{name}.svg": _PLOT_NOTE.encode() for name in _PLOTS}
+    return former_contents | {former_path: _copy(files[path], path, former_path) for former_path, path in _moves(files)}
 
 
 def _moves(files: Mapping[str, bytes]) -> Iterator[tuple[str, str]]:
     yield from _MOVED.items()
-    for pattern, former in _FOLDERS:
-        yield from ((found.expand(former), path) for path in files if (found := pattern.fullmatch(path)))
+    for pattern, former_template in _FOLDERS:
+        yield from ((match.expand(former_template), path) for path in files if (match := pattern.fullmatch(path)))
 
 
-def _copy(content: bytes, path: str, former: str) -> bytes:
+def _copy(content: bytes, path: str, former_path: str) -> bytes:
     """Return a file for another place, from which its links lead to the same files."""
     if not path.endswith(".md"):
         return content
-    way = "../" * former.count("/") + posixpath.dirname(path)
-    return _LINK.sub(lambda link: posixpath.normpath(f"{way}/{link[0]}"), content.decode()).encode()
+    relative_folder = "../" * former_path.count("/") + posixpath.dirname(path)
+    return _LINK.sub(lambda link: posixpath.normpath(f"{relative_folder}/{link[0]}"), content.decode()).encode()

@@ -41,19 +41,19 @@ class Step(NamedTuple):
 
 def steps(language: str) -> list[Step]:
     """Return the path. The headings are in the active language."""
-    left: dict[str, Step] = {}
+    unassigned_steps: dict[str, Step] = {}
     for name, scenario in built_in().items():
-        left[name] = Step("scenario", name, scenario.title.in_language(language), _("To go further"))
+        unassigned_steps[name] = Step("scenario", name, scenario.title.in_language(language), _("To go further"))
     for script in read_lessons():
         if script.is_lesson:
-            left[script.name] = Step("script", script.name, script.title.in_language(language), _("To go further"))
+            unassigned_steps[script.name] = Step("script", script.name, script.title.in_language(language), _("To go further"))
     path = [Step("tour", "tour", _("Everything in three minutes"), _("First look"))]
     for lesson in lessons(documents(), language):
         path.append(Step("lesson", lesson.name, lesson.title, lesson.title))
-        offered = [puzzle for puzzle in puzzles().values() if puzzle.lesson == lesson.name]
-        path += [Step("puzzle", one.name, one.title.in_language(language), lesson.title) for one in offered]
-        path += [left.pop(name)._replace(part=lesson.title) for name in lesson.further if name in left]
+        lesson_puzzles = [puzzle for puzzle in puzzles().values() if puzzle.lesson == lesson.name]
+        path += [Step("puzzle", one.name, one.title.in_language(language), lesson.title) for one in lesson_puzzles]
+        path += [unassigned_steps.pop(name)._replace(part=lesson.title) for name in lesson.further if name in unassigned_steps]
         for exercise in EXERCISES.values():
             if exercise.lesson == lesson.name:
                 path.append(Step("exercise", exercise.name, _(exercise.title), lesson.title))
-    return [*path, *left.values()]
+    return [*path, *unassigned_steps.values()]

@@ -46,7 +46,7 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
-from coreto.teaching.lesson_roles import USUAL_CAST, roles_in, with_names
+from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE, roles_in, with_names
 from coreto.teaching.manual import chapters
 from coreto.teaching.sockets.moves import COUNTS, PROGRAM, read_moves
 from coreto.texts import _
@@ -144,7 +144,7 @@ _PEOPLE = "(ana|bia|caio)"
 _LAMPORT_MOVE = re.compile(rf"event {_PEOPLE}|(?:send|deliver) {_PEOPLE} (?!\2){_PEOPLE}")
 _BULLY_MOVE = re.compile(r"(?:kill|restart|cut|call) s[123]|heal")
 
-Check = Callable[[Literal["action", "script"], str], str]
+LineValidator = Callable[[Literal["action", "script"], str], str]
 """Returns why a line of an action, or the line that names a script, cannot be played; or an empty string."""
 
 
@@ -245,15 +245,15 @@ class _Block(NamedTuple):
 
 def plans(pages: Mapping[str, bytes], language: str) -> list[Plan]:
     """Return our lessons, in the order of the course. `pages`: see `guide.documents`."""
-    found = [chapter for chapter in chapters(pages, language) if re.search("/lessons/(?!README)", chapter.path)]
-    return [read_plan(chapter.name, pages[chapter.path].decode()) for chapter in found]
+    lesson_chapters = [chapter for chapter in chapters(pages, language) if re.search("/lessons/(?!README)", chapter.path)]
+    return [read_plan(chapter.name, pages[chapter.path].decode()) for chapter in lesson_chapters]
 
 
 def lessons(pages: Mapping[str, bytes], language: str) -> list[Lesson]:
     return [plan.lesson for plan in plans(pages, language)]
 
 
-def read_plan(name: str, text: str, check: Check = lambda _kind, _line: "") -> Plan:
+def read_plan(name: str, text: str, check: LineValidator = lambda _kind, _line: "") -> Plan:
     """Raise `UnreadableError`, with the line, at the first mistake."""
     text = textwrap.dedent(as_typed(_without_padding(text)))
     version = _format_of(text)
@@ -266,10 +266,10 @@ def read_plan(name: str, text: str, check: Check = lambda _kind, _line: "") -> P
     terms = {block: term for section in sections for block in section if (term := _term(block, section[0], version))}
     sheet = {block: pair for section in sections for block in section if (pair := _question(block, section[0]))}
     further = [name for block in blocks if block.kind in ("text", "bullet") for name in _FURTHER.findall(block.text)]
-    summary = _summary(_under(_SUMMARY_HEADING, sections, version))
-    onward = _summary(_under(_ONWARD_HEADING, sections, version)) if version > 3 else []
-    code = _functions(_under(_CODE_HEADING, sections, version))
-    challenge = _challenge_as_card(_under(_CHALLENGE_HEADING, sections, version))
+    summary = _list_items(_blocks_under(_SUMMARY_HEADING, sections, version))
+    onward = _list_items(_blocks_under(_ONWARD_HEADING, sections, version)) if version > 3 else []
+    code = _function_links(_blocks_under(_CODE_HEADING, sections, version))
+    challenge = _challenge_as_card(_blocks_under(_CHALLENGE_HEADING, sections, version))
     on_cards = [block for section in (*cards, challenge) for block in _parts_of_card(section, version)]
     around_cards = [blocks[0], *goal, *terms, *sheet, *summary, *onward, *code]
     if version > 1:
@@ -291,8 +291,8 @@ def read_plan(name: str, text: str, check: Check = lambda _kind, _line: "") -> P
     used = {block.line for block in (*on_cards, *around_cards)}
     return Plan(
         lesson,
-        [(number, line[2:]) for number, line in _marked(on_cards, "")],
-        [(number, _fact(number, line, version)) for number, line in _marked(on_cards, "check") if version > 1],
+        [(number, line[2:]) for number, line in _code_lines(on_cards, "")],
+        [(number, _fact(number, line, version)) for number, line in _code_lines(on_cards, "check") if version > 1],
         [(block.line, block.text) for block in blocks if block.line not in used and block.kind != "##"] + unclosed,
         _warnings(blocks, on_cards, version),
     )
@@ -300,36 +300,36 @@ def read_plan(name: str, text: str, check: Check = lambda _kind, _line: "") -> P
 
 def _warnings(blocks: list[_Block], on_cards: list[_Block], version: int) -> tuple[tuple[int, str], ...]:
     """Return the first line that was probably written for a newer format than the file names, with the cure."""
-    needs = {block.line: 3 for block in blocks if block.kind == "text" and (why := _WHY.match(block.text)) and why[1]}
-    needs |= {block.line: 2 for block in on_cards if set(roles_in(block.text)) & set(USUAL_CAST)}
-    for number, line in _marked(on_cards, "check"):
-        if (found := _FACT.fullmatch(line)) and found[2].lower() in _FACT_VALUES:
-            needs[number] = _FACT_FORMATS.get(found[2].lower(), 2)
-    missed = {number: needed for number, needed in needs.items() if needed > version}
-    if not missed:
+    format_by_line = {block.line: 3 for block in blocks if block.kind == "text" and (why := _WHY.match(block.text)) and why[1]}
+    format_by_line |= {block.line: 2 for block in on_cards if set(roles_in(block.text)) & set(DEFAULT_SERVERS_BY_ROLE)}
+    for number, line in _code_lines(on_cards, "check"):
+        if (match := _FACT.fullmatch(line)) and match[2].lower() in _FACT_VALUES:
+            format_by_line[number] = _FACT_FORMATS.get(match[2].lower(), 2)
+    too_new_lines = {number: required_format for number, required_format in format_by_line.items() if required_format > version}
+    if not too_new_lines:
         return ()
     reason = _(
         "roles in braces, checks and reasons are read as plain text unless the file begins with {line}",
-        line=f"`<!-- lesson format {max(missed.values())} -->`",
+        line=f"`<!-- lesson format {max(too_new_lines.values())} -->`",
     )
-    return ((min(missed), reason),)
+    return ((min(too_new_lines), reason),)
 
 
-def _under(heading: re.Pattern[str], sections: list[list[_Block]], version: int) -> list[_Block]:
+def _blocks_under(heading: re.Pattern[str], sections: list[list[_Block]], version: int) -> list[_Block]:
     """Return the blocks of one of the sections that format 3 added."""
-    found = [section for section in sections if section[0].kind == "##" and heading.match(section[0].text)]
-    if version > 2 and len(found) > 1:
-        raise UnreadableError(_("a lesson has this section only once"), found[1][0].line)
-    return found[0][1:] if found and version > 2 else []
+    matching_sections = [section for section in sections if section[0].kind == "##" and heading.match(section[0].text)]
+    if version > 2 and len(matching_sections) > 1:
+        raise UnreadableError(_("a lesson has this section only once"), matching_sections[1][0].line)
+    return matching_sections[0][1:] if matching_sections and version > 2 else []
 
 
-def _summary(blocks: list[_Block]) -> list[_Block]:
+def _list_items(blocks: list[_Block]) -> list[_Block]:
     """Return the items of the list; without a list, the paragraphs."""
     items = [block for block in blocks if block.kind in ("bullet", "numbered")]
     return items or [block for block in blocks if block.kind == "text"]
 
 
-def _functions(blocks: list[_Block]) -> dict[_Block, Term]:
+def _function_links(blocks: list[_Block]) -> dict[_Block, Term]:
     links = {block: _FUNCTION_LINK.fullmatch(block.text) for block in blocks if block.kind == "text"}
     return {block: Term(link[2], link[1], link[3]) for block, link in links.items() if link}
 
@@ -338,13 +338,13 @@ def _check_ending(section: list[_Block], version: int) -> None:
     """Refuse a section that ends a lesson, if it would be read as something else."""
     heading = section[0]
     names = (_SUMMARY_HEADING, _CHALLENGE_HEADING, _CODE_HEADING)
-    found = next(filter(None, (name.match(heading.text) for name in names)), None)
-    if found is None:
+    match = next(filter(None, (name.match(heading.text) for name in names)), None)
+    if match is None:
         return
-    is_only_the_name = not heading.text[found.end() :].strip(" *_:.")
+    is_only_the_name = not heading.text[match.end() :].strip(" *_:.")
     if version > 2 and heading.kind != "##" and is_only_the_name:
         raise UnreadableError(_("this section needs a heading with `## `"), heading.line)
-    if version < 3 and heading.kind == "##" and found.re is _CHALLENGE_HEADING and any(map(_is_result, section)):
+    if version < 3 and heading.kind == "##" and match.re is _CHALLENGE_HEADING and any(map(_is_result, section)):
         reason = _("a challenge needs the first line {line}", line="`<!-- lesson format 3 -->`")
         raise UnreadableError(reason, heading.line)
 
@@ -356,7 +356,7 @@ def _challenge_as_card(blocks: list[_Block]) -> list[_Block]:
     return [blocks[0]._replace(kind="###"), *blocks[1:]] if blocks else []
 
 
-def _challenge(section: list[_Block], check: Check) -> Card:
+def _challenge(section: list[_Block], check: LineValidator) -> Card:
     card = _card(section, section[0].format, check)
     if not card.facts or card.choices or card.script:
         raise UnreadableError(_("a challenge needs a block `check`, and has no choices and no script"), section[0].line)
@@ -377,7 +377,7 @@ def _sections(blocks: list[_Block], version: int) -> list[list[_Block]]:
     for section in sections[1:]:
         _check_ending(section, version)
     cards = [section for section in sections if section[0].kind == "###"]
-    challenge = _under(_CHALLENGE_HEADING, sections, version)
+    challenge = _blocks_under(_CHALLENGE_HEADING, sections, version)
     for block in (block for section in sections if section[0].kind != "###" for block in section):
         if block.kind == "text" and _result(block) is not None and block not in challenge:
             raise UnreadableError(_("this ends a card, but no line with `### ` has begun one"), block.line)
@@ -414,12 +414,12 @@ def _term(block: _Block, heading: _Block, version: int) -> Term | None:
 
 def _check_roles(on_cards: list[_Block], around_cards: list[_Block]) -> None:
     texts = [(block.line, block.text) for block in on_cards if block.kind != "code"]
-    for number, text in sorted([*texts, *_marked(on_cards, ""), *_marked(on_cards, "check")]):
-        if unknown := [role for role in roles_in(text) if role not in USUAL_CAST]:
-            reason = _("there is no role {name}; the roles are {names}", name=unknown[0], names=", ".join(USUAL_CAST))
+    for number, text in sorted([*texts, *_code_lines(on_cards, ""), *_code_lines(on_cards, "check")]):
+        if unknown := [role for role in roles_in(text) if role not in DEFAULT_SERVERS_BY_ROLE]:
+            reason = _("there is no role {name}; the roles are {names}", name=unknown[0], names=", ".join(DEFAULT_SERVERS_BY_ROLE))
             raise UnreadableError(reason, number)
     for block in around_cards:
-        if any(role in USUAL_CAST for role in roles_in(block.text)):
+        if any(role in DEFAULT_SERVERS_BY_ROLE for role in roles_in(block.text)):
             raise UnreadableError(_("a role in braces gets its names only on a card"), block.line)
 
 
@@ -436,17 +436,17 @@ def _without_padding(plan: str) -> str:
 
 
 def _format_of(plan: str) -> int:
-    found = _FORMAT.search(plan)
-    if found is None:
+    match = _FORMAT.search(plan)
+    if match is None:
         return 1
-    if found[1] not in map(str, range(1, FORMAT + 1)):
+    if match[1] not in map(str, range(1, FORMAT + 1)):
         reason = _(
             "the lesson has format {number}, and this Coreto reads format {known}: use a newer Coreto",
-            number=excerpt(found[1]),
+            number=excerpt(match[1]),
             known=FORMAT,
         )
-        raise UnreadableError(reason, plan.count("\n", 0, found.start()) + 1)
-    return int(found[1])
+        raise UnreadableError(reason, plan.count("\n", 0, match.start()) + 1)
+    return int(match[1])
 
 
 def _without_comments(plan: str) -> tuple[list[str], list[tuple[int, str]]]:
@@ -457,76 +457,76 @@ def _without_comments(plan: str) -> tuple[list[str], list[tuple[int, str]]]:
         return "\n" * comment[0].count("\n") if comment[1] else comment[0]
 
     lines = re.sub(r"(?ms)^<!--.*?(-->|\Z)", blank, plan).split("\n")
-    opened = (place for place, line in enumerate(lines) if line.startswith("<!--") and "-->" not in line)
-    end = next(opened, len(lines))
+    unclosed_indexes = (index for index, line in enumerate(lines) if line.startswith("<!--") and "-->" not in line)
+    end = next(unclosed_indexes, len(lines))
     return lines[:end], [(number, line) for number, line in enumerate(lines[end:], end + 1) if line.strip()]
 
 
 def _blocks(lines: list[str], version: int) -> Iterator[_Block]:
-    opened: _Block | None = None
+    open_block: _Block | None = None
     """The paragraph or item that the next line may continue."""
     heading = ""
     numbered = enumerate(lines, 1)
     for number, line in numbered:
-        block = (_code(number, line, numbered) or _begun(number, " ".join(line.split())))._replace(format=version)
+        block = (_read_code_block(number, line, numbered) or _parse_line(number, " ".join(line.split())))._replace(format=version)
         heading = block.kind if block.kind in ("#", "##", "###") else heading
-        if block.kind == "text" and (item := _BULLET.fullmatch(block.text)) and _begins_item(heading, opened, line):
+        if block.kind == "text" and (item := _BULLET.fullmatch(block.text)) and _begins_item(heading, open_block, line):
             block = block._replace(kind="bullet", text=item[1])
         stands_alone = block.text.startswith(">") or _result(block) or (version > 2 and _WHY.match(block.text))
-        if opened and block.kind == "text" and block.text and not stands_alone:
-            opened = opened._replace(text=f"{opened.text} {block.text}")
+        if open_block and block.kind == "text" and block.text and not stands_alone:
+            open_block = open_block._replace(text=f"{open_block.text} {block.text}")
             continue
-        if opened:
-            yield opened
-        opened = block if block.kind in ("text", "choice", "numbered", "bullet") and block.text else None
-        if opened is None and block.kind != "text":
+        if open_block:
+            yield open_block
+        open_block = block if block.kind in ("text", "choice", "numbered", "bullet") and block.text else None
+        if open_block is None and block.kind != "text":
             yield block
-    if opened:
-        yield opened
+    if open_block:
+        yield open_block
 
 
-def _begins_item(heading: str, opened: _Block | None, line: str) -> bool:
+def _begins_item(heading: str, open_block: _Block | None, line: str) -> bool:
     """A line with a dash is no item of its own if it is part of the goal, of a card's text, or of a sheet's answer."""
-    if opened is None:
+    if open_block is None:
         return heading != "#"
-    if opened.kind == "bullet":
+    if open_block.kind == "bullet":
         return not line[0].isspace() or "?" in line or "**" in line
-    return heading == "##" and (opened.kind == "text" or "?" in line)
+    return heading == "##" and (open_block.kind == "text" or "?" in line)
 
 
-def _begun(number: int, line: str) -> _Block:
-    if found := _HEADING.fullmatch(line):
-        return _Block(number, found[1], found[2])
-    if found := _CHOICE.fullmatch(line):
-        return _Block(number, "choice", found[3], (found[1] or found[2]).upper())
-    if found := _NUMBERED.fullmatch(line):
-        return _Block(number, "numbered", found[1])
+def _parse_line(number: int, line: str) -> _Block:
+    if match := _HEADING.fullmatch(line):
+        return _Block(number, match[1], match[2])
+    if match := _CHOICE.fullmatch(line):
+        return _Block(number, "choice", match[3], (match[1] or match[2]).upper())
+    if match := _NUMBERED.fullmatch(line):
+        return _Block(number, "numbered", match[1])
     return _Block(number, "text", line)
 
 
-def _code(number: int, line: str, following: Iterator[tuple[int, str]]) -> _Block | None:
+def _read_code_block(number: int, line: str, remaining_lines: Iterator[tuple[int, str]]) -> _Block | None:
     """If this line is a fence, take the lines up to the next one."""
     fence = _FENCE.fullmatch(line.rstrip())
     if fence is None:
         return None
     lines: list[str] = []
-    for _number, inside in following:
-        if inside.strip() == fence[1]:
+    for _number, code_line in remaining_lines:
+        if code_line.strip() == fence[1]:
             return _Block(number, "code", "\n".join(lines), fence[2].lower())
-        lines.append(inside.rstrip())
+        lines.append(code_line.rstrip())
     raise UnreadableError(_("this block is never closed with {fence}", fence=fence[1]), number)
 
 
-def _lines(block: _Block) -> Iterator[tuple[int, str]]:
+def _numbered_lines(block: _Block) -> Iterator[tuple[int, str]]:
     """Yield the lines of code that are not empty, each with its number and without its remark."""
     for number, line in enumerate(block.text.split("\n"), block.line + 1):
         if line.strip():
             yield number, _REMARK.split(re.sub(r"^>\s*", "> ", line.strip()))[0].strip()
 
 
-def _marked(blocks: list[_Block], mark: str) -> list[tuple[int, str]]:
+def _code_lines(blocks: list[_Block], mark: str) -> list[tuple[int, str]]:
     """Return the lines of all blocks of code that have this mark."""
-    return [line for block in blocks if block.kind == "code" and block.mark == mark for line in _lines(block)]
+    return [line for block in blocks if block.kind == "code" and block.mark == mark for line in _numbered_lines(block)]
 
 
 # A card.
@@ -546,8 +546,8 @@ def _result(block: _Block) -> _Result | None:
     if bold is None:
         return None
     answer = _ANSWER.fullmatch(bold[1].strip())
-    wanted = comparable((answer[2] if answer else bold[1]).strip(" .:").replace("\u2019", "'"))
-    lens = next((lens for lens, names in LENSES.items() if wanted in map(comparable, names)), "")
+    lens_name = comparable((answer[2] if answer else bold[1]).strip(" .:").replace("\u2019", "'"))
+    lens = next((lens for lens, names in LENSES.items() if lens_name in map(comparable, names)), "")
     lens = "" if lens in _SOCKET_LENSES and block.format < 4 else lens
     return _Result(answer[1].upper() if answer else "", lens, bold[2]) if answer or lens else None
 
@@ -555,7 +555,7 @@ def _result(block: _Block) -> _Result | None:
 def _parts_of_card(section: list[_Block], version: int) -> list[_Block]:
     """Return the blocks that are no notes for the teacher."""
     parts = [block for block in section if block.kind in ("###", "choice", "code") or _is_result(block)]
-    return [*parts, *_explanation(section), *_whys(section), *_steps(section)] if version > 2 else parts
+    return [*parts, *_explanation(section), *_why_paragraphs(section), *_steps(section)] if version > 2 else parts
 
 
 def _is_result(block: _Block) -> bool:
@@ -567,11 +567,11 @@ def _explanation(section: list[_Block]) -> list[_Block]:
     return [block for block in before_result if block.kind in ("text", "bullet") and not _WHY.match(block.text)]
 
 
-def _whys(section: list[_Block]) -> dict[_Block, tuple[list[str], str]]:
+def _why_paragraphs(section: list[_Block]) -> dict[_Block, tuple[list[str], str]]:
     """Return the letters and the text of each `**Why not A or C?**`; a `**Why?**` has one empty letter."""
-    found = {block: _WHY.fullmatch(block.text) for block in section if block.kind == "text"}
+    matches = {block: _WHY.fullmatch(block.text) for block in section if block.kind == "text"}
     return {
-        block: (re.findall(r"\b\w\b", (why[1] or "").upper()) or [""], why[2]) for block, why in found.items() if why
+        block: (re.findall(r"\b\w\b", (match[1] or "").upper()) or [""], match[2]) for block, match in matches.items() if match
     }
 
 
@@ -579,30 +579,30 @@ def _steps(section: list[_Block]) -> list[_Block]:
     return [block for block in section if block.kind == "numbered" and not _BOLD.fullmatch(block.text)]
 
 
-def _explained(card: Card, section: list[_Block]) -> Card:
+def _with_explanations(card: Card, section: list[_Block]) -> Card:
     """Return the card with the texts for somebody who learns alone."""
-    letters, whys = LETTERS[: len(card.choices)], dict[str, str]()
-    reasons = [(block, letter, text) for block, (named, text) in _whys(section).items() for letter in named]
+    letters, text_by_letter = LETTERS[: len(card.choices)], dict[str, str]()
+    reasons = [(block, letter, text) for block, (named_letters, text) in _why_paragraphs(section).items() for letter in named_letters]
     for block, letter, text in reasons:
         if letter not in letters:
             raise UnreadableError(_("the card has no choice {letter}", letter=letter), block.line)
         if letter and letters.index(letter) == card.answer:
             raise UnreadableError(_("{letter} is the right answer", letter=letter), block.line)
-        whys[letter] = f"{whys.get(letter, '')} {text}".strip()
+        text_by_letter[letter] = f"{text_by_letter.get(letter, '')} {text}".strip()
     return msgspec.structs.replace(
         card,
         explanation=tuple(block.text for block in _explanation(section)),
-        why=whys.get("", ""),
-        reasons=tuple(whys.get(letter, "") for letter in letters),
+        why=text_by_letter.get("", ""),
+        reasons=tuple(text_by_letter.get(letter, "") for letter in letters),
         steps=tuple(block.text for block in _steps(section)),
     )
 
 
-def _card(section: list[_Block], version: int, check: Check) -> Card:
-    line, result = _ending(section)
+def _card(section: list[_Block], version: int, check: LineValidator) -> Card:
+    line, result = _card_ending(section)
     choices = [block for block in section if block.kind == "choice"]
-    for place, choice in enumerate(choices):
-        if choice.mark != LETTERS[place : place + 1]:
+    for index, choice in enumerate(choices):
+        if choice.mark != LETTERS[index : index + 1]:
             raise UnreadableError(_("the choices are A, B, C, D and E, in this order"), choice.line)
     if len(choices) == 1:
         raise UnreadableError(_("a vote needs at least two choices"), choices[0].line)
@@ -610,63 +610,63 @@ def _card(section: list[_Block], version: int, check: Check) -> Card:
         raise UnreadableError(_("the card has choices, so name the right one, as in `**Answer B · Log.**`"), line)
     if result.letter and result.letter not in LETTERS[: len(choices)]:
         raise UnreadableError(_("the card has no choice {letter}", letter=result.letter), line)
-    played = ("", "sandbox", "script", "check") if version > 1 else ("", "sandbox", "script")
-    moves, scripts = _marked(section, "sandbox"), _marked(section, "script")
-    before = None
+    playable_marks = ("", "sandbox", "script", "check") if version > 1 else ("", "sandbox", "script")
+    moves, scripts = _code_lines(section, "sandbox"), _code_lines(section, "script")
+    shown_before = None
     if version > 2 and QUESTION_MARK in (lines := [line for _number, line in moves]):
-        before = _moves(moves[: lines.index(QUESTION_MARK)], result.lens)
+        shown_before = _moves(moves[: lines.index(QUESTION_MARK)], result.lens)
         del moves[lines.index(QUESTION_MARK)]
-    if result.lens in _SOCKET_LENSES and (not moves or _marked(section, "")):
+    if result.lens in _SOCKET_LENSES and (not moves or _code_lines(section, "")):
         raise UnreadableError(_("the lenses Sockets and Bytes need a block `sandbox`, and take no action"), line)
     if version > 2 and len(scripts) > 1:
-        before = (_script([scripts.pop(0)], result.lens, check),)
+        shown_before = (_script([scripts.pop(0)], result.lens, check),)
     card = Card(
         section[0].text,
         tuple(choice.text for choice in choices),
         LETTERS.index(result.letter) if result.letter else None,
-        _action(_marked(section, ""), version, check),
+        _action(_code_lines(section, ""), version, check),
         result.lens,
         result.text,
-        "\n\n".join(block.text for block in section if block.kind == "code" and block.mark not in played),
+        "\n\n".join(block.text for block in section if block.kind == "code" and block.mark not in playable_marks),
         _moves(moves, result.lens),
         _script(scripts, result.lens, check),
-        before=before,
+        before=shown_before,
     )
     if version > 1:
-        card = msgspec.structs.replace(card, facts=_facts(_marked(section, "check"), card, version))
-    return _explained(card, section) if version > 2 else card
+        card = msgspec.structs.replace(card, facts=_facts(_code_lines(section, "check"), card, version))
+    return _with_explanations(card, section) if version > 2 else card
 
 
-def _ending(section: list[_Block]) -> tuple[int, _Result]:
+def _card_ending(section: list[_Block]) -> tuple[int, _Result]:
     texts = [block for block in section if block.kind == "text"]
     for block in texts:
         if block.text.startswith(">"):
             raise UnreadableError(_("put the lines of an action between two lines of ```"), block.line)
-    found = [(block.line, result) for block in texts if (result := _result(block))]
-    if len(found) > 1:
-        raise UnreadableError(_("this ends a card, but no line with `### ` has begun one"), found[1][0])
-    if found and found[0][1].lens:
-        return found[0]
+    results = [(block.line, result) for block in texts if (result := _result(block))]
+    if len(results) > 1:
+        raise UnreadableError(_("this ends a card, but no line with `### ` has begun one"), results[1][0])
+    if results and results[0][1].lens:
+        return results[0]
     for block in texts:
-        if (newer := _result(block._replace(format=FORMAT))) and newer.lens:
+        if (result_in_newest_format := _result(block._replace(format=FORMAT))) and result_in_newest_format.lens:
             raise UnreadableError(_needs_format(FORMAT), block.line)
     bold = [block.line for block in texts if block.text.startswith("**")]
     reason = _(
         "a card ends with its lens in bold, as in `**Log.**`; the lenses are Log, Election, Clocks, Lamport and "
         "Network, and `coreto guide lessons` has more names"
     )
-    raise UnreadableError(reason, found[0][0] if found else [*bold, section[0].line][0])
+    raise UnreadableError(reason, results[0][0] if results else [*bold, section[0].line][0])
 
 
 def _needs_format(version: int) -> str:
     return _("this needs the first line {line}", line=f"`<!-- lesson format {version} -->`")
 
 
-def _action(lines: list[tuple[int, str]], version: int, check: Check) -> tuple[str, ...]:
-    for place, (number, line) in enumerate(lines):
+def _action(lines: list[tuple[int, str]], version: int, check: LineValidator) -> tuple[str, ...]:
+    for index, (number, line) in enumerate(lines):
         if not line.startswith("> "):
             reason = _("a line of an action begins with `> `; code to show needs a language, as in ```python")
-        elif place >= LINES_MAX or len(line[2:]) > LINE_CHARACTERS_MAX:
+        elif index >= LINES_MAX or len(line[2:]) > LINE_CHARACTERS_MAX:
             reason = _(
                 "an action has at most {lines} lines of {characters} characters",
                 lines=LINES_MAX,
@@ -681,13 +681,13 @@ def _action(lines: list[tuple[int, str]], version: int, check: Check) -> tuple[s
 
 def _with_any_name(text: str) -> str:
     """Replace each role with one name, so that the form of a line can be checked without a cluster."""
-    return with_names(text, dict.fromkeys(USUAL_CAST, ("s1",)))
+    return with_names(text, dict.fromkeys(DEFAULT_SERVERS_BY_ROLE, ("s1",)))
 
 
 def _fact(number: int, line: str, version: int) -> Fact:
-    found = _FACT.fullmatch(line)
-    assert found is not None  # the line is not empty
-    letter, kind, value = found[1], found[2].lower(), re.sub(r"^[\u2010-\u2015\u2212]", "-", found[3])
+    match = _FACT.fullmatch(line)
+    assert match is not None  # the line is not empty
+    letter, kind, value = match[1], match[2].lower(), re.sub(r"^[\u2010-\u2015\u2212]", "-", match[3])
     if version < _FACT_FORMATS.get(kind, 2):
         raise UnreadableError(_needs_format(_FACT_FORMATS[kind]), number)
     value = " ".join(value.lower().split()) if kind in COUNTS else value
@@ -726,12 +726,12 @@ def _moves(lines: list[tuple[int, str]], lens: str) -> tuple[str, ...]:
     if lens in _SOCKET_LENSES:
         return tuple(move.line for move in read_moves(lines))
     moves = [" ".join(line.lower().split()) for _number, line in lines]
-    sent = Counter[str]()
-    for place, ((number, _line), move) in enumerate(zip(lines, moves, strict=True)):
+    in_flight = Counter[str]()
+    for index, ((number, _line), move) in enumerate(zip(lines, moves, strict=True)):
         verb, _space, people = move.partition(" ")
-        sent[people] += {"send": 1, "deliver": -1}.get(verb, 0)
+        in_flight[people] += {"send": 1, "deliver": -1}.get(verb, 0)
         reason = ""
-        if place >= MOVES_MAX:
+        if index >= MOVES_MAX:
             reason = _("a sandbox has at most {limit} moves", limit=MOVES_MAX)
         elif lens == "election-bully":
             if not _BULLY_MOVE.fullmatch(move):
@@ -740,14 +740,14 @@ def _moves(lines: list[tuple[int, str]], lens: str) -> tuple[str, ...]:
             reason = _("only Lamport, Vector clocks, Bully, Sockets and Bytes have a sandbox")
         elif not _LAMPORT_MOVE.fullmatch(move):
             reason = _("the moves are `event ana`, `send ana bia` and `deliver ana bia`, for ana, bia and caio")
-        elif sent[people] < 0:
+        elif in_flight[people] < 0:
             reason = _("no such message is on its way")
         if reason:
             raise UnreadableError(reason, number)
     return tuple(moves)
 
 
-def _script(lines: list[tuple[int, str]], lens: str, check: Check) -> str:
+def _script(lines: list[tuple[int, str]], lens: str, check: LineValidator) -> str:
     if not lines:
         return ""
     number, line = lines[-1][0], " ".join(lines[-1][1].lower().split())

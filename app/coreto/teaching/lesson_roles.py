@@ -10,10 +10,10 @@ from collections.abc import Callable, Mapping, Sequence
 
 from coreto.texts import _
 
-Cast = Mapping[str, Sequence[str]]
+ServersByRole = Mapping[str, Sequence[str]]
 """The names of the servers that have each role."""
 
-USUAL_CAST: Cast = {
+DEFAULT_SERVERS_BY_ROLE: ServersByRole = {
     "coordinator": ("s3",),
     "follower": ("s1",),
     "followers": ("s1", "s2"),
@@ -34,21 +34,21 @@ PLACEHOLDER = re.compile(r"`[^`]*`|\{\s*(?P<count>#?)\s*(?P<role>[^\W\d]+)\s*\}"
 
 def roles_in(text: str) -> list[str]:
     """Return each word in braces once, whether or not it is a role."""
-    return list(dict.fromkeys(found["role"].lower() for found in PLACEHOLDER.finditer(text) if found["role"]))
+    return list(dict.fromkeys(match["role"].lower() for match in PLACEHOLDER.finditer(text) if match["role"]))
 
 
-def in_words(names: Sequence[str]) -> str:
+def join_names(names: Sequence[str]) -> str:
     """Return `s1, s2 and s3` in the active language."""
     if len(names) < 2:
         return names[0] if names else _("nobody")
     return _("{names} and {last}", names=", ".join(names[:-1]), last=names[-1])
 
 
-def with_names(text: str, cast: Cast, join: Callable[[Sequence[str]], str] = in_words) -> str:
-    def replace(found: re.Match[str]) -> str:
-        if not found["role"]:
-            return found[0]
-        names = cast.get(found["role"].lower(), ())
-        return str(len(names)) if found["count"] else join(names)
+def with_names(text: str, servers_by_role: ServersByRole, join: Callable[[Sequence[str]], str] = join_names) -> str:
+    def replace(match: re.Match[str]) -> str:
+        if not match["role"]:
+            return match[0]
+        names = servers_by_role.get(match["role"].lower(), ())
+        return str(len(names)) if match["count"] else join(names)
 
     return PLACEHOLDER.sub(replace, text)

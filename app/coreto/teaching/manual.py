@@ -35,7 +35,7 @@ PORTUGUESE_NAMES = {
 }
 """What a Portuguese reader types after `coreto guide`; the files have English names in both languages."""
 
-_LISTED = re.compile(r"\| \[([^]]+)\]\((\S+)\) \| \[([^]]+)\]\((\S+)\) \|$", re.MULTILINE)
+_INDEX_ROW = re.compile(r"\| \[([^]]+)\]\((\S+)\) \| \[([^]]+)\]\((\S+)\) \|$", re.MULTILINE)
 """A row in the list of all pages: a page in both languages."""
 _ITEM = re.compile(r"^- \[([^]]+)\]\(([\w-]+)\.md\)", re.MULTILINE)
 """A chapter in the list on the first page of a folder."""
@@ -96,11 +96,11 @@ def source_of_function(path: str, name: str) -> str:
 
 def function_in(source: str, name: str) -> str:
     """Return a function or method of a Python or JavaScript file, without indentation and types; or an empty string."""
-    found = re.search(
+    match = re.search(
         rf"(?m)^( *)(?:def|(?:export )?function) {re.escape(name)}\(.*\n(?:\n*\1[ )].*\n)*(?:\1}}\n)?",
         source.replace("\r\n", "\n"),
     )
-    return textwrap.dedent(_TYPE_COMMENT.sub("", found[0])) if found else ""
+    return textwrap.dedent(_TYPE_COMMENT.sub("", match[0])) if match else ""
 
 
 def with_sources(pages: Mapping[str, bytes]) -> dict[str, bytes]:
@@ -112,9 +112,9 @@ def with_sources(pages: Mapping[str, bytes]) -> dict[str, bytes]:
         for _link, path in _SOURCE_LINK.findall(text):
             if source := source_of(path):
                 files[f"app/coreto/{path}"] = source
-    for former in _FORMER_SOURCES:
-        if source := source_of(former):
-            files[f"app/coreto/{former}"] = source
+    for former_path in _FORMER_SOURCES:
+        if source := source_of(former_path):
+            files[f"app/coreto/{former_path}"] = source
     return files
 
 
@@ -125,23 +125,23 @@ def _with_line_feeds(name: str, content: bytes) -> bytes:
 
 def chapters(pages: Mapping[str, bytes], language: str) -> Iterator[Chapter]:
     """Yield the pages listed in docs/README.md, each followed by the chapters in its folder."""
-    here = COLUMNS.index(language)
-    for row in _LISTED.findall(pages.get("README.md", b"").decode()):
-        title, path = (row[:2], row[2:])[here]
-        names = (_name(path), PORTUGUESE_NAMES.get(_name(path), _name(path)))
-        yield Chapter(names[here], title.replace("`", ""), path, names[1 - here])
+    column = COLUMNS.index(language)
+    for row in _INDEX_ROW.findall(pages.get("README.md", b"").decode()):
+        title, path = (row[:2], row[2:])[column]
+        names = (_page_name(path), PORTUGUESE_NAMES.get(_page_name(path), _page_name(path)))
+        yield Chapter(names[column], title.replace("`", ""), path, names[1 - column])
         folder, is_first, _end = path.partition("/README.md")
         for title, name in _ITEM.findall(pages[path].decode()) if is_first else ():
             yield Chapter(name, title, f"{folder}/{name}.md", name)
 
 
-def named(name: str, among: Iterable[Chapter]) -> Chapter | None:
+def find_chapter(name: str, chapters: Iterable[Chapter]) -> Chapter | None:
     """Return the chapter that has this name in English or in Portuguese, or that has taken in the page of this name."""
-    wanted = MERGED_PAGES.get(name.lower(), name.lower())
-    return next((chapter for chapter in among if wanted in (chapter.name, chapter.other_name)), None)
+    current_name = MERGED_PAGES.get(name.lower(), name.lower())
+    return next((chapter for chapter in chapters if current_name in (chapter.name, chapter.other_name)), None)
 
 
-def _name(path: str) -> str:
+def _page_name(path: str) -> str:
     """Return the name of a page; a README has the name of its folder."""
     return [word for word in re.split(r"[/.]", path) if word not in ("README", "md", *COLUMNS)][-1]
 

@@ -20,7 +20,7 @@ DUMPS_MAX = 10
 """Maximum dumps of one run."""
 
 
-class Watch:
+class MonitoringSink:
     """A sink that passes every event on to another sink, and to the monitor."""
 
     def __init__(self, sink: Sink, header: Header, alarm: Callable[[str], None], ring: EventRing, folder: Path) -> None:

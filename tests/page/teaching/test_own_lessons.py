@@ -10,7 +10,7 @@ from coreto.page.teaching import own_lessons
 from coreto.page.teaching.lesson_fit import USUAL_PROGRAMS, cast_card, obstacles, vacant_roles
 from coreto.page.teaching.own_lessons import LessonError, OwnLessons, read_own
 from coreto.teaching.lesson_file import plans, read_plan
-from coreto.teaching.lesson_roles import USUAL_CAST
+from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE
 from coreto.teaching.manual import documents
 from coreto.texts.user_text import UnreadableError
 from tests.support.program import run
@@ -229,8 +229,8 @@ def test_our_lessons_fit_any_three_voters_and_those_without_faults_fit_one():
 )
 def test_roles_in_an_action_become_names(line, typed):
     card = with_line(line).lesson.cards[0]
-    assert list(cast_card(card, USUAL_CAST).action[:-1]) == typed
-    assert vacant_roles(card, USUAL_CAST) == []
+    assert list(cast_card(card, DEFAULT_SERVERS_BY_ROLE).action[:-1]) == typed
+    assert vacant_roles(card, DEFAULT_SERVERS_BY_ROLE) == []
 
 
 def test_learn_refuses_a_server_that_the_cluster_lacks_and_lists_the_notes(tmp_path, call):

@@ -14,7 +14,7 @@ from coreto.output.json_data import data_of
 from coreto.output.markdown import COLUMNS_MAX, hanging_indent, markdown_lines, underlined
 from coreto.output.results import Column, Done, Rows
 from coreto.teaching.former_manual_paths import former_files
-from coreto.teaching.manual import Chapter, chapters, documents, named, questions, with_sources
+from coreto.teaching.manual import Chapter, chapters, documents, find_chapter, questions, with_sources
 from coreto.texts import LANGUAGES, _, choose_language, speaking
 
 ANSWER_LINES = 4
@@ -33,7 +33,7 @@ def run_guide(options: argparse.Namespace) -> int:
         table = Rows(title, (Column("name", _("name")), Column("title", _("title"))), rows)
         show(table, data_of(table), as_json=options.json)
         return DONE
-    chapter = named(options.name, found)
+    chapter = find_chapter(options.name, found)
     if chapter is None:
         sentence = _("There is no chapter {name}. To list all chapters, run `coreto guide`.", name=options.name)
         return fail(sentence, USAGE, as_json=options.json)

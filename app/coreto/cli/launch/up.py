@@ -44,7 +44,7 @@ from coreto.net.threads import ThreadGroup
 from coreto.output.control_characters import write_lines
 from coreto.prompt import RESTART_CLUSTER
 from coreto.prompt.chat.saved_users import FileMemory
-from coreto.teaching.monitor_runner import Watch
+from coreto.teaching.monitor_runner import MonitoringSink
 from coreto.texts import _
 
 if TYPE_CHECKING:
@@ -131,7 +131,7 @@ def _print_invitation(cluster: Cluster, options: UpOptions) -> None:
 
 def _outputs(sink: Sink, page: LivePage | None, notify: Callable[[str], None]) -> ClusterOutputs:
     return ClusterOutputs(
-        notify, sink, page, lambda next_sink, ring, folder: Watch(next_sink, header("up"), alarm, ring, folder).record
+        notify, sink, page, lambda next_sink, ring, folder: MonitoringSink(next_sink, header("up"), alarm, ring, folder).record
     )
 
 

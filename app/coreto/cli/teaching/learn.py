@@ -25,7 +25,7 @@ from coreto.prompt.interpreter.name_suggestions import nearest
 from coreto.teaching.learning_path import KINDS, Step, steps
 from coreto.teaching.lesson_file import LENSES, LETTERS, Card, Plan
 from coreto.teaching.lesson_roles import VOTERS_MIN
-from coreto.teaching.manual import chapters, documents, named
+from coreto.teaching.manual import chapters, documents, find_chapter
 from coreto.texts import _, choose_language
 from coreto.texts.user_text import excerpt, with_home
 
@@ -57,7 +57,7 @@ MANUAL = "ten-minutes"
 def run_learn(options: argparse.Namespace) -> int:
     language = choose_language(options.lang, os.environ)
     path = steps(language)
-    manual = named(MANUAL, chapters(documents(), language))
+    manual = find_chapter(MANUAL, chapters(documents(), language))
     assert manual is not None
     numbered = {step.name: step for step in path} | {MANUAL: Step("lesson", manual.name, manual.title, path[0].part)}
     if options.step is None and options.json:

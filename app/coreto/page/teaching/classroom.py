@@ -23,7 +23,7 @@ from coreto.page.teaching.progress import FOLDER, ProgressFile, SolvedPuzzle
 from coreto.page.teaching.votes import Votes, table
 from coreto.page.web.routes import Answer, Call, Content, Language, Part, Route, StatusError, changes
 from coreto.prompt.chat.saved_users import FileMemory
-from coreto.teaching.lesson_roles import USUAL_CAST
+from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE
 from coreto.texts import LANGUAGES, speaking
 
 if TYPE_CHECKING:
@@ -148,7 +148,7 @@ class _Run:
         card = lesson.cards[place]
         if lesson.format > 1:
             with speaking(lang):
-                card = cast_card(card, shown.cast or self.shown.get(0, shown).cast or USUAL_CAST)
+                card = cast_card(card, shown.cast or self.shown.get(0, shown).cast or DEFAULT_SERVERS_BY_ROLE)
         return replace(card, answer=None) if shown.surprises else card
 
     def challenge(self, place: int, lang: str) -> Card | None:
@@ -156,13 +156,13 @@ class _Run:
 
         card = self.texts[lang].challenge
         with speaking(lang):
-            return card and cast_card(card, self.shown[place].cast or USUAL_CAST)
+            return card and cast_card(card, self.shown[place].cast or DEFAULT_SERVERS_BY_ROLE)
 
     def vacant(self, place: int) -> list[str]:
         from coreto.page.teaching.lesson_fit import vacant_roles
 
         lesson = self.texts["en"]
-        return vacant_roles(lesson.cards[place], self.shown[place].cast or USUAL_CAST) if lesson.format > 1 else []
+        return vacant_roles(lesson.cards[place], self.shown[place].cast or DEFAULT_SERVERS_BY_ROLE) if lesson.format > 1 else []
 
 
 class Classroom(Part):
@@ -368,7 +368,7 @@ def _ours() -> dict[str, dict[str, Plan]]:
 def _with_usual_names(lesson: Lesson, lang: str) -> Lesson:
     from coreto.page.teaching.lesson_fit import cast_card
 
-    cast = {**USUAL_CAST, "down": USUAL_CAST["critical"]}  # a card restarts the servers that earlier ones killed
+    cast = {**DEFAULT_SERVERS_BY_ROLE, "down": DEFAULT_SERVERS_BY_ROLE["critical"]}  # a card restarts the servers that earlier ones killed
     with speaking(lang):
         cards = tuple(cast_card(card, cast) for card in lesson.cards)
         return replace(lesson, cards=cards, challenge=lesson.challenge and cast_card(lesson.challenge, cast))

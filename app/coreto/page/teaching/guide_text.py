@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from coreto.exercises.catalogue import EXERCISES
 from coreto.output.markdown import COLUMNS_MAX, markdown_lines
-from coreto.teaching.manual import chapters, documents, named
+from coreto.teaching.manual import chapters, documents, find_chapter
 from coreto.texts import _, speaking
 
 
@@ -29,7 +29,7 @@ def exercises(lang: str) -> list[dict[str, str]]:
 def text(name: str, lang: str) -> str:
     """Return a chapter as text, or an empty string if no chapter has this name."""
     pages = documents()
-    chapter = named(name, chapters(pages, lang))
+    chapter = find_chapter(name, chapters(pages, lang))
     if chapter is None:
         return ""
     with speaking(lang):

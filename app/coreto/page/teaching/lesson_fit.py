@@ -17,20 +17,20 @@ from coreto.teaching.lesson_file import FACTS_ABOUT_SERVERS, Card, Plan
 from coreto.teaching.lesson_roles import (
     PLACEHOLDER,
     ROLES_OF_ANY_CLUSTER,
-    USUAL_CAST,
+    DEFAULT_SERVERS_BY_ROLE,
     VOTERS_MIN,
-    Cast,
+    ServersByRole,
     roles_in,
     with_names,
 )
 from coreto.texts import _
 
-USUAL_PROGRAMS = ("reference", "broker", "proxy", *USUAL_CAST["servers"])
+USUAL_PROGRAMS = ("reference", "broker", "proxy", *DEFAULT_SERVERS_BY_ROLE["servers"])
 COMMANDS_MAX = 256
 """Maximum commands that one line of an action becomes."""
 
 
-def cast_card(card: Card, cast: Cast) -> Card:
+def cast_card(card: Card, cast: ServersByRole) -> Card:
     """Return a card of format 2 or later with names instead of roles, in the active language."""
     return replace(
         card,
@@ -46,12 +46,12 @@ def cast_card(card: Card, cast: Cast) -> Card:
     )
 
 
-def vacant_roles(card: Card, cast: Cast) -> list[str]:
+def vacant_roles(card: Card, cast: ServersByRole) -> list[str]:
     """Return the roles in a card's action that no server has. That no server is down is no obstacle."""
     return [role for role in roles_in("\n".join(card.action)) if role != "down" and not cast.get(role)]
 
 
-def _typed(line: str, cast: Cast) -> list[str]:
+def _typed(line: str, cast: ServersByRole) -> list[str]:
     """Return what is typed for one line of an action."""
     if not is_command(line):
         return [with_names(line, cast)]
@@ -96,7 +96,7 @@ def _refusal(line: str, programs: Sequence[str], *, has_roles: bool) -> str:
     if not has_roles and roles_in(line):
         return _("a role in braces needs `<!-- lesson format 2 -->` in the first line of the file")
     # These names overlap as the roles do, and cannot be mistaken for names that the line itself has.
-    stand_ins = {role: [f"<{name}>" for name in names or ("down",)] for role, names in USUAL_CAST.items()}
+    stand_ins = {role: [f"<{name}>" for name in names or ("down",)] for role, names in DEFAULT_SERVERS_BY_ROLE.items()}
     try:
         named = {name for typed in _typed(line, stand_ins) for name in _named_in(typed)}
     except ChatError as error:
