@@ -21,7 +21,9 @@ in_both_languages = pytest.mark.parametrize("language", OURS)
 
 def scores(language):
     cards = [card for lesson in OURS[language] for card in lesson.cards if card.choices]
-    asked = [([len(with_names(choice, DEFAULT_SERVERS_BY_ROLE)) for choice in card.choices], card.answer) for card in cards]
+    asked = [
+        ([len(with_names(choice, DEFAULT_SERVERS_BY_ROLE)) for choice in card.choices], card.answer) for card in cards
+    ]
     return {name: sum(habit(*one) for one in asked) / len(asked) for name, habit in HABITS.items()}
 
 

@@ -46,13 +46,20 @@ def steps(language: str) -> list[Step]:
         unassigned_steps[name] = Step("scenario", name, scenario.title.in_language(language), _("To go further"))
     for script in read_lessons():
         if script.is_lesson:
-            unassigned_steps[script.name] = Step("script", script.name, script.title.in_language(language), _("To go further"))
+            unassigned_steps[script.name] = Step(
+                "script", script.name, script.title.in_language(language), _("To go further")
+            )
     path = [Step("tour", "tour", _("Everything in three minutes"), _("First look"))]
     for lesson in lessons(documents(), language):
         path.append(Step("lesson", lesson.name, lesson.title, lesson.title))
-        lesson_puzzles = [puzzle for puzzle in puzzles().values() if puzzle.lesson == lesson.name]
-        path += [Step("puzzle", one.name, one.title.in_language(language), lesson.title) for one in lesson_puzzles]
-        path += [unassigned_steps.pop(name)._replace(part=lesson.title) for name in lesson.further if name in unassigned_steps]
+        for puzzle in puzzles().values():
+            if puzzle.lesson == lesson.name:
+                path.append(Step("puzzle", puzzle.name, puzzle.title.in_language(language), lesson.title))
+        path += [
+            unassigned_steps.pop(name)._replace(part=lesson.title)
+            for name in lesson.further
+            if name in unassigned_steps
+        ]
         for exercise in EXERCISES.values():
             if exercise.lesson == lesson.name:
                 path.append(Step("exercise", exercise.name, _(exercise.title), lesson.title))

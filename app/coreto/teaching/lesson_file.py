@@ -56,7 +56,8 @@ from coreto.wire.names import comparable
 FORMAT = 4
 """The newest format. A file may name its own in a line `<!-- lesson format 4 -->`; without one it has format 1."""
 CARDS_MAX = 60
-LINES_MAX, LINE_CHARACTERS_MAX = 10, 200
+LINES_MAX = 10
+LINE_CHARACTERS_MAX = 200
 """Maximum lines in the action of a card, and characters in each."""
 MOVES_MAX = 100
 """Maximum moves in a sandbox, as on the page."""
@@ -230,6 +231,11 @@ class Plan(NamedTuple):
     """What a newer format would read, but the file's own does not."""
 
 
+class _Line(NamedTuple):
+    number: int
+    text: str
+
+
 class _Block(NamedTuple):
     """A heading, a paragraph, an item of a list, or the lines between two fences."""
 
@@ -244,8 +250,10 @@ class _Block(NamedTuple):
 
 
 def plans(pages: Mapping[str, bytes], language: str) -> list[Plan]:
-    """Return our lessons, in the order of the course. `pages`: see `guide.documents`."""
-    lesson_chapters = [chapter for chapter in chapters(pages, language) if re.search("/lessons/(?!README)", chapter.path)]
+    """Return our lessons, in the order of the course. `pages`: see `manual.documents`."""
+    lesson_chapters = [
+        chapter for chapter in chapters(pages, language) if re.search("/lessons/(?!README)", chapter.path)
+    ]
     return [read_plan(chapter.name, pages[chapter.path].decode()) for chapter in lesson_chapters]
 
 
@@ -263,9 +271,19 @@ def read_plan(name: str, text: str, check: LineValidator = lambda _kind, _line: 
     sections = _sections(blocks, version)
     cards = [section for section in sections if section[0].kind == "###"]
     goal = [block for block in sections[0] if block.kind == "text" and not _LINKS.fullmatch(block.text)][:1]
-    terms = {block: term for section in sections for block in section if (term := _term(block, section[0], version))}
-    sheet = {block: pair for section in sections for block in section if (pair := _question(block, section[0]))}
-    further = [name for block in blocks if block.kind in ("text", "bullet") for name in _FURTHER.findall(block.text)]
+    terms: dict[_Block, Term] = {}
+    sheet: dict[_Block, tuple[str, str]] = {}
+    for section in sections:
+        heading = section[0]
+        for block in section:
+            if term := _term(block, heading, version):
+                terms[block] = term
+            if question_and_answer := _question(block, heading):
+                sheet[block] = question_and_answer
+    further = []
+    for block in blocks:
+        if block.kind in ("text", "bullet"):
+            further += _FURTHER.findall(block.text)
     summary = _list_items(_blocks_under(_SUMMARY_HEADING, sections, version))
     onward = _list_items(_blocks_under(_ONWARD_HEADING, sections, version)) if version > 3 else []
     code = _function_links(_blocks_under(_CODE_HEADING, sections, version))
@@ -275,37 +293,45 @@ def read_plan(name: str, text: str, check: LineValidator = lambda _kind, _line: 
     if version > 1:
         _check_roles(on_cards, around_cards)
     lesson = Lesson(
-        name,
-        blocks[0].text,
-        goal[0].text if goal else "",
-        tuple(_card(section, version, check) for section in cards),
-        tuple(sheet.values()),
-        tuple(dict.fromkeys(further)),
-        tuple(terms.values()),
-        version,
-        tuple(block.text for block in summary),
-        _challenge(challenge, check) if challenge else None,
-        next(iter(code.values()), None),
-        tuple(block.text for block in onward),
+        name=name,
+        title=blocks[0].text,
+        goal=goal[0].text if goal else "",
+        cards=tuple(_card(section, version, check) for section in cards),
+        sheet=tuple(sheet.values()),
+        further=tuple(dict.fromkeys(further)),
+        terms=tuple(terms.values()),
+        format=version,
+        summary=tuple(block.text for block in summary),
+        challenge=_challenge(challenge, check) if challenge else None,
+        code=next(iter(code.values()), None),
+        onward=tuple(block.text for block in onward),
     )
-    used = {block.line for block in (*on_cards, *around_cards)}
+    visible_lines = {block.line for block in (*on_cards, *around_cards)}
+    notes = [(block.line, block.text) for block in blocks if block.line not in visible_lines and block.kind != "##"]
+    check_lines = _code_lines(on_cards, "check") if version > 1 else []
     return Plan(
-        lesson,
-        [(number, line[2:]) for number, line in _code_lines(on_cards, "")],
-        [(number, _fact(number, line, version)) for number, line in _code_lines(on_cards, "check") if version > 1],
-        [(block.line, block.text) for block in blocks if block.line not in used and block.kind != "##"] + unclosed,
-        _warnings(blocks, on_cards, version),
+        lesson=lesson,
+        actions=[(number, line.removeprefix("> ")) for number, line in _code_lines(on_cards, "")],
+        facts=[(number, _fact(number, line, version)) for number, line in check_lines],
+        notes=notes + unclosed,
+        warnings=_warnings(blocks, on_cards, version),
     )
 
 
 def _warnings(blocks: list[_Block], on_cards: list[_Block], version: int) -> tuple[tuple[int, str], ...]:
-    """Return the first line that was probably written for a newer format than the file names, with the cure."""
-    format_by_line = {block.line: 3 for block in blocks if block.kind == "text" and (why := _WHY.match(block.text)) and why[1]}
+    """Return the first line that was probably written for a newer format than the file names, with what to do."""
+    format_by_line = {}
+    for block in blocks:
+        why = _WHY.match(block.text)
+        if block.kind == "text" and why and why[1]:
+            format_by_line[block.line] = 3
     format_by_line |= {block.line: 2 for block in on_cards if set(roles_in(block.text)) & set(DEFAULT_SERVERS_BY_ROLE)}
     for number, line in _code_lines(on_cards, "check"):
         if (match := _FACT.fullmatch(line)) and match[2].lower() in _FACT_VALUES:
             format_by_line[number] = _FACT_FORMATS.get(match[2].lower(), 2)
-    too_new_lines = {number: required_format for number, required_format in format_by_line.items() if required_format > version}
+    too_new_lines = {
+        number: required_format for number, required_format in format_by_line.items() if required_format > version
+    }
     if not too_new_lines:
         return ()
     reason = _(
@@ -416,7 +442,11 @@ def _check_roles(on_cards: list[_Block], around_cards: list[_Block]) -> None:
     texts = [(block.line, block.text) for block in on_cards if block.kind != "code"]
     for number, text in sorted([*texts, *_code_lines(on_cards, ""), *_code_lines(on_cards, "check")]):
         if unknown := [role for role in roles_in(text) if role not in DEFAULT_SERVERS_BY_ROLE]:
-            reason = _("there is no role {name}; the roles are {names}", name=unknown[0], names=", ".join(DEFAULT_SERVERS_BY_ROLE))
+            reason = _(
+                "there is no role {name}; the roles are {names}",
+                name=unknown[0],
+                names=", ".join(DEFAULT_SERVERS_BY_ROLE),
+            )
             raise UnreadableError(reason, number)
     for block in around_cards:
         if any(role in DEFAULT_SERVERS_BY_ROLE for role in roles_in(block.text)):
@@ -468,8 +498,10 @@ def _blocks(lines: list[str], version: int) -> Iterator[_Block]:
     heading = ""
     numbered = enumerate(lines, 1)
     for number, line in numbered:
-        block = (_read_code_block(number, line, numbered) or _parse_line(number, " ".join(line.split())))._replace(format=version)
-        heading = block.kind if block.kind in ("#", "##", "###") else heading
+        block = _read_code_block(number, line, numbered) or _parse_line(number, " ".join(line.split()))
+        block = block._replace(format=version)
+        if block.kind in ("#", "##", "###"):
+            heading = block.kind
         if block.kind == "text" and (item := _BULLET.fullmatch(block.text)) and _begins_item(heading, open_block, line):
             block = block._replace(kind="bullet", text=item[1])
         stands_alone = block.text.startswith(">") or _result(block) or (version > 2 and _WHY.match(block.text))
@@ -517,14 +549,16 @@ def _read_code_block(number: int, line: str, remaining_lines: Iterator[tuple[int
     raise UnreadableError(_("this block is never closed with {fence}", fence=fence[1]), number)
 
 
-def _numbered_lines(block: _Block) -> Iterator[tuple[int, str]]:
+def _numbered_lines(block: _Block) -> Iterator[_Line]:
     """Yield the lines of code that are not empty, each with its number and without its remark."""
     for number, line in enumerate(block.text.split("\n"), block.line + 1):
         if line.strip():
-            yield number, _REMARK.split(re.sub(r"^>\s*", "> ", line.strip()))[0].strip()
+            text = re.sub(r"^>\s*", "> ", line.strip())
+            without_remark = _REMARK.split(text)[0]
+            yield _Line(number, without_remark.strip())
 
 
-def _code_lines(blocks: list[_Block], mark: str) -> list[tuple[int, str]]:
+def _code_lines(blocks: list[_Block], mark: str) -> list[_Line]:
     """Return the lines of all blocks of code that have this mark."""
     return [line for block in blocks if block.kind == "code" and block.mark == mark for line in _numbered_lines(block)]
 
@@ -548,8 +582,12 @@ def _result(block: _Block) -> _Result | None:
     answer = _ANSWER.fullmatch(bold[1].strip())
     lens_name = comparable((answer[2] if answer else bold[1]).strip(" .:").replace("\u2019", "'"))
     lens = next((lens for lens, names in LENSES.items() if lens_name in map(comparable, names)), "")
-    lens = "" if lens in _SOCKET_LENSES and block.format < 4 else lens
-    return _Result(answer[1].upper() if answer else "", lens, bold[2]) if answer or lens else None
+    if lens in _SOCKET_LENSES and block.format < 4:
+        lens = ""
+    if not answer and not lens:
+        return None
+    letter = answer[1].upper() if answer else ""
+    return _Result(letter, lens, bold[2])
 
 
 def _parts_of_card(section: list[_Block], version: int) -> list[_Block]:
@@ -569,10 +607,13 @@ def _explanation(section: list[_Block]) -> list[_Block]:
 
 def _why_paragraphs(section: list[_Block]) -> dict[_Block, tuple[list[str], str]]:
     """Return the letters and the text of each `**Why not A or C?**`; a `**Why?**` has one empty letter."""
-    matches = {block: _WHY.fullmatch(block.text) for block in section if block.kind == "text"}
-    return {
-        block: (re.findall(r"\b\w\b", (match[1] or "").upper()) or [""], match[2]) for block, match in matches.items() if match
-    }
+    paragraphs = {}
+    for block in section:
+        match = _WHY.fullmatch(block.text)
+        if block.kind == "text" and match:
+            letters = re.findall(r"\b\w\b", (match[1] or "").upper())
+            paragraphs[block] = (letters or [""], match[2])
+    return paragraphs
 
 
 def _steps(section: list[_Block]) -> list[_Block]:
@@ -581,8 +622,13 @@ def _steps(section: list[_Block]) -> list[_Block]:
 
 def _with_explanations(card: Card, section: list[_Block]) -> Card:
     """Return the card with the texts for somebody who learns alone."""
-    letters, text_by_letter = LETTERS[: len(card.choices)], dict[str, str]()
-    reasons = [(block, letter, text) for block, (named_letters, text) in _why_paragraphs(section).items() for letter in named_letters]
+    letters = LETTERS[: len(card.choices)]
+    text_by_letter: dict[str, str] = {}
+    reasons = [
+        (block, letter, text)
+        for block, (named_letters, text) in _why_paragraphs(section).items()
+        for letter in named_letters
+    ]
     for block, letter, text in reasons:
         if letter not in letters:
             raise UnreadableError(_("the card has no choice {letter}", letter=letter), block.line)
@@ -611,25 +657,29 @@ def _card(section: list[_Block], version: int, check: LineValidator) -> Card:
     if result.letter and result.letter not in LETTERS[: len(choices)]:
         raise UnreadableError(_("the card has no choice {letter}", letter=result.letter), line)
     playable_marks = ("", "sandbox", "script", "check") if version > 1 else ("", "sandbox", "script")
-    moves, scripts = _code_lines(section, "sandbox"), _code_lines(section, "script")
+    moves = _code_lines(section, "sandbox")
+    scripts = _code_lines(section, "script")
     shown_before = None
-    if version > 2 and QUESTION_MARK in (lines := [line for _number, line in moves]):
-        shown_before = _moves(moves[: lines.index(QUESTION_MARK)], result.lens)
-        del moves[lines.index(QUESTION_MARK)]
+    move_texts = [move.text for move in moves]
+    if version > 2 and QUESTION_MARK in move_texts:
+        question_index = move_texts.index(QUESTION_MARK)
+        shown_before = _moves(moves[:question_index], result.lens)
+        del moves[question_index]
     if result.lens in _SOCKET_LENSES and (not moves or _code_lines(section, "")):
         raise UnreadableError(_("the lenses Sockets and Bytes need a block `sandbox`, and take no action"), line)
     if version > 2 and len(scripts) > 1:
         shown_before = (_script([scripts.pop(0)], result.lens, check),)
+    code_to_show = [block.text for block in section if block.kind == "code" and block.mark not in playable_marks]
     card = Card(
-        section[0].text,
-        tuple(choice.text for choice in choices),
-        LETTERS.index(result.letter) if result.letter else None,
-        _action(_code_lines(section, ""), version, check),
-        result.lens,
-        result.text,
-        "\n\n".join(block.text for block in section if block.kind == "code" and block.mark not in playable_marks),
-        _moves(moves, result.lens),
-        _script(scripts, result.lens, check),
+        sentence=section[0].text,
+        choices=tuple(choice.text for choice in choices),
+        answer=LETTERS.index(result.letter) if result.letter else None,
+        action=_action(_code_lines(section, ""), version, check),
+        lens=result.lens,
+        result=result.text,
+        shown="\n\n".join(code_to_show),
+        moves=_moves(moves, result.lens),
+        script=_script(scripts, result.lens, check),
         before=shown_before,
     )
     if version > 1:
@@ -644,25 +694,30 @@ def _card_ending(section: list[_Block]) -> tuple[int, _Result]:
             raise UnreadableError(_("put the lines of an action between two lines of ```"), block.line)
     results = [(block.line, result) for block in texts if (result := _result(block))]
     if len(results) > 1:
-        raise UnreadableError(_("this ends a card, but no line with `### ` has begun one"), results[1][0])
-    if results and results[0][1].lens:
-        return results[0]
+        second_line, _second_result = results[1]
+        raise UnreadableError(_("this ends a card, but no line with `### ` has begun one"), second_line)
+    bold_lines = [block.line for block in texts if block.text.startswith("**")]
+    error_line = bold_lines[0] if bold_lines else section[0].line
+    if results:
+        line, result = results[0]
+        if result.lens:
+            return line, result
+        error_line = line
     for block in texts:
         if (result_in_newest_format := _result(block._replace(format=FORMAT))) and result_in_newest_format.lens:
             raise UnreadableError(_needs_format(FORMAT), block.line)
-    bold = [block.line for block in texts if block.text.startswith("**")]
     reason = _(
         "a card ends with its lens in bold, as in `**Log.**`; the lenses are Log, Election, Clocks, Lamport and "
         "Network, and `coreto guide lessons` has more names"
     )
-    raise UnreadableError(reason, results[0][0] if results else [*bold, section[0].line][0])
+    raise UnreadableError(reason, error_line)
 
 
 def _needs_format(version: int) -> str:
     return _("this needs the first line {line}", line=f"`<!-- lesson format {version} -->`")
 
 
-def _action(lines: list[tuple[int, str]], version: int, check: LineValidator) -> tuple[str, ...]:
+def _action(lines: list[_Line], version: int, check: LineValidator) -> tuple[str, ...]:
     for index, (number, line) in enumerate(lines):
         if not line.startswith("> "):
             reason = _("a line of an action begins with `> `; code to show needs a language, as in ```python")
@@ -687,10 +742,13 @@ def _with_any_name(text: str) -> str:
 def _fact(number: int, line: str, version: int) -> Fact:
     match = _FACT.fullmatch(line)
     assert match is not None  # the line is not empty
-    letter, kind, value = match[1], match[2].lower(), re.sub(r"^[\u2010-\u2015\u2212]", "-", match[3])
+    letter = match[1]
+    kind = match[2].lower()
+    value = re.sub(r"^[\u2010-\u2015\u2212]", "-", match[3])
     if version < _FACT_FORMATS.get(kind, 2):
         raise UnreadableError(_needs_format(_FACT_FORMATS[kind]), number)
-    value = " ".join(value.lower().split()) if kind in COUNTS else value
+    if kind in COUNTS:
+        value = " ".join(value.lower().split())
     if kind not in _FACT_VALUES or not re.fullmatch(_FACT_VALUES[kind], _with_any_name(value)):
         reason = _(
             "a line of a check is `stored`, `refused`, `waiting`, `disks 2`, `has s1,s2`, `lacks s1`, "
@@ -700,9 +758,9 @@ def _fact(number: int, line: str, version: int) -> Fact:
     return Fact(kind, value, ord(letter.upper()) - ord("A") if letter else None)
 
 
-def _facts(lines: list[tuple[int, str]], card: Card, version: int) -> tuple[Fact, ...]:
+def _facts(lines: list[_Line], card: Card, version: int) -> tuple[Fact, ...]:
     if len(lines) > FACTS_MAX:
-        raise UnreadableError(_("a check has at most {limit} lines", limit=FACTS_MAX), lines[FACTS_MAX][0])
+        raise UnreadableError(_("a check has at most {limit} lines", limit=FACTS_MAX), lines[FACTS_MAX].number)
     facts = tuple(_fact(number, line, version) for number, line in lines)
     for (number, line), fact in zip(lines, facts, strict=True):
         if fact.kind == "vector" and not (card.moves and card.lens == "lamport-by-vectors"):
@@ -718,13 +776,13 @@ def _facts(lines: list[tuple[int, str]], card: Card, version: int) -> tuple[Fact
     checked = {fact.choice for fact in facts} - {None}
     if card.answer is not None and checked and card.answer not in checked:
         reason = _("the answer is {letter}, but no line of the check begins with it", letter=LETTERS[card.answer])
-        raise UnreadableError(reason, lines[0][0])
+        raise UnreadableError(reason, lines[0].number)
     return facts
 
 
-def _moves(lines: list[tuple[int, str]], lens: str) -> tuple[str, ...]:
+def _moves(lines: list[_Line], lens: str) -> tuple[str, ...]:
     if lens in _SOCKET_LENSES:
-        return tuple(move.line for move in read_moves(lines))
+        return tuple(move.line for move in read_moves(list(lines)))
     moves = [" ".join(line.lower().split()) for _number, line in lines]
     in_flight = Counter[str]()
     for index, ((number, _line), move) in enumerate(zip(lines, moves, strict=True)):
@@ -747,10 +805,11 @@ def _moves(lines: list[tuple[int, str]], lens: str) -> tuple[str, ...]:
     return tuple(moves)
 
 
-def _script(lines: list[tuple[int, str]], lens: str, check: LineValidator) -> str:
+def _script(lines: list[_Line], lens: str, check: LineValidator) -> str:
     if not lines:
         return ""
-    number, line = lines[-1][0], " ".join(lines[-1][1].lower().split())
+    number, text = lines[-1]
+    line = " ".join(text.lower().split())
     if len(lines) > 1 or lens not in ("log", "election") or not re.fullmatch(r"[\w-]+ [1-9][0-9]?", line):
         reason = _("a card in Log or Election can show one script and its chapter, as in `figure-8 3`")
     else:

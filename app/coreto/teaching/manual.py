@@ -44,6 +44,21 @@ _SOURCE = re.compile(r"core(?:/[a-z_]{1,40}){1,2}\.py|page/files/model/[a-z-]{1,
 """The source files to which a lesson can link; the executable contains them too."""
 _SOURCE_LINK = re.compile(rf"\]\(\.\./(\.\./\.\./app/coreto/({_SOURCE.pattern}))\)")
 _FORMER_SOURCES = (
+    "core/application_clock.py",
+    "core/broker/dispatch.py",
+    "core/chat/chat.py",
+    "core/client/inbox.py",
+    "core/client/session.py",
+    "core/clocks/berkeley.py",
+    "core/consensus/candidacy.py",
+    "core/consensus/election.py",
+    "core/consensus/log.py",
+    "core/consensus/replica.py",
+    "core/consensus/tenure.py",
+    "core/consensus/timeouts.py",
+    "core/lamport.py",
+    "core/reference/registry.py",
+    "core/server/publisher.py",
     "machines/broker/dispatch.py",
     "machines/client/session.py",
     "machines/clock.py",
@@ -56,8 +71,10 @@ _FORMER_SOURCES = (
     "machines/consensus/timeouts.py",
     "machines/lamport.py",
     "machines/server/publisher.py",
+    "page/files/model/bully.js",
+    "page/files/model/lamport.js",
 )
-"""The modules that `coreto guide --save` of 0.3.0 wrote under these paths."""
+"""The source files that `coreto guide --save` of an earlier release wrote, under the paths that they had then."""
 _QUESTION = re.compile(r"^1\. \*\*(.+?)\*\*", re.MULTILINE | re.DOTALL)
 
 
@@ -84,7 +101,9 @@ def source_of(path: str) -> bytes | None:
     """Return a source file to which lessons can link, by its path in the package, today's or a former one."""
     if path.endswith(".py"):
         path = current_path(path.removesuffix(".py").replace("/", ".")).replace(".", "/") + ".py"
-    return (PACKAGE / path).read_bytes() if _SOURCE.fullmatch(path) and (PACKAGE / path).is_file() else None
+    if not _SOURCE.fullmatch(path) or not (PACKAGE / path).is_file():
+        return None
+    return (PACKAGE / path).read_bytes()
 
 
 def source_of_function(path: str, name: str) -> str:
@@ -131,8 +150,9 @@ def chapters(pages: Mapping[str, bytes], language: str) -> Iterator[Chapter]:
         names = (_page_name(path), PORTUGUESE_NAMES.get(_page_name(path), _page_name(path)))
         yield Chapter(names[column], title.replace("`", ""), path, names[1 - column])
         folder, is_first, _end = path.partition("/README.md")
-        for title, name in _ITEM.findall(pages[path].decode()) if is_first else ():
-            yield Chapter(name, title, f"{folder}/{name}.md", name)
+        if is_first:
+            for title, name in _ITEM.findall(pages[path].decode()):
+                yield Chapter(name, title, f"{folder}/{name}.md", name)
 
 
 def find_chapter(name: str, chapters: Iterable[Chapter]) -> Chapter | None:

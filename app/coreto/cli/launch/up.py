@@ -131,7 +131,10 @@ def _print_invitation(cluster: Cluster, options: UpOptions) -> None:
 
 def _outputs(sink: Sink, page: LivePage | None, notify: Callable[[str], None]) -> ClusterOutputs:
     return ClusterOutputs(
-        notify, sink, page, lambda next_sink, ring, folder: MonitoringSink(next_sink, header("up"), alarm, ring, folder).record
+        notify,
+        sink,
+        page,
+        lambda next_sink, ring, folder: MonitoringSink(next_sink, header("up"), alarm, ring, folder).record,
     )
 
 

@@ -113,7 +113,7 @@ class ReplicatedLog:
         self.last = self.position_at(last_kept)
         self.chain = chain
         self.durable_index = min(self.durable_index, last_kept)
-        # The disk writes under way must not make the entries that will replace the removed ones count as durable (S25).
+        # A disk write under way must not make the replacements of these entries count as durable (S25).
         self._pending_writes = [
             _PendingWrite(write.number, min(write.last_index, last_kept)) for write in self._pending_writes
         ]

@@ -29,7 +29,7 @@ from coreto.wire.peer import Append, AppendAccepted, AppendRejected
 
 
 def reached_by_majority(values: list[int]) -> int:
-    """Return the greatest number that a majority has reached, given one value for each voter: 7 for [4, 9, 7]."""
+    """Of one value per voter, return the greatest that a majority has reached: 7 for [4, 9, 7]."""
     highest_first = sorted(values, reverse=True)
     return highest_first[len(values) // 2]
 

@@ -162,7 +162,11 @@ class _Run:
         from coreto.page.teaching.lesson_fit import vacant_roles
 
         lesson = self.texts["en"]
-        return vacant_roles(lesson.cards[place], self.shown[place].cast or DEFAULT_SERVERS_BY_ROLE) if lesson.format > 1 else []
+        return (
+            vacant_roles(lesson.cards[place], self.shown[place].cast or DEFAULT_SERVERS_BY_ROLE)
+            if lesson.format > 1
+            else []
+        )
 
 
 class Classroom(Part):
@@ -368,7 +372,10 @@ def _ours() -> dict[str, dict[str, Plan]]:
 def _with_usual_names(lesson: Lesson, lang: str) -> Lesson:
     from coreto.page.teaching.lesson_fit import cast_card
 
-    cast = {**DEFAULT_SERVERS_BY_ROLE, "down": DEFAULT_SERVERS_BY_ROLE["critical"]}  # a card restarts the servers that earlier ones killed
+    cast = {
+        **DEFAULT_SERVERS_BY_ROLE,
+        "down": DEFAULT_SERVERS_BY_ROLE["critical"],
+    }  # a card restarts the servers that earlier ones killed
     with speaking(lang):
         cards = tuple(cast_card(card, cast) for card in lesson.cards)
         return replace(lesson, cards=cards, challenge=lesson.challenge and cast_card(lesson.challenge, cast))

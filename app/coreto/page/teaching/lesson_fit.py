@@ -15,9 +15,9 @@ from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.parse import is_command, parse
 from coreto.teaching.lesson_file import FACTS_ABOUT_SERVERS, Card, Plan
 from coreto.teaching.lesson_roles import (
+    DEFAULT_SERVERS_BY_ROLE,
     PLACEHOLDER,
     ROLES_OF_ANY_CLUSTER,
-    DEFAULT_SERVERS_BY_ROLE,
     VOTERS_MIN,
     ServersByRole,
     roles_in,
