@@ -15,7 +15,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from coreto.cli.commands import ROLES, VISITORS
+from coreto.cli.commands import ROLES, CLIENT_COMMAND_NAMES
 from coreto.cli.parser import language_flag, parse
 from coreto.cli.settings import file_language
 from coreto.cli.statuses import DONE, FAILED, INTERNAL, INTERRUPTED
@@ -26,36 +26,36 @@ from coreto.texts import ExplainedError, _, activate, choose_language
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command line and return the exit status. Inside another program, leave its signals and streams alone."""
-    given = list(sys.argv[1:] if arguments is None else arguments)
+    argument_list = list(sys.argv[1:] if arguments is None else arguments)
     _replace_closed_streams()
     if signals.is_installed():
         save_crashes_in(_crash_file)
     with contextlib.ExitStack() as streams:
-        status = _status_of(given, streams)
+        status = _run_and_catch(argument_list, streams)
         if failure := signals.failure():
-            return _crashed(_("Coreto has stopped. {reason}", reason=failure), given)
+            return _report_crash(_("Coreto has stopped. {reason}", reason=failure), argument_list)
         return status
 
 
-def _status_of(given: list[str], streams: contextlib.ExitStack) -> int:
+def _run_and_catch(arguments: list[str], streams: contextlib.ExitStack) -> int:
     try:
-        return _run(given, streams)
+        return _run(arguments, streams)
     except KeyboardInterrupt:
-        return _interrupted(given)
+        return _status_after_interrupt(arguments)
     except BrokenPipeError:
         _drop_output()
         sys.stderr.close()
         return INTERRUPTED
     except Exception as error:
-        if stop_request.is_requested() and not _is_role(given):  # an interrupt can leave any code half done
+        if stop_request.is_requested() and not _is_role(arguments):  # an interrupt can leave any code half done
             log_crash(error)
             return INTERRUPTED
         if isinstance(error, OSError) and error.errno == errno.ENOSPC:
-            return _disk_full()
-        return _crashed(str(explain(error)), given)
+            return _report_disk_full()
+        return _report_crash(str(explain(error)), arguments)
 
 
-def _run(given: list[str], streams: contextlib.ExitStack) -> int:
+def _run(arguments: list[str], streams: contextlib.ExitStack) -> int:
     """Run the command and return its exit status. If it fails for a known reason, print the reason."""
     options = argparse.Namespace()
     try:
@@ -63,15 +63,15 @@ def _run(given: list[str], streams: contextlib.ExitStack) -> int:
             from coreto.cli.windows_pipes import prepare_pipes
 
             prepare_pipes(is_own_process=signals.is_installed())
-        flag = language_flag(given) or os.environ.get("CORETO_LANG") or file_language(os.environ)
-        activate(choose_language(flag, os.environ))
-        options = parse(given)
+        requested_language = language_flag(arguments) or os.environ.get("CORETO_LANG") or file_language(os.environ)
+        activate(choose_language(requested_language, os.environ))
+        options = parse(arguments)
         if signals.is_installed():
             _prepare_stop(options, streams)
-        if options.command in VISITORS:
+        if options.command in CLIENT_COMMAND_NAMES:
             from coreto.cli.operate.find_cluster import find_cluster
 
-            stop_request.unless_stopped("find-cluster", lambda: find_cluster(options, given))
+            stop_request.unless_stopped("find-cluster", lambda: find_cluster(options, arguments))
         status = int(options.run(options))
         if not sys.stdout.closed:
             sys.stdout.flush()  # an error at exit would be a traceback
@@ -94,13 +94,13 @@ def _prepare_stop(options: argparse.Namespace, streams: contextlib.ExitStack) ->
     streams.enter_context(queued_streams(waits_at_end=not getattr(options, "steered", False)))
 
 
-def _is_role(given: Sequence[str]) -> bool:
-    return not given or given[0].startswith("-") or given[0] in ROLES
+def _is_role(arguments: Sequence[str]) -> bool:
+    return not arguments or arguments[0].startswith("-") or arguments[0] in ROLES
 
 
-def _interrupted(given: Sequence[str]) -> int:
+def _status_after_interrupt(arguments: Sequence[str]) -> int:
     """A signal is the normal end of a role, but cuts any other command short."""
-    return DONE if _is_role(given) else INTERRUPTED
+    return DONE if _is_role(arguments) else INTERRUPTED
 
 
 def _replace_closed_streams() -> None:
@@ -111,7 +111,7 @@ def _replace_closed_streams() -> None:
             setattr(sys, name, os.fdopen(os.open(os.devnull, os.O_WRONLY), "w", encoding="utf-8"))
 
 
-def _disk_full() -> int:
+def _report_disk_full() -> int:
     """Say that the disk is full, and return the exit status."""
     print(
         _("The disk is full, and not everything could be written: free some space, or write to another disk."),
@@ -126,11 +126,11 @@ def _drop_output() -> None:
         sys.stdout.close()  # else Python would try to write the rest of the output at exit, and fail again
 
 
-def _crashed(sentence: str, given: Sequence[str]) -> int:
-    if "--json" in given:
-        print(json.dumps({"error": sentence, "status": INTERNAL}, ensure_ascii=False))
+def _report_crash(error_text: str, arguments: Sequence[str]) -> int:
+    if "--json" in arguments:
+        print(json.dumps({"error": error_text, "status": INTERNAL}, ensure_ascii=False))
     else:
-        print(sentence, file=sys.stderr)
+        print(error_text, file=sys.stderr)
     return INTERNAL
 
 

@@ -61,8 +61,8 @@ def _clean(text: str, rule: Callable[[str], str]) -> str:
 
 def _address(text: str, *, any_port: bool) -> str:
     """Check an address. If `any_port` is true, the port may be `*`: the system then chooses one."""
-    found = _ADDRESS.fullmatch(text)
-    if found is None or not _HOST.fullmatch(found[1]) or not _is_port(found[2], any_port=any_port):
+    match = _ADDRESS.fullmatch(text)
+    if match is None or not _HOST.fullmatch(match[1]) or not _is_port(match[2], any_port=any_port):
         raise ArgumentTypeError(_("I can't read '{text}' as an address: write tcp://HOST:PORT", text=text))
     return text
 
@@ -88,10 +88,10 @@ def counts(text: str) -> tuple[int, ...]:
 
 def words(text: str) -> tuple[str, ...]:
     """Parse a comma-separated list of words."""
-    found = tuple(word.strip() for word in text.split(",") if word.strip())
-    if not found:
+    items = tuple(word.strip() for word in text.split(",") if word.strip())
+    if not items:
         raise ArgumentTypeError(_("I can't read '{text}' as a list: try s1,s2", text=text))
-    return found
+    return items
 
 
 def sizes(text: str) -> tuple[int, ...]:
@@ -109,7 +109,7 @@ def seeds(text: str) -> tuple[int, int]:
 
 def seconds(text: str) -> float:
     """Parse a duration in seconds: more than zero, up to a day."""
-    value = _float(text)
+    value = _finite_float(text)
     if value is None or not 0 < value <= SECONDS_MAX:
         raise ArgumentTypeError(
             _("write a number above 0, up to {limit}, not '{text}'", text=text, limit=int(SECONDS_MAX))
@@ -119,7 +119,7 @@ def seconds(text: str) -> float:
 
 def rate(text: str) -> float:
     """Parse a rate in messages per second; it must be greater than zero."""
-    value = _float(text)
+    value = _finite_float(text)
     if value is None or not 0 < value <= RATE_MAX:
         raise ArgumentTypeError(
             _("write a number above 0, up to {limit}, not '{text}'", text=text, limit=int(RATE_MAX))
@@ -230,17 +230,17 @@ def nats_addresses(text: str) -> tuple[str, ...]:
     except UnreadableError as error:
         raise ArgumentTypeError(f"{text}: {error}") from None
     except (OSError, ValueError):
-        sentence = _("write nats://HOST:PORT, or the name of a file with addresses in this form")
-        raise ArgumentTypeError(sentence) from None
+        error_text = _("write nats://HOST:PORT, or the name of a file with addresses in this form")
+        raise ArgumentTypeError(error_text) from None
 
 
 def peer(text: str) -> tuple[str, str]:
     """Parse NAME=ADDRESS; return the name and the address."""
-    who, _equals, where = text.rpartition("=")
-    return who, address(where)
+    peer_name, _equals, peer_address = text.rpartition("=")
+    return peer_name, address(peer_address)
 
 
-def _float(text: str) -> float | None:
+def _finite_float(text: str) -> float | None:
     try:
         value = float(text)
     except ValueError:

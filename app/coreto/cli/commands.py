@@ -17,9 +17,9 @@ from coreto.wire.timestamps import TimestampKind
 
 ROLES = frozenset({"up", "reference", "broker", "proxy", "view", "server", "chat", "bot"})
 """Commands that run until they are stopped."""
-VISITORS = frozenset({"chat", "bot", "pub", "sub", "admin", "members", "promote", "remove"})
+CLIENT_COMMAND_NAMES = frozenset({"chat", "bot", "pub", "sub", "admin", "members", "promote", "remove"})
 """Commands that connect to a running cluster, and can find it through its data folder (see `find_cluster`)."""
-WORKS = ("publish", "fanout", "history", "failover", "startup", "memory")
+WORKLOADS = ("publish", "fanout", "history", "failover", "startup", "memory")
 """What `coreto bench` can measure."""
 LOAD = "load"
 """The work of the process that `coreto bench` starts for each run."""
@@ -54,13 +54,13 @@ def switch(name: str, help_text: str = argparse.SUPPRESS, **settings: object) ->
 
 
 def value(
-    name: str, metavar: str | None, kind: Callable[[str], object] | None, help_text: str, **settings: object
+    name: str, metavar: str | None, convert: Callable[[str], object] | None, help_text: str, **settings: object
 ) -> Flag:
-    """Return a flag or a positional argument that takes a value; `kind` converts the value."""
-    return Flag(name, help_text, {"metavar": metavar, "type": kind, **settings})
+    """Return a flag or a positional argument that takes a value; `convert` converts the value."""
+    return Flag(name, help_text, {"metavar": metavar, "type": convert, **settings})
 
 
-def typed(name: str, help_text: str) -> Flag:
+def command_line_switch(name: str, help_text: str) -> Flag:
     """Return a flag that neither the environment nor the settings file can set."""
     return Flag(name, help_text, {"action": "store_const", "const": True, "default": False})
 
@@ -71,15 +71,15 @@ def address(name: str, help_text: str) -> Flag:
     return value(name, "ADDRESS", types.address, help_text)
 
 
-def bind(name: str, help_text: str, kind: Callable[[str], object] = types.address) -> Flag:
+def bind(name: str, help_text: str, convert: Callable[[str], object] = types.address) -> Flag:
     """Return a flag that takes an address to bind to; the flag may be repeated."""
-    return value(name, "ADDRESS", kind, help_text, action="append")
+    return value(name, "ADDRESS", convert, help_text, action="append")
 
 
 def under(heading: str, *flags: Flag | list[Flag]) -> list[Flag | list[Flag]]:
     """Return the flags with a heading. `--help` shows the headings in the order of their first flags."""
     return [
-        [one._replace(heading=heading) for one in item] if isinstance(item, list) else item._replace(heading=heading)
+        [flag._replace(heading=heading) for flag in item] if isinstance(item, list) else item._replace(heading=heading)
         for item in flags
     ]
 
@@ -125,8 +125,8 @@ HOST = value(
     N_("machine where the other programs of the cluster run, on their usual ports (default: 127.0.0.1)"),
     default="127.0.0.1",
 )  # fmt: skip
-WHERE = (HOST, BASE_PORT, DATA)
-"""The flags of the commands in `VISITORS`."""
+CLUSTER_LOCATION = (HOST, BASE_PORT, DATA)
+"""The flags of the commands in `CLIENT_COMMAND_NAMES`."""
 REFERENCE = address("--reference", N_("address of the reference (default port: 5560)"))
 BROKER = address("--broker", N_("address where the broker accepts connections from clients (default port: 5555)"))
 PROXY = address("--proxy", N_("address where the proxy receives publications (default port: 5557)"))
@@ -176,14 +176,14 @@ CLIENT_RATE = value(
     N_("requests per second allowed for each client; 0 means no limit (default: 25 if other machines can connect, "
        "else 0)"),
 )  # fmt: skip
-PERSON = (
+USER_AND_CHANNEL = (
     value("--user", "NAME", types.name, N_("log in as this user")),
     value("--channel", "CHANNEL", types.channel, N_("open this channel")),
 )
 SCRIPT = value("--script", "FILE", None, N_("read prompt commands from a file"))
 PLAIN = switch("--plain", N_("read and print line by line, without completion or colours"))
 SERVER = value("server", "NAME", None, N_("name or rank of the server"))
-NO_KEY = typed(
+NO_KEY = command_line_switch(
     "--no-key",
     N_("use no cluster key: every program that reaches this one can disrupt the cluster; for a network of containers"),
 )
@@ -191,15 +191,15 @@ KEY = (JOIN, NO_KEY, value("--key-folder", None, None, argparse.SUPPRESS))
 """`--key-folder` is for a parent process that passes the key to its children."""
 CLUSTER = value("--cluster", None, None, argparse.SUPPRESS, default="")
 """For a parent process that knows which cluster its broker and its reference serve."""
-REPORTS = switch("--steered")
+REPORTS_TO_PARENT = switch("--steered")
 """For a process that serves the web page, or was started from there. The process reports on standard output, and exits
 when standard input closes."""
-STEERED = (REPORTS, switch("--from-parent"), switch("--detailed"), switch("--restarted"))
+CHILD_PROCESS_FLAGS = (REPORTS_TO_PARENT, switch("--from-parent"), switch("--detailed"), switch("--restarted"))
 """For a process that `up --processes` started. With `--from-parent`, its first line of input replaces the flags that
 configure the role."""
 _RUN_ROLE = "launch.roles:run_role_command"
 _OWN_ADDRESS = (LISTEN, BASE_PORT, ADVERTISE)
-_RECORDING = (*STEERED, *under(OUTPUT, JOURNAL, OLDER_FORMS))
+_RECORDING = (*CHILD_PROCESS_FLAGS, *under(OUTPUT, JOURNAL, OLDER_FORMS))
 
 # Groups of commands.
 
@@ -281,10 +281,10 @@ ROLE_COMMANDS = (
     )),
 )  # fmt: skip
 
-TALK_COMMANDS = (
+CLIENT_COMMANDS = (
     Command("chat", N_("chat in a running cluster"), "clients.chat_and_bot:run_chat", (
-        *under(AT_THE_PROMPT, *PERSON, SCRIPT, PLAIN, JSON_LINES),
-        *under(CONNECTION, *WHERE, BROKER, PROXY_SUB, REFERENCE, TIMESTAMP),
+        *under(AT_THE_PROMPT, *USER_AND_CHANNEL, SCRIPT, PLAIN, JSON_LINES),
+        *under(CONNECTION, *CLUSTER_LOCATION, BROKER, PROXY_SUB, REFERENCE, TIMESTAMP),
     )),
     Command("bot", N_("let bots chat in a running cluster"), "clients.chat_and_bot:run_bot", (
         value("--count", "N", types.positive, N_("number of bots (default: 1)"), default=1),
@@ -293,33 +293,33 @@ TALK_COMMANDS = (
         value("--rate", "R", types.rate, N_("messages per second from each bot (default: 1)"), default=1.0),
         value("--messages", "N", types.messages, N_("stop after this many messages from each bot")),
         switch("--json", N_("print a JSON line for each bot that fails, and a summary line at the end")),
-        *under(CONNECTION, *WHERE, BROKER,
+        *under(CONNECTION, *CLUSTER_LOCATION, BROKER,
                switch("--direct", N_("send to the coordinator itself, even while the broker works")), TIMESTAMP),
     )),
     Command("pub", N_("send one message directly to the proxy, bypassing the servers"), "clients.pubsub:run_pub", (
         value("topic", "TOPIC", types.topic, N_("a channel, or a user")),
         value("text", "TEXT", types.message, N_("the text to publish")),
-        *WHERE, PROXY, JOIN,
+        *CLUSTER_LOCATION, PROXY, JOIN,
     )),
     Command("sub", N_("show publications until stopped"), "clients.pubsub:run_sub", (
         value("topics", "TOPIC", None, N_("channels, users, or `servers` for announcements; '' for everything"),
               nargs="+"),
-        *WHERE, PROXY_SUB, switch("--json", N_("one JSON line for each publication")),
+        *CLUSTER_LOCATION, PROXY_SUB, switch("--json", N_("one JSON line for each publication")),
     )),
 )  # fmt: skip
 
-_WHICH = [
+_ONE_OR_ALL_SERVERS = [
     value("--server", "NAME", None, N_("name or rank of one server")),
     switch("--all", N_("all servers that the reference lists (default)")),
 ]
 ADMIN = Command("admin", N_("inspect and control the servers"), "operate.admin:run_admin",
-    (*WHERE, REFERENCE, PROXY, JOIN, TIMESTAMP, JSON), (
+    (*CLUSTER_LOCATION, REFERENCE, PROXY, JOIN, TIMESTAMP, JSON), (
     Command("list", N_("list the live servers"), ""),
     Command("show", N_("show the state of one server, or of the reference"), "", (
         value("server", "NAME", None, N_("name or rank of a server, or `reference`")),
     )),
-    Command("poll-clock", N_("read the clock of one server or of all"), "", (_WHICH,)),
-    Command("election", N_("ask one server or all to hold an election"), "", (_WHICH,)),
+    Command("poll-clock", N_("read the clock of one server or of all"), "", (_ONE_OR_ALL_SERVERS,)),
+    Command("election", N_("ask one server or all to hold an election"), "", (_ONE_OR_ALL_SERVERS,)),
     Command("set-clock", N_("set the clock of one server"), "", (
         value("--server", "NAME", None, N_("name or rank of the server"), required=True),
         value("--time", "TIME", types.moment, N_("HH:MM:SS, date and time, seconds since 1970, or `now`"),
@@ -330,7 +330,7 @@ ADMIN = Command("admin", N_("inspect and control the servers"), "operate.admin:r
     )),
 ))  # fmt: skip
 
-_MEMBERS = (*WHERE, REFERENCE, JSON, value("--join", "CODE", types.join_code, argparse.SUPPRESS))
+_MEMBERS = (*CLUSTER_LOCATION, REFERENCE, JSON, value("--join", "CODE", types.join_code, argparse.SUPPRESS))
 """`--join` is accepted because a release had it; the code gives no right to change the voters."""
 MEMBER_COMMANDS = (
     Command("members", N_("list voters and learners"), "operate.members:run_members", _MEMBERS),
@@ -338,7 +338,7 @@ MEMBER_COMMANDS = (
     Command("remove", N_("turn a voter into a learner"), "operate.members:run_members", (SERVER, *_MEMBERS)),
 )
 
-_FILES = (
+_OFFLINE_FLAGS = (
     value(
         "--data",
         "FOLDER",
@@ -347,45 +347,45 @@ _FILES = (
     ),
     JSON,
 )
-_NEW_CLUSTER = typed(
+_NEW_CLUSTER = command_line_switch(
     "--new-cluster", N_("confirm that you want a new cluster, separate from the original one")
 )  # fmt: skip
-_YES = typed("--yes", N_("do not ask for confirmation"))
+_YES = command_line_switch("--yes", N_("do not ask for confirmation"))
 DATA_COMMANDS = (
     Command("backup", N_("copy the servers of a stopped cluster to a new folder"),
         "operate.backup_and_recovery:run_data", (
-        value("target", "TARGET", None, N_("folder to create")), *_FILES,
+        value("target", "TARGET", None, N_("folder to create")), *_OFFLINE_FLAGS,
     )),
     Command("restore", N_("make a new cluster from a backup"), "operate.backup_and_recovery:run_data", (
-        value("source", "SOURCE", None, N_("folder that `coreto backup` made")), _NEW_CLUSTER, *_FILES,
+        value("source", "SOURCE", None, N_("folder that `coreto backup` made")), _NEW_CLUSTER, *_OFFLINE_FLAGS,
     )),
     Command("reset", N_("wipe the data of a stopped cluster, or only of some servers"),
         "operate.backup_and_recovery:run_data", (
         value("names", "NAME", types.name, N_("servers to wipe, or `reference` (default: everything)"), nargs="*"),
-        _YES, *_FILES,
+        _YES, *_OFFLINE_FLAGS,
     )),
     Command("recover", N_("make a new cluster from one server, when no majority is left"),
         "operate.backup_and_recovery:run_data", (
         _NEW_CLUSTER,
         value("--from", "NAME", types.name, N_("server whose data to use (default: the one with the newest log)"),
               dest="survivor"),
-        _YES, *_FILES,
+        _YES, *_OFFLINE_FLAGS,
     )),
     Command("erase", N_("erase messages from every file of a stopped cluster"), "operate.erase:run_erase", (
         value("words", "WORDS", None, N_("erase the messages and topics that contain these words"), nargs="?"),
         value("--entry", "N", types.messages, N_("erase the message at this index of the log"), dest="erased_entry"),
         value("--user", "NAME", types.name, N_("erase all messages and topics of this user"), dest="erased_user"),
-        _YES, *_FILES,
+        _YES, *_OFFLINE_FLAGS,
     )),
     Command("move-log", N_("move the log of a stopped cluster to NATS JetStream, or back"),
         "operate.backup_and_recovery:run_data", (
         Flag("--to", N_("`disk` for the disks of the servers, or a value that `coreto up --log` accepts"),
              {"metavar": "PLACE", "type": types.new_storage, "required": True}),
-        *_FILES,
+        *_OFFLINE_FLAGS,
     )),
 )  # fmt: skip
 
-_LINE = (
+_PROMPT_LINE = (
     value("line", "COMMAND", None, N_("a prompt command in quotes, with or without its slash: 'publish geral oi'"),
           nargs="+"),
     value("--user", "NAME", types.name, N_("log in as this user first")),
@@ -399,9 +399,9 @@ RUNNING_COMMANDS = (
         BASE_PORT,
     )),
     Command("exec", N_("run one prompt command in a running cluster"),
-        "operate.control:run_exec", (*_LINE, DATA, JSON)),
+        "operate.control:run_exec", (*_PROMPT_LINE, DATA, JSON)),
     Command("watch", N_("run a prompt command again and again"), "operate.control:run_watch", (
-        *_LINE,
+        *_PROMPT_LINE,
         value("--interval", "S", types.seconds, N_("seconds between two runs (default: 2)"), default=2.0),
         value("--count", "N", types.positive, N_("stop after this many runs")),
         DATA, JSON,
@@ -416,7 +416,7 @@ RUNNING_COMMANDS = (
 )  # fmt: skip
 
 BENCH = Command("bench", N_("measure a cluster, and check its answers"), "clients.bench:run_bench", (
-    value("work", "WORK", None, ", ".join(WORKS), choices=(*WORKS, LOAD)),
+    value("work", "WORK", None, ", ".join(WORKLOADS), choices=(*WORKLOADS, LOAD)),
     *under(N_("workload"),
         value("--clients", "LIST", types.counts,
               N_("numbers of simultaneous clients, separated by commas; each is measured separately (default: 1,8)"),
@@ -460,7 +460,7 @@ _JOURNALS = value(
     N_("journal file, written with --journal; files from several machines are merged"),
     nargs="+",
 )
-_WINDOW = (
+_TIME_WINDOW = (
     value("--from", "TIME", None, N_("start of the period: a time, or +2s for 2 s after the journal begins"),
           dest="since"),
     value("--to", "TIME", None, N_("end of the period: a time, or +5s for 5 s after the journal begins"), dest="until"),
@@ -474,10 +474,10 @@ _CAPTURE = (
           N_("for a capture: the folder with its .proto files and check.toml (default: beside the capture)")),
     value("--proto", "FILE", None, N_("for a capture: a .proto file that names its fields"), action="append"),
 )  # fmt: skip
-_CHOICE = (
+_EVENT_SELECTION = (
     _JOURNALS,
     *under(SELECTION,
-        *_WINDOW,
+        *_TIME_WINDOW,
         value("--lanes", "LIST", types.words, N_("only these programs (for example: s1,s2,broker)")),
         value("--kinds", "LIST", types.words,
               N_("only these messages (for example: append,ack) or groups of messages: `election`, `log`, `clients`, "
@@ -513,7 +513,7 @@ JOURNAL_COMMANDS = (
     )),
     Command("diagram", N_("draw the messages in a journal: who sent what to whom, and when"),
             "viewing.diagram_plot_export:run_pictures", (
-        *_CHOICE,
+        *_EVENT_SELECTION,
         *under(OUTPUT,
             value("--most", "N", types.positive,
                   N_("maximum number of events to draw; those of an election are always drawn (default: 100)")),
@@ -523,18 +523,18 @@ JOURNAL_COMMANDS = (
     )),
     Command("plot", N_("plot a journal over time: clocks, latency, commits, log"),
         "viewing.diagram_plot_export:run_pictures", (
-        _JOURNALS, *_CAPTURE, *_WINDOW, value("--only", "LIST", types.words, ", ".join(PANELS)), *_PICTURE,
+        _JOURNALS, *_CAPTURE, *_TIME_WINDOW, value("--only", "LIST", types.words, ", ".join(PANELS)), *_PICTURE,
     )),
     Command("export", N_("export a journal: as an HTML page that replays it, or in the format of another program"),
             "viewing.diagram_plot_export:run_pictures", (
         value("format", "FORMAT", None,
               N_("`page` (HTML), `shiviz` (for the ShiViz viewer) or `lines` (JSON Lines with vector clocks)"),
               choices=("page", "shiviz", "lines")),
-        *_CHOICE,
+        *_EVENT_SELECTION,
         *under(OUTPUT, value("--output", "FILE", None, N_("write to this file (default: standard output)"))),
     )),
     Command("open", N_("replay a journal in the browser: forwards, backwards, slowly"), "viewing.open_page:run_open", (
-        _FILE, *_CAPTURE, switch("--no-browser", N_("only print the address")), REPORTS,
+        _FILE, *_CAPTURE, switch("--no-browser", N_("only print the address")), REPORTS_TO_PARENT,
     )),
 )  # fmt: skip
 
@@ -552,7 +552,7 @@ LAB_COMMANDS = (
                                                     "docs/en/scenarios.md)")),
             PROCESSES, LOG, JOURNAL,
             value("--svg", "FILE", None, N_("draw what happened, and save the picture in this file")),
-            REPORTS,
+            REPORTS_TO_PARENT,
         )),
         Command("check", N_("check a scenario file, line by line"), "teaching.scenario:run_check", (
             value("scenario", "FILE", None, N_("scenario file")),
@@ -562,7 +562,7 @@ LAB_COMMANDS = (
         switch("--fast", N_("run without pauses between the steps")),
         value("--out", "FOLDER", None, N_("folder for the files that the tour writes (default: coreto-tour)")),
         switch("--json", N_("print only the verdict, as JSON")),
-        REPORTS,
+        REPORTS_TO_PARENT,
     )),
     Command("guide", N_("read the manual and the plans of the lessons offline"),
             "about.guide:run_guide", (
@@ -578,7 +578,7 @@ LAB_COMMANDS = (
         JOURNAL, OLDER_FORMS,
         switch("--all", N_("also list the scripts that `coreto learn` leaves out (in English only)")),
         switch("--json", N_("print the list as JSON")),
-        REPORTS,
+        REPORTS_TO_PARENT,
     )),
 )  # fmt: skip
 
@@ -602,7 +602,7 @@ _PATIENCE = value(
     N_("multiply the waits for a start, a heartbeat or an election by this (default: 1)"), default=1.0,
 )  # fmt: skip
 _GRADESCOPE = value("--gradescope", "FILE", None, N_("also write the results for Gradescope"))
-_CHECKED = (
+_PROGRAM_CHECK_FLAGS = (
     value("words", "COMMAND", None, N_("the command that starts the program, after --"), nargs="*"),
     *under(GRADING,
            value("--only", "LIST", types.words, N_("only these rules (for example: C6,C7)"), default=()), *EDITION),
@@ -610,7 +610,7 @@ _CHECKED = (
     value("--prepared", None, None, argparse.SUPPRESS),
 )  # fmt: skip
 """`--prepared` is for the isolated process in which `coreto check` runs the program."""
-_SYSTEMS = (
+_SYSTEM_CHECK_FLAGS = (
     *under(GRADING, *EDITION,
            value("--members", "N|FILE", None, N_("students per group, or a file with lines such as: g1 = 3"))),
     *under(RUNNING,
@@ -626,23 +626,23 @@ CLASS = value("folder", "FOLDER", types.folder, N_("the folder with a subfolder 
 CHECK = Command("check", N_("check a program that you wrote, a whole system, or a class"), "", (JSON, OLDER_FORMS), (
     Command("client", N_("start a client, type commands into it, and check it"), "tools.check_program:run_one", (
         switch("--by-hand", N_("you use the client yourself, and the checker shows the next step")),
-        DIALECT[0], *_CHECKED,
+        DIALECT[0], *_PROGRAM_CHECK_FLAGS,
     )),
     Command("server", N_("start several copies of a server behind Coreto's broker, and check them"),
         "tools.check_program:run_one", (
         value("--copies", "N", types.servers, N_("number of copies to start (default: 3)"), default=3),
-        DIALECT[0], *_CHECKED,
+        DIALECT[0], *_PROGRAM_CHECK_FLAGS,
     )),
-    Command("reference", N_("check a reference"), "tools.check_program:run_one", _CHECKED),
+    Command("reference", N_("check a reference"), "tools.check_program:run_one", _PROGRAM_CHECK_FLAGS),
     Command("system", N_("run a group's Compose project, break it, and check it against the assignment"),
             "tools.check_class:run_system", (
         value("folder", "FOLDER", types.folder, N_("the project's folder or zip, or the results of an earlier check")),
         value("--file", "FILE", None, N_("the compose file, if the project has several")),
-        *_SYSTEMS, *under(REPORT_FILES, _GRADESCOPE),
+        *_SYSTEM_CHECK_FLAGS, *under(REPORT_FILES, _GRADESCOPE),
     )),
     Command("folder", N_("check and grade a whole class"), "tools.check_class:run_folder", (
         value("folder", "FOLDER", types.folder, N_("the folder or zip with the groups, or the results of a check")),
-        *_SYSTEMS,
+        *_SYSTEM_CHECK_FLAGS,
         *under(GRADING, switch("--again", N_("also check the groups whose results are saved"))),
         *under(RUNNING,
             value("--jobs", "N", types.jobs,
@@ -695,7 +695,7 @@ COMMANDS = (
             switch("--no-page", N_("do not show the cluster in a browser")),
             switch("--open-page", N_("open the cluster in the browser, as a double-click on the program does")),
             PAGE_HOST),
-        *under(AT_THE_PROMPT, *PERSON, SCRIPT, PLAIN,
+        *under(AT_THE_PROMPT, *USER_AND_CHANNEL, SCRIPT, PLAIN,
                switch("--no-repl", N_("run without a prompt, until stopped"))),
         *under(OUTPUT,
             JSON_LINES,
@@ -704,7 +704,7 @@ COMMANDS = (
                    N_("print events as JSON lines for a service log, without the messages between programs")),
             JOURNAL, OLDER_FORMS),
     )),
-    *ROLE_COMMANDS, *TALK_COMMANDS, ADMIN, *MEMBER_COMMANDS, *DATA_COMMANDS, *RUNNING_COMMANDS, BENCH,
+    *ROLE_COMMANDS, *CLIENT_COMMANDS, ADMIN, *MEMBER_COMMANDS, *DATA_COMMANDS, *RUNNING_COMMANDS, BENCH,
     *JOURNAL_COMMANDS, *LAB_COMMANDS, CHECK,
     Command("dialects", N_("list the dialects, for programs that use different names for services and fields"),
             "launch.dialects:run_dialects", (

@@ -16,12 +16,12 @@ from typing import Any
 from coreto.cli import argument_types
 from coreto.cli.about.short_help import overview
 from coreto.cli.commands import COMMANDS, LANG, Command, Flag
-from coreto.cli.settings import apply_settings, as_meant
+from coreto.cli.settings import apply_settings, normalize_value
 from coreto.cli.statuses import USAGE
 from coreto.texts import N_, _
 from coreto.texts.user_text import CURLY_CLOSING, CURLY_OPENING, HIDDEN, with_hyphens, without_quotes
 
-HELP = ("--help", "-h", "--version")
+HELP_FLAGS = ("--help", "-h", "--version")
 """Flags that are answered without a command."""
 
 
@@ -45,13 +45,13 @@ class _Parser(argparse.ArgumentParser):
     def _get_value(self, action: argparse.Action, arg_string: str) -> Any:  # noqa: ANN401 -- argparse's own
         """Remove quotes that were copied along with a value."""
         is_text = action.nargs is not None or action.type is argument_types.message
-        return super()._get_value(action, arg_string if is_text else as_meant(action, without_quotes(arg_string)))
+        return super()._get_value(action, arg_string if is_text else normalize_value(action, without_quotes(arg_string)))
 
     def error(self, message: str) -> None:  # type: ignore[override]  # argparse says NoReturn, and raising is that
         raise _UsageError(self.prog, message.rstrip("."))
 
 
-class _FirstParser(_Parser):
+class _TopLevelParser(_Parser):
     """The parser of the whole command line."""
 
     def format_help(self) -> str:
@@ -74,7 +74,7 @@ def build(only: str = "") -> tuple[argparse.ArgumentParser, dict[str, argparse.A
     If `only` is the name of a command, the other commands get no flags. This takes much less time.
     """
     translate_argparse()
-    parser = _FirstParser(prog="coreto")
+    parser = _TopLevelParser(prog="coreto")
     parser.add_argument("--version", action=_Version, nargs=0, default=argparse.SUPPRESS)
     commands = parser.add_subparsers(dest="command", metavar=_("COMMAND"), parser_class=_Parser)
     for command in COMMANDS:
@@ -85,8 +85,8 @@ def build(only: str = "") -> tuple[argparse.ArgumentParser, dict[str, argparse.A
     return parser, dict(commands.choices)
 
 
-def _add_command(commands: argparse._SubParsersAction[_Parser], command: Command, outer: Sequence[Flag] = ()) -> None:
-    """`outer` contains the flags of the parent command. This command accepts them too."""
+def _add_command(commands: argparse._SubParsersAction[_Parser], command: Command, parent_flags: Sequence[Flag] = ()) -> None:
+    """`parent_flags` contains the flags of the parent command. This command accepts them too."""
     parser = commands.add_parser(command.name, help=_(command.help))
     sections: dict[str, argparse._ActionsContainer] = {"": parser}
     for item in command.flags:
@@ -97,10 +97,10 @@ def _add_command(commands: argparse._SubParsersAction[_Parser], command: Command
         group = sections[heading].add_mutually_exclusive_group() if len(flags) > 1 else sections[heading]
         for flag in flags:
             _add_flag(group, flag)
-    for flag in outer:
+    for flag in parent_flags:
         # A flag that is missing after the action must not reset the value given before the action.
         _add_flag(parser, flag, default=argparse.SUPPRESS)
-    if not outer:
+    if not parent_flags:
         _add_flag(parser, LANG)
     if len(sections) > 1:
         parser.usage = _short_usage(parser)
@@ -114,39 +114,39 @@ def _add_command(commands: argparse._SubParsersAction[_Parser], command: Command
 
 def _short_usage(parser: argparse.ArgumentParser) -> str:
     """Return a usage line without the flags, which the help lists under their headings."""
-    shapes = {"*": "[{} ...]", "+": "{} ...", "?": "[{}]"}
+    formats_by_nargs = {"*": "[{} ...]", "+": "{} ...", "?": "[{}]"}
     positionals = [action for action in parser._actions if not action.option_strings]
-    words = [shapes.get(str(action.nargs), "{}").format(action.metavar) for action in positionals]
-    return " ".join(["%(prog)s", "[" + _("options") + "]", *words])
+    placeholders = [formats_by_nargs.get(str(action.nargs), "{}").format(action.metavar) for action in positionals]
+    return " ".join(["%(prog)s", "[" + _("options") + "]", *placeholders])
 
 
-def _add_flag(parser: argparse._ActionsContainer, flag: Flag, **changed: object) -> None:
+def _add_flag(parser: argparse._ActionsContainer, flag: Flag, **overrides: object) -> None:
     can_repeat = flag.settings.get("action") == "append" and flag.help != argparse.SUPPRESS
     help_text = flag.help if flag.help == argparse.SUPPRESS else _(flag.help)
-    settings = {**flag.settings, **changed}
+    settings = {**flag.settings, **overrides}
     parser.add_argument(flag.name, help=help_text + _("; may be repeated") if can_repeat else help_text, **settings)
 
 
 def parse(arguments: list[str]) -> argparse.Namespace:
     """Parse the command line; the default command is `up`. In the result, `run` is the function of the command."""
     if not "".join(arguments).isascii():
-        arguments = _as_meant(
+        arguments = _repair_pasted_arguments(
             arguments, {name for action in flag_actions(build()[0]) for name in action.option_strings}
         )
     if _asks_only_for_help(arguments):
         arguments = ["--help"]
-    first = arguments[0] if arguments else "up"
-    is_known = first in HELP or any(command.name == first for command in COMMANDS)
-    parser, commands = build(first if is_known else "")
+    command_name = arguments[0] if arguments else "up"
+    is_known = command_name in HELP_FLAGS or any(command.name == command_name for command in COMMANDS)
+    parser, commands = build(command_name if is_known else "")
     try:
-        if first not in HELP:
+        if command_name not in HELP_FLAGS:
             arguments = _with_command_first(arguments, parser, commands)
-            first = arguments[0]
-            apply_settings(commands[first], _complete_commands(), arguments, os.environ)
+            command_name = arguments[0]
+            apply_settings(commands[command_name], _all_command_parsers(), arguments, os.environ)
         options = parser.parse_args(arguments)
-        _check_dialects(commands[first], options)
+        _check_dialects(commands[command_name], options)
     except _UsageError as error:
-        command = commands.get(first)
+        command = commands.get(command_name)
         _report(error, as_json="--json" in arguments or (command is not None and command.get_default("json") is True))
         raise SystemExit(USAGE) from None
     # Only the requested command is imported, so that the program starts quickly.
@@ -162,10 +162,10 @@ def _check_dialects(parser: argparse.ArgumentParser, options: argparse.Namespace
     from coreto.launcher.config.dialects import find_dialect
     from coreto.wire.dialect import DialectError
 
-    for wanted in options.dialect:
+    for dialect_name in options.dialect:
         try:
-            if not find_dialect(wanted, strict=not options.older_forms):
-                print(_("The dialect {file} is empty, so it translates nothing.", file=wanted), file=sys.stderr)
+            if not find_dialect(dialect_name, strict=not options.older_forms):
+                print(_("The dialect {file} is empty, so it translates nothing.", file=dialect_name), file=sys.stderr)
         except DialectError as error:
             parser.error(f"--dialect: {error}")
 
@@ -176,7 +176,7 @@ def _asks_only_for_help(arguments: list[str]) -> bool:
     return set(arguments) - {"--lang", language, f"--lang={language}"} in ({"--help"}, {"-h"})
 
 
-def _complete_commands() -> Iterator[argparse.ArgumentParser]:
+def _all_command_parsers() -> Iterator[argparse.ArgumentParser]:
     yield from build()[1].values()
 
 
@@ -185,39 +185,39 @@ def _with_command_first(arguments: list[str], parser: argparse.ArgumentParser, c
     `up`."""
     if arguments and arguments[0] in commands:
         return arguments
-    with_value = {name for action in flag_actions(parser) if action.nargs != 0 for name in action.option_strings}
-    for place, word in enumerate(arguments):
-        if word.startswith("-") or (place and arguments[place - 1] in with_value):
+    flags_with_value = {name for action in flag_actions(parser) if action.nargs != 0 for name in action.option_strings}
+    for index, argument in enumerate(arguments):
+        if argument.startswith("-") or (index and arguments[index - 1] in flags_with_value):
             continue
-        if word in commands:
-            return [word, *arguments[:place], *arguments[place + 1 :]]
-        raise _UsageError(parser.prog, _no_command(word, commands))
+        if argument in commands:
+            return [argument, *arguments[:index], *arguments[index + 1 :]]
+        raise _UsageError(parser.prog, _unknown_command_error(argument, commands))
     return ["up", *arguments]
 
 
-def _no_command(word: str, commands: Iterable[str]) -> str:
+def _unknown_command_error(word: str, commands: Iterable[str]) -> str:
     from coreto.prompt.interpreter.name_suggestions import nearest
 
-    if near := nearest(word, commands):
-        return _("there is no command '{word}' (did you mean '{near}'?)", word=word, near=near)
+    if suggestion := nearest(word, commands):
+        return _("there is no command '{word}' (did you mean '{near}'?)", word=word, near=suggestion)
     return _("there is no command '{word}'", word=word)
 
 
-def _as_meant(arguments: list[str], flags: set[str]) -> list[str]:
+def _repair_pasted_arguments(arguments: list[str], flags: set[str]) -> list[str]:
     """Repair arguments that were pasted from formatted text. Turn typographic dashes into hyphens, and rejoin words
     that the shell split because their quotes were curly."""
-    meant: list[str] = []
-    rest = deque(arguments)
-    while rest:
-        word = rest.popleft().strip(HIDDEN)
-        flag, equals, value = with_hyphens(word).partition("=")
+    repaired: list[str] = []
+    remaining = deque(arguments)
+    while remaining:
+        argument = remaining.popleft().strip(HIDDEN)
+        flag, equals, value = with_hyphens(argument).partition("=")
         if flag not in flags:
-            flag, equals, value = "", "", word
-        ends = [place for place, further in enumerate(rest) if further[-1:] in CURLY_CLOSING]
-        if value[:1] in CURLY_OPENING and value[-1:] not in CURLY_CLOSING and ends:
-            value = without_quotes(" ".join([value, *(rest.popleft() for _place in range(ends[0] + 1))]))
-        meant.append(f"{flag}{equals}{value}")
-    return meant
+            flag, equals, value = "", "", argument
+        closing_indexes = [index for index, later_argument in enumerate(remaining) if later_argument[-1:] in CURLY_CLOSING]
+        if value[:1] in CURLY_OPENING and value[-1:] not in CURLY_CLOSING and closing_indexes:
+            value = without_quotes(" ".join([value, *(remaining.popleft() for _index in range(closing_indexes[0] + 1))]))
+        repaired.append(f"{flag}{equals}{value}")
+    return repaired
 
 
 def flag_actions(parser: argparse.ArgumentParser) -> Iterator[argparse.Action]:
@@ -231,11 +231,11 @@ def flag_actions(parser: argparse.ArgumentParser) -> Iterator[argparse.Action]:
 
 def language_flag(arguments: list[str]) -> str | None:
     """Return the value of --lang, or None if it is missing. The language is needed before the arguments are parsed."""
-    for place, word in enumerate(map(with_hyphens, arguments)):
-        if word.startswith("--lang="):
-            return word.partition("=")[2]
-        if word == "--lang" and place + 1 < len(arguments):
-            return arguments[place + 1]
+    for index, argument in enumerate(map(with_hyphens, arguments)):
+        if argument.startswith("--lang="):
+            return argument.partition("=")[2]
+        if argument == "--lang" and index + 1 < len(arguments):
+            return arguments[index + 1]
     return None
 
 
@@ -253,7 +253,7 @@ def run_schema(options: argparse.Namespace) -> int:
     return 0
 
 
-WORDS = (
+ARGPARSE_MESSAGES = (
     N_("usage: "),
     N_("options"),
     N_("positional arguments"),
@@ -283,4 +283,4 @@ def translate_argparse() -> None:
 def _translated(message: str) -> str:
     if message in REWORDED:
         return _(REWORDED[message])
-    return _(message) if message in WORDS else message
+    return _(message) if message in ARGPARSE_MESSAGES else message

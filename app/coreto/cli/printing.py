@@ -23,24 +23,24 @@ from coreto.texts import ExplainedError
 RED, PLAIN = "\x1b[31m", "\x1b[0m"
 
 
-def say(sentence: str) -> None:
+def say(text: str) -> None:
     """Write a notice for the user to standard error."""
-    write_lines(sys.stderr, [visible(sentence)])
+    write_lines(sys.stderr, [visible(text)])
 
 
-def alarm(sentence: str) -> None:
+def alarm(text: str) -> None:
     """Write a warning about something that must never happen."""
     coloured = "NO_COLOR" not in os.environ and obeys_escapes(sys.stderr)
     before, after = (RED, PLAIN) if coloured else ("", "")
-    write_lines(sys.stderr, [visible(sentence)], before=before, after=after)
+    write_lines(sys.stderr, [visible(text)], before=before, after=after)
 
 
-def fail(sentence: str, status: int = FAILED, *, as_json: bool = False) -> int:
+def fail(text: str, status: int = FAILED, *, as_json: bool = False) -> int:
     """Print an error message, as JSON if requested; return the exit status."""
     if as_json:
-        write_lines(sys.stdout, [one_line({"error": sentence, "status": status})])
+        write_lines(sys.stdout, [one_line({"error": text, "status": status})])
     else:
-        say(sentence)
+        say(text)
     return status
 
 
@@ -86,23 +86,23 @@ class CountingLine:
     def __init__(self, stream: TextIO) -> None:
         self._stream = stream
         self._is_terminal = stream.isatty()
-        self._painted = float("-inf")
+        self._painted_at = float("-inf")
         self._columns = 0
         """Number of columns to clear."""
 
-    def show(self, sentence: str, *, at_once: bool = False) -> None:
+    def show(self, text: str, *, at_once: bool = False) -> None:
         """Replace the sentence on the line.
 
         If `at_once` is false, this is done at most once every `REPAINT_SECONDS`.
         """
         now = time.monotonic()
-        if not self._is_terminal or (now - self._painted < REPAINT_SECONDS and not at_once):
+        if not self._is_terminal or (now - self._painted_at < REPAINT_SECONDS and not at_once):
             return
-        self._painted = now
+        self._painted_at = now
         self.clear()
-        shown = visible(sentence)
-        self._columns = width(shown)
-        self._write(shown)
+        visible_text = visible(text)
+        self._columns = width(visible_text)
+        self._write(visible_text)
 
     def clear(self) -> None:
         if self._columns:

@@ -24,10 +24,10 @@ if TYPE_CHECKING:
 
 PREFIX = "CORETO_"
 FILE = "coreto.toml"
-VARIABLE = "CORETO_CONFIG"
+FILE_VARIABLE = "CORETO_CONFIG"
 BYTES_MAX = 65_536
 """Maximum size of a settings file in bytes."""
-PATHS = frozenset({"FOLDER", "FILE", "NAME|FILE", "PLACE", "TARGET", "SOURCE"})
+PATH_METAVARS = frozenset({"FOLDER", "FILE", "NAME|FILE", "PLACE", "TARGET", "SOURCE"})
 """The placeholders, in `--help`, of the values that may be paths."""
 FORMER_NAMES = {"view": {"shape": "publications"}}
 """Earlier names of settings, for each command."""
@@ -36,7 +36,7 @@ ONLY_IN_ITS_TABLE = {"diagram": {"channel"}, "export": {"channel"}}
 With `--older-forms` it does."""
 USUALLY_FOR = {"bench": {"rate": "bot", "messages": "bot"}, "watch": {"count": "bot"}, "server": {"broker": "chat"}}
 """Settings that mean something else for another command. Outside a table they count for both, with a warning."""
-ONLY_TYPED = frozenset({"erased_user", "erased_entry"})
+COMMAND_LINE_ONLY = frozenset({"erased_user", "erased_entry"})
 """Flags that no setting fills, by their `dest`: `user = "ana"` is meant for the chat, and must not erase her texts."""
 ON, OFF = frozenset({"1", "true", "yes", "on"}), frozenset({"", "0", "false", "no", "off"})
 """The allowed values of a variable whose flag takes no value."""
@@ -60,21 +60,21 @@ def apply_settings(
     if {"--steered", "--help", "-h"} & set(arguments):
         return
     actions = [action for action in parser._actions if _setting_name(action)]
-    settled = {action for action in actions if _is_given(action, arguments)}
-    settled |= _rivals(parser, settled)
+    decided_actions = {action for action in actions if _is_given(action, arguments)}
+    decided_actions |= _excluded_by(parser, decided_actions)
     file = _checked_file(parser, commands, environ)
-    is_older = _wants_older_forms(parser, actions, arguments, environ, file)
-    apart = set() if is_older else ONLY_IN_ITS_TABLE.get(_command(parser), set())
-    for layer in (_from_environment(parser, actions, environ, apart), _from_file(parser, actions, file, apart)):
-        told = {action: read() for action, (_label, read) in layer.items() if action not in settled}
-        effective = {action for action, value in told.items() if value is not False}
-        _refuse_rivals(parser, {action: layer[action][0] for action in effective})
-        for action, value in told.items():
+    uses_older_forms = _wants_older_forms(parser, actions, arguments, environ, file)
+    table_only = set() if uses_older_forms else ONLY_IN_ITS_TABLE.get(_command(parser), set())
+    for layer in (_from_environment(parser, actions, environ, table_only), _from_file(parser, actions, file, table_only)):
+        values = {action: read() for action, (_label, read) in layer.items() if action not in decided_actions}
+        enabled_actions = {action for action, value in values.items() if value is not False}
+        _refuse_exclusive_settings(parser, {action: layer[action][0] for action in enabled_actions})
+        for action, value in values.items():
             action.default = value
             action.required = False
-        settled |= set(layer) | _rivals(parser, effective)
+        decided_actions |= set(layer) | _excluded_by(parser, enabled_actions)
     if _command(parser) == "up":  # its data folder may remember the others (see `lab_options`)
-        parser.set_defaults(chosen={action.dest for action in settled})
+        parser.set_defaults(chosen={action.dest for action in decided_actions})
 
 
 def _wants_older_forms(
@@ -92,11 +92,11 @@ def _wants_older_forms(
     return any(read() for _label, read in sources.values())
 
 
-def as_meant(action: argparse.Action, text: str) -> str:
+def normalize_value(action: argparse.Action, text: str) -> str:
     """Return the value of a flag as the user meant it: `~/aula` is in the home folder, and `pt-BR` is `pt`."""
     if action.dest == "lang":
         return language_code(text)
-    return with_home(text) if action.metavar in PATHS else text
+    return with_home(text) if action.metavar in PATH_METAVARS else text
 
 
 def _command(parser: argparse.ArgumentParser) -> str:
@@ -104,7 +104,7 @@ def _command(parser: argparse.ArgumentParser) -> str:
 
 
 def _setting_name(action: argparse.Action) -> str:
-    if action.help == argparse.SUPPRESS or action.dest in ONLY_TYPED or (action.nargs == 0 and not _is_switch(action)):
+    if action.help == argparse.SUPPRESS or action.dest in COMMAND_LINE_ONLY or (action.nargs == 0 and not _is_switch(action)):
         return ""
     return next((flag.removeprefix("--") for flag in action.option_strings if flag.startswith("--")), "")
 
@@ -114,18 +114,18 @@ def _is_switch(action: argparse.Action) -> bool:
 
 
 def _is_given(action: argparse.Action, arguments: Sequence[str]) -> bool:
-    return any(word == flag or word.startswith(flag + "=") for flag in action.option_strings for word in arguments)
+    return any(argument == flag or argument.startswith(flag + "=") for flag in action.option_strings for argument in arguments)
 
 
 # Flags that exclude each other.
 
 
-def _rivals(parser: argparse.ArgumentParser, told: Actions) -> set[argparse.Action]:
+def _excluded_by(parser: argparse.ArgumentParser, set_actions: Actions) -> set[argparse.Action]:
     groups = [set(group._group_actions) for group in parser._mutually_exclusive_groups]
-    return {action for group in groups if group & set(told) for action in group}
+    return {action for group in groups if group & set(set_actions) for action in group}
 
 
-def _refuse_rivals(parser: argparse.ArgumentParser, labels: Mapping[argparse.Action, str]) -> None:
+def _refuse_exclusive_settings(parser: argparse.ArgumentParser, labels: Mapping[argparse.Action, str]) -> None:
     for group in parser._mutually_exclusive_groups:
         names = [labels[action] for action in group._group_actions if action in labels]
         if len(names) > 1:
@@ -136,20 +136,20 @@ def _refuse_rivals(parser: argparse.ArgumentParser, labels: Mapping[argparse.Act
 
 
 def _from_environment(
-    parser: argparse.ArgumentParser, actions: Actions, environ: Mapping[str, str], apart: Collection[str]
+    parser: argparse.ArgumentParser, actions: Actions, environ: Mapping[str, str], table_only: Collection[str]
 ) -> dict[argparse.Action, Source]:
-    """`apart`: the settings that count only in the table of the command."""
-    found: dict[argparse.Action, Source] = {}
+    """`table_only`: the settings that count only in the table of the command."""
+    sources: dict[argparse.Action, Source] = {}
     for action in actions:
         name = _setting_name(action)
-        aliases = [old for old, new in FORMER_NAMES.get(_command(parser), {}).items() if new == name]
-        spelled = name.replace("-", "_")  # differs from `dest` in a few flags, which then have two variables
-        if environ.get(PREFIX + spelled.upper()):
-            aliases.append(spelled)
-        for variable in (PREFIX + word.upper() for word in (*aliases, action.dest)):
-            if variable in environ and name not in apart:
-                found[action] = variable, _variable_reader(parser, action, variable, as_typed(environ[variable]))
-    return found
+        aliases = [former_name for former_name, current_name in FORMER_NAMES.get(_command(parser), {}).items() if current_name == name]
+        underscored_name = name.replace("-", "_")  # differs from `dest` in a few flags, which then have two variables
+        if environ.get(PREFIX + underscored_name.upper()):
+            aliases.append(underscored_name)
+        for variable in (PREFIX + alias.upper() for alias in (*aliases, action.dest)):
+            if variable in environ and name not in table_only:
+                sources[action] = variable, _variable_reader(parser, action, variable, as_typed(environ[variable]))
+    return sources
 
 
 def _variable_reader(
@@ -160,8 +160,8 @@ def _variable_reader(
     if _is_switch(action):
         return lambda: _switch(parser, variable, text)
     if isinstance(action, argparse._AppendAction):
-        return lambda: [_as_if_typed(parser, action, variable, word) for word in text.split()]
-    return lambda: _as_if_typed(parser, action, variable, text)
+        return lambda: [_convert(parser, action, variable, word) for word in text.split()]
+    return lambda: _convert(parser, action, variable, text)
 
 
 def _switch(parser: argparse.ArgumentParser, variable: str, text: str) -> bool:
@@ -170,9 +170,9 @@ def _switch(parser: argparse.ArgumentParser, variable: str, text: str) -> bool:
     return text.lower() in ON
 
 
-def _as_if_typed(parser: argparse.ArgumentParser, action: argparse.Action, label: str, text: str) -> object:
-    text = as_meant(action, without_quotes(text))
-    if action.metavar in PATHS and not _is_encodable(text):
+def _convert(parser: argparse.ArgumentParser, action: argparse.Action, label: str, text: str) -> object:
+    text = normalize_value(action, without_quotes(text))
+    if action.metavar in PATH_METAVARS and not _is_encodable(text):
         parser.error(_("{label}: this system cannot use these letters in a path: set LANG=C.UTF-8", label=label))
     try:
         value = action.type(text) if callable(action.type) else text
@@ -203,42 +203,42 @@ def _checked_file(
         if file is None or not file.values:
             _warn_of_misnamed_file(environ)
             return None
-        file.refuse(_mistakes(file.values, {_command(one): _names(one) for one in commands}))
+        file.refuse(_mistakes(file.values, {_command(command_parser): _setting_names(command_parser) for command_parser in commands}))
     except ExplainedError as error:
         parser.error(str(error).partition("\n")[0])
     return file
 
 
 def _from_file(
-    parser: argparse.ArgumentParser, actions: Actions, file: TomlFile | None, apart: Collection[str]
+    parser: argparse.ArgumentParser, actions: Actions, file: TomlFile | None, table_only: Collection[str]
 ) -> dict[argparse.Action, Source]:
     if file is None:
         return {}
     command = _command(parser)
     by_name = {_setting_name(action): action for action in actions}
-    found: dict[argparse.Action, Source] = {}
+    sources: dict[argparse.Action, Source] = {}
     for key, value in _entries(file.values, command):
         name = _name_of(key[-1], command)
-        if name in by_name and (len(key) > 1 or name not in apart):
+        if name in by_name and (len(key) > 1 or name not in table_only):
             label = f"{file.name}:{file.line_of(key)}: {'.'.join(key)}"
             read = _file_reader(parser, by_name[name], label, value)
-            other = USUALLY_FOR.get(command, {}).get(name) if len(key) == 1 else None
-            found[by_name[name]] = label, _with_warning(read, label, command, other) if other else read
-    return found
+            other_command = USUALLY_FOR.get(command, {}).get(name) if len(key) == 1 else None
+            sources[by_name[name]] = label, _with_warning(read, label, command, other_command) if other_command else read
+    return sources
 
 
 def _entries(values: Mapping[str, Any], command: str) -> Iterator[tuple[tuple[str, ...], object]]:
     """Yield the settings for all commands, then those in the table of this command."""
     yield from (((name,), value) for name, value in values.items() if not isinstance(value, dict))
-    if isinstance(own := values.get(command), dict):
-        yield from (((command, name), value) for name, value in own.items())
+    if isinstance(command_table := values.get(command), dict):
+        yield from (((command, name), value) for name, value in command_table.items())
 
 
 def _name_of(key: str, command: str) -> str:
     return FORMER_NAMES.get(command, {}).get(key, key).replace("_", "-")
 
 
-def _names(parser: argparse.ArgumentParser) -> list[str]:
+def _setting_names(parser: argparse.ArgumentParser) -> list[str]:
     return [*filter(None, map(_setting_name, parser._actions)), *FORMER_NAMES.get(_command(parser), ())]
 
 
@@ -246,12 +246,12 @@ def _mistakes(values: Mapping[str, Any], names: Mapping[str, list[str]]) -> Iter
     """`names`: the settings of each command."""
     from coreto.texts.toml_shape import closest
 
-    every = sorted({name for some in names.values() for name in some})
-    for table, part in values.items():
-        if not isinstance(part, dict):
-            yield from _entry_mistakes((table,), part, every)
+    all_names = sorted({name for command_names in names.values() for name in command_names})
+    for table, content in values.items():
+        if not isinstance(content, dict):
+            yield from _entry_mistakes((table,), content, all_names)
         elif table in names:
-            for name, value in part.items():
+            for name, value in content.items():
                 yield from _entry_mistakes((table, name), value, names[table])
         elif command := closest(table, list(names)):
             yield (table,), _("a table has the name of a command: did you mean {word}?", word=command)
@@ -259,32 +259,32 @@ def _mistakes(values: Mapping[str, Any], names: Mapping[str, list[str]]) -> Iter
             yield (table,), _("a table has the name of a command; remove this line to set something for all commands")
 
 
-def _entry_mistakes(key: tuple[str, ...], value: object, known: list[str]) -> Iterator[Difference]:
+def _entry_mistakes(key: tuple[str, ...], value: object, known_names: list[str]) -> Iterator[Difference]:
     from coreto.texts.toml_shape import closest, suggestion_for
 
     name = key[-1].replace("_", "-")
-    if name not in known and (len(key) > 1 or closest(name, known)):
-        yield key, _("there is no such setting: {near}", near=suggestion_for(name, known))
-    elif name not in known:
+    if name not in known_names and (len(key) > 1 or closest(name, known_names)):
+        yield key, _("there is no such setting: {near}", near=suggestion_for(name, known_names))
+    elif name not in known_names:
         yield key, _("there is no such setting; settings have the names of the long options (for example: base-port)")
     elif name == "lang" and len(key) > 1:
         yield key, _("the language is the same for all commands: write it above the first table")
-    elif any(isinstance(one, str) and min(one, default=" ") < " " for one in _listed(value)):
+    elif any(isinstance(item, str) and min(item, default=" ") < " " for item in _as_list(value)):
         # "dados\turma" has a tab in it.
         yield key, _("this text has a tab or a line break: if it contains \\, write it in single quotes")
 
 
-def _listed(value: object) -> list[object]:
+def _as_list(value: object) -> list[object]:
     return value if isinstance(value, list) else [value]
 
 
-def _with_warning(read: Callable[[], object], label: str, command: str, other: str) -> Callable[[], object]:
+def _with_warning(read: Callable[[], object], label: str, command: str, other_command: str) -> Callable[[], object]:
     def warn_and_read() -> object:
         warning = _(
             "{label}: this setting counts for `{command}` and for `{other}`; write it under [{command}] or [{other}].",
             label=label,
             command=command,
-            other=other,
+            other=other_command,
         )
         print(warning, file=sys.stderr)
         return read()
@@ -294,7 +294,7 @@ def _with_warning(read: Callable[[], object], label: str, command: str, other: s
 
 def _warn_of_misnamed_file(environ: Mapping[str, str]) -> None:
     """Notepad adds `.txt` to a name, and Windows hides it."""
-    if VARIABLE not in environ and os.path.isfile(f"{FILE}.txt"):  # noqa: PTH113 -- never raises
+    if FILE_VARIABLE not in environ and os.path.isfile(f"{FILE}.txt"):  # noqa: PTH113 -- never raises
         print(_("{file}.txt is not read: rename it to {file}.", file=FILE), file=sys.stderr)
 
 
@@ -304,7 +304,7 @@ def _file_reader(
     if _is_switch(action):
         return lambda: _boolean(parser, label, value)
     if isinstance(action, argparse._AppendAction):
-        return lambda: [_scalar(parser, action, label, item) for item in _listed(value)]
+        return lambda: [_scalar(parser, action, label, item) for item in _as_list(value)]
     return lambda: _scalar(parser, action, label, value)
 
 
@@ -319,20 +319,20 @@ def _scalar(parser: argparse.ArgumentParser, action: argparse.Action, label: str
     quotes or a string is not."""
     if isinstance(value, bool) or not isinstance(value, str | int | float):
         parser.error(_("{label}: write a number, or text in quotes", label=label))
-    found = _as_if_typed(parser, action, label, str(value))
-    if isinstance(found, int | float) and isinstance(value, str):
+    converted = _convert(parser, action, label, str(value))
+    if isinstance(converted, int | float) and isinstance(value, str):
         parser.error(_("{label}: write the number without quotes", label=label))
-    if not isinstance(found, int | float) and not isinstance(value, str):
+    if not isinstance(converted, int | float) and not isinstance(value, str):
         parser.error(_("{label}: write the text in quotes", label=label))
-    return found
+    return converted
 
 
 def read_settings_file(environ: Mapping[str, str]) -> TomlFile | None:
     """Read the settings file, if there is one; raise `ExplainedError` if it cannot be used. An empty CORETO_CONFIG
     means no file."""
-    name = with_home(environ.get(VARIABLE, FILE))
+    name = with_home(environ.get(FILE_VARIABLE, FILE))
     exists = os.path.exists(name)  # noqa: PTH110 -- never raises
-    if not name or (VARIABLE not in environ and not exists):
+    if not name or (FILE_VARIABLE not in environ and not exists):
         return None
     if exists and not Path(name).is_file():  # it is read twice, and a pipe would block
         reason = _("it is not a regular file")
@@ -348,5 +348,5 @@ def file_language(environ: Mapping[str, str]) -> str | None:
         file = read_settings_file(environ)
     except ExplainedError:
         return None
-    wish = file.values.get("lang") if file else None
-    return wish if isinstance(wish, str) else None
+    language = file.values.get("lang") if file else None
+    return language if isinstance(language, str) else None

@@ -53,7 +53,7 @@ def is_alone() -> bool:
         return False
     import ctypes
 
-    numbers = (ctypes.c_ulong * PROCESSES_MAX)()
-    count = ctypes.windll.kernel32.GetConsoleProcessList(numbers, PROCESSES_MAX)
+    process_ids = (ctypes.c_ulong * PROCESSES_MAX)()
+    count = ctypes.windll.kernel32.GetConsoleProcessList(process_ids, PROCESSES_MAX)
     # The parent is the process that unpacked the single file.
-    return 0 < count <= PROCESSES_MAX and set(numbers[:count]) <= {os.getpid(), os.getppid()}
+    return 0 < count <= PROCESSES_MAX and set(process_ids[:count]) <= {os.getpid(), os.getppid()}

@@ -31,7 +31,7 @@ def prepare_pipes(*, is_own_process: bool) -> None:
     for stream in (sys.stdin, sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper) and not stream.isatty():
             stream.reconfigure(encoding="utf-8")
-    old = sys.stdout
-    if is_own_process and isinstance(old, io.TextIOWrapper) and stat.S_ISFIFO(os.fstat(old.fileno()).st_mode):
-        pipe = io.BufferedWriter(_Pipe(old.fileno(), "w", closefd=False))
-        sys.stdout = io.TextIOWrapper(pipe, old.encoding, old.errors, line_buffering=old.write_through)
+    stdout = sys.stdout
+    if is_own_process and isinstance(stdout, io.TextIOWrapper) and stat.S_ISFIFO(os.fstat(stdout.fileno()).st_mode):
+        pipe = io.BufferedWriter(_Pipe(stdout.fileno(), "w", closefd=False))
+        sys.stdout = io.TextIOWrapper(pipe, stdout.encoding, stdout.errors, line_buffering=stdout.write_through)

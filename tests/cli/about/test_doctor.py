@@ -127,8 +127,8 @@ def test_host_name_that_points_to_another_machine_gives_a_warning(monkeypatch, k
 
 def test_open_port_passes_and_closed_port_fails_the_check(cluster):
     assert only(doctor.check_loopback()).level == OK
-    assert only(doctor.check_other("127.0.0.1", cluster.base_port)).level == OK
-    assert only(doctor.check_other("127.0.0.1", free_base_port())).level == FAIL
+    assert only(doctor.check_other_machine("127.0.0.1", cluster.base_port)).level == OK
+    assert only(doctor.check_other_machine("127.0.0.1", free_base_port())).level == FAIL
 
 
 def test_ports_used_by_our_own_cluster_pass_the_check(cluster):

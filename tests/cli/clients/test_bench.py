@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from coreto.cli.clients.bench import _running
+from coreto.cli.clients.bench import _running_target
 from coreto.cli.parser import parse
 from tests.support.program import run
 
@@ -30,10 +30,10 @@ def test_benchmark_does_not_exceed_the_requested_rate(tmp_path):
 
 
 def test_addresses_of_a_running_cluster_are_computed_from_its_host_and_base_port():
-    found = _running(parse(["bench", "publish", "--host", "10.0.0.7", "--base-port", "6000"]))
+    found = _running_target(parse(["bench", "publish", "--host", "10.0.0.7", "--base-port", "6000"]))
     assert found is not None
     assert (found.broker, found.proxy) == ("tcp://10.0.0.7:6000", "tcp://10.0.0.7:6003")
-    assert _running(parse(["bench", "publish"])) is None
+    assert _running_target(parse(["bench", "publish"])) is None
 
 
 def test_startup_time_is_printed_as_json(tmp_path):

@@ -80,13 +80,13 @@ NAMES = {
 def run_doctor(options: argparse.Namespace) -> int:
     """Run all checks and print the findings; return 1 if a cluster cannot run, else 0."""
     folder = cluster_folder(options.data)
-    found = [finding for check in _checks(options, folder) for finding in check()]
-    rows = tuple((_(LEVELS[finding.level]), _(NAMES[finding.check]), _told(finding)) for finding in found)
+    findings = [finding for check in _checks(options, folder) for finding in check()]
+    rows = tuple((_(LEVELS[finding.level]), _(NAMES[finding.check]), _result_and_advice(finding)) for finding in findings)
     columns = Column("level", _("verdict")), Column("check", _("check")), Column("found", _("result, and what to do"))
-    title = _("Checked this machine; problems to fix: {count}", count=sum(bool(finding.advice) for finding in found))
-    data = {"findings": [msgspec.structs.asdict(finding) for finding in found]}
+    title = _("Checked this machine; problems to fix: {count}", count=sum(bool(finding.advice) for finding in findings))
+    data = {"findings": [msgspec.structs.asdict(finding) for finding in findings]}
     show(Rows(title, columns, rows), data, as_json=options.json)
-    return FAILED if any(finding.level == FAIL for finding in found) else DONE
+    return FAILED if any(finding.level == FAIL for finding in findings) else DONE
 
 
 def _checks(options: argparse.Namespace, folder: Path) -> Iterator[Callable[[], Iterator[Finding]]]:
@@ -98,7 +98,7 @@ def _checks(options: argparse.Namespace, folder: Path) -> Iterator[Callable[[], 
     yield lambda: check_firewall(options.base_port)
     yield check_clock
     if options.host:
-        yield lambda: check_other(options.host, options.base_port)
+        yield lambda: check_other_machine(options.host, options.base_port)
     yield lambda: check_folder(folder)
     yield lambda: check_sync(folder)
     yield check_docker
@@ -109,25 +109,25 @@ def check_docker() -> Iterator[Finding]:
     try:
         traits = Engine.find().traits
     except EngineError as error:
-        needed = _("Only `coreto tap FOLDER` and `coreto check system` need Docker.")
+        purpose = _("Only `coreto tap FOLDER` and `coreto check system` need Docker.")
         if error.code == "missing":
-            yield Finding("docker", OK, f"{needed} {error}")
+            yield Finding("docker", OK, f"{purpose} {error}")
         else:
-            yield Finding("docker", WARN, needed, str(error))
+            yield Finding("docker", WARN, purpose, str(error))
         return
-    found = _("{engine} {version} is running, with Compose.", engine=traits.name, version=traits.version)
+    result = _("{engine} {version} is running, with Compose.", engine=traits.name, version=traits.version)
     lacks = [lack for lack in (*traits.limitations(), traits.builder_limitation()) if lack]
     advice = " ".join(dict.fromkeys(lack.advice for lack in lacks))
-    yield Finding("docker", WARN if lacks else OK, " ".join([found, *(lack.description for lack in lacks)]), advice)
+    yield Finding("docker", WARN if lacks else OK, " ".join([result, *(lack.description for lack in lacks)]), advice)
 
 
-def _told(finding: Finding) -> str:
+def _result_and_advice(finding: Finding) -> str:
     return f"{finding.found} {finding.advice}".strip()
 
 
-ROOM_MIN = 100 * 1024 * 1024
+FREE_BYTES_MIN = 100 * 1024 * 1024
 """Minimum free space in bytes; with less, the disk counts as full."""
-ROOM_GOOD = 1024 * 1024 * 1024
+FREE_BYTES_GOOD = 1024 * 1024 * 1024
 SYNCS = 20
 SYNC_BYTES = 4096
 """Size of the test write in bytes."""
@@ -138,68 +138,68 @@ SYNC_NONE_MS = 0.01
 
 
 def check_folder(path: Path) -> Iterator[Finding]:
-    existing = _nearest_existing(path)
-    if not existing.is_dir() or not os.access(existing, os.W_OK | os.X_OK):
-        found = _("Coreto cannot write to {folder}.", folder=existing)
-        yield Finding("folder", FAIL, found, _("Choose another folder with --data, or use --ephemeral."))
+    existing_folder = _nearest_existing(path)
+    if not existing_folder.is_dir() or not os.access(existing_folder, os.W_OK | os.X_OK):
+        result = _("Coreto cannot write to {folder}.", folder=existing_folder)
+        yield Finding("folder", FAIL, result, _("Choose another folder with --data, or use --ephemeral."))
         return
     try:
-        with tempfile.TemporaryFile(dir=existing) as file:
+        with tempfile.TemporaryFile(dir=existing_folder) as file:
             try_lock(file)
     except OSError as error:
-        found = _("Coreto could not write to the data folder ({error}).", error=error.strerror)
-        yield Finding("folder", FAIL, found, _("Choose another folder with --data, or use --ephemeral."))
+        result = _("Coreto could not write to the data folder ({error}).", error=error.strerror)
+        yield Finding("folder", FAIL, result, _("Choose another folder with --data, or use --ephemeral."))
         return
-    room = shutil.disk_usage(existing).free
-    found = _("{folder} can be used; {room} MB are free.", folder=path, room=room // 1024**2)
-    if room < ROOM_GOOD:
-        level = FAIL if room < ROOM_MIN else WARN
-        yield Finding("folder", level, found, _("Free some space, or choose another disk with --data."))
-    elif warning := key_exposure_warning(existing):
+    free_bytes = shutil.disk_usage(existing_folder).free
+    result = _("{folder} can be used; {room} MB are free.", folder=path, room=free_bytes // 1024**2)
+    if free_bytes < FREE_BYTES_GOOD:
+        level = FAIL if free_bytes < FREE_BYTES_MIN else WARN
+        yield Finding("folder", level, result, _("Free some space, or choose another disk with --data."))
+    elif warning := key_exposure_warning(existing_folder):
         yield Finding("folder", WARN, warning, _("Before you use --listen, choose another disk with --data."))
     else:
-        yield Finding("folder", OK, found)
+        yield Finding("folder", OK, result)
 
 
 def check_sync(path: Path) -> Iterator[Finding]:
     """Measure how long the disk needs to make a small write durable."""
     try:
-        took = _sync_ms(_nearest_existing(path))
+        sync_ms = _sync_ms(_nearest_existing(path))
     except OSError as error:
-        found = _("Coreto could not write to the data folder ({error}).", error=error.strerror)
-        yield Finding("sync", FAIL, found, _("Choose another folder with --data."))
+        result = _("Coreto could not write to the data folder ({error}).", error=error.strerror)
+        yield Finding("sync", FAIL, result, _("Choose another folder with --data."))
         return
-    found = _(
+    result = _(
         "Each write to this disk takes {took} ms: a single client gets at most about {rate} replies per second.",
-        took=f"{took:.2f}",
-        rate=round(1000 / max(took, SYNC_NONE_MS)),
+        took=f"{sync_ms:.2f}",
+        rate=round(1000 / max(sync_ms, SYNC_NONE_MS)),
     )
-    if took > SYNC_SLOW_MS:
-        yield Finding("sync", WARN, found, _("Choose a faster disk with --data; for a demonstration, use --ephemeral."))
-    elif took < SYNC_NONE_MS:
-        found = _(
+    if sync_ms > SYNC_SLOW_MS:
+        yield Finding("sync", WARN, result, _("Choose a faster disk with --data; for a demonstration, use --ephemeral."))
+    elif sync_ms < SYNC_NONE_MS:
+        result = _(
             "Writing to this disk takes no time: either the disk is held in memory, or it reports "
             "data as written before it really is."
         )
-        yield Finding("sync", WARN, found, _("Acknowledged messages may be lost in a power cut."))
+        yield Finding("sync", WARN, result, _("Acknowledged messages may be lost in a power cut."))
     else:
-        yield Finding("sync", OK, found)
+        yield Finding("sync", OK, result)
 
 
-def _sync_ms(where: Path) -> float:
-    times = []
-    with tempfile.TemporaryFile(dir=where) as file:
+def _sync_ms(folder: Path) -> float:
+    durations = []
+    with tempfile.TemporaryFile(dir=folder) as file:
         for _number in range(SYNCS):
             file.write(bytes(SYNC_BYTES))
             file.flush()
-            began = time.perf_counter()
+            started_at = time.perf_counter()
             os.fsync(file.fileno())
-            times.append(time.perf_counter() - began)
-    return statistics.median(times) * 1000
+            durations.append(time.perf_counter() - started_at)
+    return statistics.median(durations) * 1000
 
 
 def _nearest_existing(path: Path) -> Path:
-    return next((place for place in (path, *path.absolute().parents) if place.exists()), path)
+    return next((candidate for candidate in (path, *path.absolute().parents) if candidate.exists()), path)
 
 
 PYTHON_MIN = (3, 11)
@@ -212,25 +212,25 @@ TICK_MAX = 0.02
 
 
 def check_versions() -> Iterator[Finding]:
-    found = {
+    versions = {
         "Python": (sys.version_info[:3], PYTHON_MIN),
         "ZeroMQ": (zmq.zmq_version_info()[:3], LIBZMQ_MIN),
         "SQLite": (sqlite3.sqlite_version_info[:3], SQLITE_MIN),
     }
-    words = [f"{name} {_dotted(version)}" for name, (version, _least) in found.items()]
-    sentence = _(
-        "Coreto {version} on {system}: {parts}.", version=__version__, system=_system(), parts=", ".join(words)
+    installed = [f"{name} {_dotted(version)}" for name, (version, _minimum) in versions.items()]
+    result = _(
+        "Coreto {version} on {system}: {parts}.", version=__version__, system=_system(), parts=", ".join(installed)
     )
-    old = [f"{name} {_dotted(least)}" for name, (version, least) in found.items() if tuple(version) < least]
-    if old:
+    required = [f"{name} {_dotted(minimum)}" for name, (version, minimum) in versions.items() if tuple(version) < minimum]
+    if required:
         yield Finding(
             "versions",
             FAIL,
-            sentence,
-            _("Coreto needs at least {parts}: install these versions.", parts=", ".join(old)),
+            result,
+            _("Coreto needs at least {parts}: install these versions.", parts=", ".join(required)),
         )
     else:
-        yield Finding("versions", OK, sentence)
+        yield Finding("versions", OK, result)
 
 
 def check_terminal() -> Iterator[Finding]:
@@ -241,11 +241,11 @@ def check_terminal() -> Iterator[Finding]:
             if sys.platform == "win32"
             else _("Set LANG=C.UTF-8.")
         )
-        found = _(
+        result = _(
             "The output encoding is {encoding}: characters that it does not contain are shown as codes.",
             encoding=encoding,
         )
-        yield Finding("terminal", WARN, found, advice)
+        yield Finding("terminal", WARN, result, advice)
     elif not sys.stdout.isatty():
         yield Finding("terminal", OK, _("The output is not a terminal: commands are read line by line."))
     elif os.environ.get("TERM", "").lower() in DUMB_TERMINALS:
@@ -258,20 +258,20 @@ def check_terminal() -> Iterator[Finding]:
 def check_clock() -> Iterator[Finding]:
     now = datetime.now(UTC)
     tick = time.get_clock_info("monotonic").resolution
-    shown = now.astimezone().isoformat(sep=" ", timespec="seconds")
+    local_time = now.astimezone().isoformat(sep=" ", timespec="seconds")
     if now.year < YEAR_MIN:
-        found = _("The clock reads {time}: it was never set.", time=shown)
+        result = _("The clock reads {time}: it was never set.", time=local_time)
         yield Finding(
             "clock",
             WARN,
-            found,
+            result,
             _("Messages show this machine's time: correct its clock, or turn on automatic time."),
         )
     elif tick > TICK_MAX:
-        found = _("The clock advances only every {tick} ms.", tick=round(tick * 1000))
-        yield Finding("clock", WARN, found, _("Elections will take longer than necessary."))
+        result = _("The clock advances only every {tick} ms.", tick=round(tick * 1000))
+        yield Finding("clock", WARN, result, _("Elections will take longer than necessary."))
     else:
-        yield Finding("clock", OK, _("The clock reads {time}.", time=shown))
+        yield Finding("clock", OK, _("The clock reads {time}.", time=local_time))
 
 
 def _system() -> str:
@@ -295,12 +295,12 @@ UFW = Path("/etc/ufw/ufw.conf")
 FIREWALLD = Path("/run/firewalld")
 
 
-def check_ports(base: int, folder: Path) -> Iterator[Finding]:
-    wanted = _ports(base)
-    busy = [port for port in wanted if not is_free(LOOPBACK, port)]
-    running = find_running(DataFolder(folder).control) if busy else None
-    first, last = wanted[0], wanted[-1]
-    if not busy:
+def check_ports(base_port: int, folder: Path) -> Iterator[Finding]:
+    needed_ports = _ports(base_port)
+    busy_ports = [port for port in needed_ports if not is_free(LOOPBACK, port)]
+    running = find_running(DataFolder(folder).control) if busy_ports else None
+    first, last = needed_ports[0], needed_ports[-1]
+    if not busy_ports:
         yield Finding(
             "ports", OK, _("The ports that Coreto uses, from {first} to {last}, are free.", first=first, last=last)
         )
@@ -309,17 +309,17 @@ def check_ports(base: int, folder: Path) -> Iterator[Finding]:
             "ports", OK, _("The ports are in use by the cluster with the data folder {folder}.", folder=folder)
         )
     elif DataFolder(folder).is_in_use():
-        found = _(
+        result = _(
             "The ports are in use by the cluster with the data folder {folder}, which does not answer.", folder=folder
         )
         yield Finding(
-            "ports", WARN, found, _("Wait a moment. If the cluster still does not answer, stop it and start it again.")
+            "ports", WARN, result, _("Wait a moment. If the cluster still does not answer, stop it and start it again.")
         )
     else:
-        numbers = ", ".join(map(str, busy))
+        numbers = ", ".join(map(str, busy_ports))
         advice = _(
             "Stop the program that uses these ports, or start Coreto with --base-port {other}.",
-            other=next_base_port(LOOPBACK, base),
+            other=next_base_port(LOOPBACK, base_port),
         )
         yield Finding("ports", FAIL, _("Ports in use by another program: {ports}.", ports=numbers), advice)
 
@@ -331,11 +331,11 @@ def check_loopback() -> Iterator[Finding]:
             listener.listen(1)
             socket.create_connection(listener.getsockname(), CONNECT_SECONDS).close()
         except OSError as error:
-            found = _(
+            result = _(
                 "This machine cannot connect to its own address, {address} ({error}).", address=LOOPBACK, error=error
             )
             yield Finding(
-                "loopback", FAIL, found, _("A firewall or proxy is blocking loopback connections: allow them.")
+                "loopback", FAIL, result, _("A firewall or proxy is blocking loopback connections: allow them.")
             )
         else:
             yield Finding(
@@ -345,23 +345,23 @@ def check_loopback() -> Iterator[Finding]:
 
 def check_names() -> Iterator[Finding]:
     """Check whether this computer can resolve the host names that many students' programs hard-code."""
-    found = _resolved(COURSE_NAMES)
-    missing = [name for name in COURSE_NAMES if name not in found]
-    elsewhere = [f"{name} ({address})" for name, address in found.items() if not is_loopback(address)]
+    addresses = _resolved(COURSE_NAMES)
+    unknown_names = [name for name in COURSE_NAMES if name not in addresses]
+    remote_names = [f"{name} ({address})" for name, address in addresses.items() if not is_loopback(address)]
     line = f"{LOOPBACK} {' '.join(COURSE_NAMES)}"
-    if elsewhere:
-        sentence = _("These names point to another machine: {names}.", names=", ".join(elsewhere))
+    if remote_names:
+        result = _("These names point to another machine: {names}.", names=", ".join(remote_names))
         advice = _("For a cluster on this machine, add this line to {file}: {line}", file=_hosts_file(), line=line)
-        yield Finding("names", WARN, sentence, advice)
-    elif missing:
-        sentence = _(
+        yield Finding("names", WARN, result, advice)
+    elif unknown_names:
+        result = _(
             "This machine does not know the host names {names}. If a program has an address such as "
             "`tcp://broker:5555` in its code, add this line to {file}: {line}",
-            names=", ".join(f"`{name}`" for name in missing),
+            names=", ".join(f"`{name}`" for name in unknown_names),
             file=_hosts_file(),
             line=line,
         )
-        yield Finding("names", OK, sentence)
+        yield Finding("names", OK, result)
     else:
         yield Finding(
             "names", OK, _("Programs that use an address such as `tcp://broker:5555` connect to this machine.")
@@ -369,64 +369,64 @@ def check_names() -> Iterator[Finding]:
 
 
 def _resolved(names: Sequence[str]) -> dict[str, str]:
-    found: dict[str, str] = {}
+    addresses: dict[str, str] = {}
 
     def resolve(name: str) -> None:
         with suppress(OSError):
-            found[name] = socket.gethostbyname(name)
+            addresses[name] = socket.gethostbyname(name)
 
     threads = ThreadGroup()
     for name in names:
         threads.start("resolve", partial(resolve, name))
     threads.close(RESOLVE_SECONDS)
-    return {name: found[name] for name in names if name in found}
+    return {name: addresses[name] for name in names if name in addresses}
 
 
 def _hosts_file() -> str:
     return r"C:\Windows\System32\drivers\etc\hosts" if sys.platform == "win32" else "/etc/hosts"
 
 
-def check_firewall(base: int) -> Iterator[Finding]:
+def check_firewall(base_port: int) -> Iterator[Finding]:
     """Report which firewall is installed, and how to open Coreto's ports to other computers."""
-    usual = base, base + ports.JOINED[-1]
-    ranges = usual, tuple(port + PEER_PORT_STEP for port in usual)
-    alone = _("This matters only when other machines take part (--listen).")
+    public_range = base_port, base_port + ports.JOINED[-1]
+    ranges = public_range, tuple(port + PEER_PORT_STEP for port in public_range)
+    caveat = _("This matters only when other machines take part (--listen).")
     if sys.platform == "win32":
-        found = _("Windows asks once whether Coreto may accept connections: allow it for private networks.")
-        both = ",".join(f"{first}-{last}" for first, last in ranges)
-        command = f"netsh advfirewall firewall add rule name=Coreto dir=in action=allow protocol=TCP localport={both}"
+        result = _("Windows asks once whether Coreto may accept connections: allow it for private networks.")
+        port_ranges = ",".join(f"{first}-{last}" for first, last in ranges)
+        command = f"netsh advfirewall firewall add rule name=Coreto dir=in action=allow protocol=TCP localport={port_ranges}"
     elif sys.platform == "darwin":
-        found = _("macOS may ask once whether Coreto may accept connections: allow it.")
+        result = _("macOS may ask once whether Coreto may accept connections: allow it.")
         command = _("System Settings, Network, Firewall")
     elif UFW.exists() and "ENABLED=yes" in UFW.read_text("utf-8", "replace"):
-        found = _("The firewall ufw is on.")
-        both = ",".join(f"{first}:{last}" for first, last in ranges)
-        command = f"sudo ufw allow proto tcp from any to any port {both}"
+        result = _("The firewall ufw is on.")
+        port_ranges = ",".join(f"{first}:{last}" for first, last in ranges)
+        command = f"sudo ufw allow proto tcp from any to any port {port_ranges}"
     elif FIREWALLD.exists():
-        found = _("The firewall firewalld is on.")
+        result = _("The firewall firewalld is on.")
         command = " ".join(["sudo firewall-cmd", *(f"--add-port={first}-{last}/tcp" for first, last in ranges)])
     else:
         yield Finding("firewall", OK, _("No active firewall was found."))
         return
-    advice = _("{alone} In that case, open the ports: {command}", alone=alone, command=command)
-    yield Finding("firewall", WARN, found, advice)
+    advice = _("{alone} In that case, open the ports: {command}", alone=caveat, command=command)
+    yield Finding("firewall", WARN, result, advice)
 
 
-def check_other(host: str, base: int) -> Iterator[Finding]:
-    silent = [port for port in (base + ports.BROKER, base + ports.XPUB) if not _answers(host, port)]
-    if silent:
-        numbers = ", ".join(map(str, silent))
-        found = _("{host} does not accept connections on these ports: {ports}.", host=host, ports=numbers)
+def check_other_machine(host: str, base_port: int) -> Iterator[Finding]:
+    closed_ports = [port for port in (base_port + ports.BROKER, base_port + ports.XPUB) if not _accepts_connections(host, port)]
+    if closed_ports:
+        numbers = ", ".join(map(str, closed_ports))
+        result = _("{host} does not accept connections on these ports: {ports}.", host=host, ports=numbers)
         yield Finding(
             "other",
             FAIL,
-            found,
+            result,
             _("Was Coreto started with --listen on that machine, and does its firewall allow connections?"),
         )
         return
     context = make_context()
     try:
-        offset = ask_direct(context, f"tcp://{host}:{base + ports.REFERENCE}", "clock").clock_offset("time") or 0.0
+        offset = ask_direct(context, f"tcp://{host}:{base_port + ports.REFERENCE}", "clock").clock_offset("time") or 0.0
     except ClientError as error:
         yield Finding(
             "other", WARN, str(error), _("The reference may be running on another machine, or its port may be closed.")
@@ -435,23 +435,23 @@ def check_other(host: str, base: int) -> Iterator[Finding]:
     finally:
         end_context(context)
     if abs(offset) > OFFSET_MAX:
-        found = _(
+        result = _(
             "{host} answers, but its clock differs from this machine's by {offset} s.",
             host=host,
             offset=f"{offset:+.1f}",
         )
-        yield Finding("other", WARN, found, _("Turn on automatic time on both machines."))
+        yield Finding("other", WARN, result, _("Turn on automatic time on both machines."))
     else:
         yield Finding("other", OK, _("{host} answers, and the clocks agree.", host=host))
 
 
-def _ports(base: int) -> list[int]:
+def _ports(base_port: int) -> list[int]:
     roles = (ports.BROKER, ports.XSUB, ports.XPUB, ports.REFERENCE_OTHER, ports.REFERENCE, ports.JOURNAL)
     servers = range(ports.FIRST_SERVER + 1, ports.FIRST_SERVER + 1 + SERVERS_USUAL)
-    return [base + place for place in (*roles, ports.BACKEND, ports.VIEWS["text"], *servers)]
+    return [base_port + offset for offset in (*roles, ports.BACKEND, ports.VIEWS["text"], *servers)]
 
 
-def _answers(host: str, port: int) -> bool:
+def _accepts_connections(host: str, port: int) -> bool:
     try:
         socket.create_connection((host, port), CONNECT_SECONDS).close()
     except OSError:

@@ -26,27 +26,27 @@ def run_guide(options: argparse.Namespace) -> int:
     pages = documents()
     if options.save:
         return _save(pages, options)
-    found = list(chapters(pages, choose_language(options.lang, os.environ)))
+    all_chapters = list(chapters(pages, choose_language(options.lang, os.environ)))
     if options.name is None:
-        rows = tuple((chapter.name, chapter.title) for chapter in found)
+        rows = tuple((chapter.name, chapter.title) for chapter in all_chapters)
         title = _("Chapters: {count}. Read one with `coreto guide NAME`.", count=len(rows))
         table = Rows(title, (Column("name", _("name")), Column("title", _("title"))), rows)
         show(table, data_of(table), as_json=options.json)
         return DONE
-    chapter = find_chapter(options.name, found)
+    chapter = find_chapter(options.name, all_chapters)
     if chapter is None:
-        sentence = _("There is no chapter {name}. To list all chapters, run `coreto guide`.", name=options.name)
-        return fail(sentence, USAGE, as_json=options.json)
+        error_text = _("There is no chapter {name}. To list all chapters, run `coreto guide`.", name=options.name)
+        return fail(error_text, USAGE, as_json=options.json)
     text = pages[chapter.path].decode()
     if options.sheet and not questions(text):
-        sentence = _("Only lessons have a question sheet, and {name} is not a lesson.", name=chapter.name)
-        return fail(sentence, USAGE, as_json=options.json)
+        error_text = _("Only lessons have a question sheet, and {name} is not a lesson.", name=chapter.name)
+        return fail(error_text, USAGE, as_json=options.json)
     if options.json:
-        asked = {"questions": questions(text)} if options.sheet else {"text": text}
-        show_data({"name": chapter.name, "title": chapter.title, **asked})
+        content = {"questions": questions(text)} if options.sheet else {"text": text}
+        show_data({"name": chapter.name, "title": chapter.title, **content})
         return DONE
-    room = min(columns(sys.stdout) or COLUMNS_MAX, COLUMNS_MAX)
-    write_lines(sys.stdout, _sheet(chapter, text, room) if options.sheet else list(markdown_lines(text, room)))
+    width = min(columns(sys.stdout) or COLUMNS_MAX, COLUMNS_MAX)
+    write_lines(sys.stdout, _sheet(chapter, text, width) if options.sheet else list(markdown_lines(text, width)))
     return DONE
 
 
@@ -55,8 +55,8 @@ def _save(pages: dict[str, bytes], options: argparse.Namespace) -> int:
     try:
         folder.mkdir(parents=True, exist_ok=True)
         if any(folder.iterdir()):
-            sentence = _("The folder {folder} is not empty and was left unchanged: choose another.", folder=folder)
-            return fail(sentence, FAILED, as_json=options.json)
+            error_text = _("The folder {folder} is not empty and was left unchanged: choose another.", folder=folder)
+            return fail(error_text, FAILED, as_json=options.json)
         files = {**with_sources(pages), **_sheets(pages)}
         for name, content in {**former_files(files), **files}.items():
             path = folder / name
@@ -64,10 +64,10 @@ def _save(pages: dict[str, bytes], options: argparse.Namespace) -> int:
             path.write_bytes(content)
     except OSError as error:
         reason = error.strerror or str(error)
-        sentence = _("Coreto cannot write to the folder {folder}: {reason}", folder=folder, reason=reason)
-        return fail(sentence, FAILED, as_json=options.json)
-    first = str(folder / "README.md")
-    show(Done(_("All chapters are in {folder}. Begin with {file}.", folder=folder, file=first)), {"file": first},
+        error_text = _("Coreto cannot write to the folder {folder}: {reason}", folder=folder, reason=reason)
+        return fail(error_text, FAILED, as_json=options.json)
+    readme = str(folder / "README.md")
+    show(Done(_("All chapters are in {folder}. Begin with {file}.", folder=folder, file=readme)), {"file": readme},
          as_json=options.json)  # fmt: skip
     return DONE
 
@@ -84,9 +84,9 @@ def _sheets(pages: dict[str, bytes]) -> dict[str, bytes]:
     return sheets
 
 
-def _sheet(chapter: Chapter, text: str, room: int) -> list[str]:
-    names = _("Names: {line}  Date: {short_line}", line="_" * (room // 2), short_line="_" * (room // 6))
-    lines = [*underlined(chapter.title), "", names]
+def _sheet(chapter: Chapter, text: str, width: int) -> list[str]:
+    names_line = _("Names: {line}  Date: {short_line}", line="_" * (width // 2), short_line="_" * (width // 6))
+    lines = [*underlined(chapter.title), "", names_line]
     for number, question in enumerate(questions(text), 1):
-        lines += ["", *hanging_indent(f"{number}. ", question, room), *["", "   " + "_" * (room - 3)] * ANSWER_LINES]
+        lines += ["", *hanging_indent(f"{number}. ", question, width), *["", "   " + "_" * (width - 3)] * ANSWER_LINES]
     return lines

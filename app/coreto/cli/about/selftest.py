@@ -31,9 +31,9 @@ KEY_MS = 5000
 def run(options: argparse.Namespace) -> int:
     """Check that no part of the program is missing, and run a scenario. Return 0 if everything works, 1 if not, 3 if
     the computer is too slow."""
-    missing = _missing_part()
-    if missing:
-        return _conclude(options, {"passed": False, "version": __version__, "missing": missing}, [missing], FAILED)
+    missing_part = _missing_part()
+    if missing_part:
+        return _conclude(options, {"passed": False, "version": __version__, "missing": missing_part}, [missing_part], FAILED)
     scenario = read(SCENARIO, PromptRunner())
     cluster = msgspec.structs.replace(scenario.cluster, processes=options.processes)
     language = choose_language(options.lang, os.environ)
@@ -47,9 +47,9 @@ def _conclude(options: argparse.Namespace, data: dict[str, object], lines: list[
     if options.json:
         show_data(data)
         return status
-    works = _("Coreto {version} works on this machine.", version=__version__)
-    fails = _("Coreto {version} does not work on this machine.", version=__version__)
-    write_lines(sys.stdout, [*map(visible, lines), fails if status else works])
+    success_line = _("Coreto {version} works on this machine.", version=__version__)
+    failure_line = _("Coreto {version} does not work on this machine.", version=__version__)
+    write_lines(sys.stdout, [*map(visible, lines), failure_line if status else success_line])
     return status
 
 
@@ -66,14 +66,14 @@ def _missing_part() -> str:
 
 def _can_use_key() -> bool:
     context, key = make_context(), make_key()
-    keeper = ZapHandler(context, key)
-    keeper.start()
+    zap_handler = ZapHandler(context, key)
+    zap_handler.start()
     try:
-        with inner_socket(context, zmq.ROUTER, [f"tcp://{LOOPBACK}:*"], "--bind", key) as inside:
-            address = inside.get_string(zmq.LAST_ENDPOINT)
-            with connected_socket(context, zmq.DEALER, address, queue_until_connected=True, key=key) as member:
-                member.send(b"")
-                return bool(inside.poll(KEY_MS))
+        with inner_socket(context, zmq.ROUTER, [f"tcp://{LOOPBACK}:*"], "--bind", key) as router:
+            address = router.get_string(zmq.LAST_ENDPOINT)
+            with connected_socket(context, zmq.DEALER, address, queue_until_connected=True, key=key) as dealer:
+                dealer.send(b"")
+                return bool(router.poll(KEY_MS))
     finally:
-        keeper.stop()
+        zap_handler.stop()
         end_context(context)

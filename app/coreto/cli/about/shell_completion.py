@@ -19,9 +19,9 @@ BASH_FILES = "compopt -o default coreto"
 def run_completion(options: argparse.Namespace) -> int:
     parser = build()[0]
     for action in flag_actions(parser):
-        words = set(str(action.metavar).split("|"))
-        if words & (FILES | FOLDERS):
-            action.complete = shtab.FILE if words & FILES else shtab.DIRECTORY  # type: ignore[attr-defined]  # shtab reads it
+        placeholders = set(str(action.metavar).split("|"))
+        if placeholders & (FILES | FOLDERS):
+            action.complete = shtab.FILE if placeholders & FILES else shtab.DIRECTORY  # type: ignore[attr-defined]  # shtab reads it
     print(shtab.complete(parser, options.shell))
     if options.shell == "bash":
         print(BASH_FILES)

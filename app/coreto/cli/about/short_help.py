@@ -49,9 +49,9 @@ def overview(*, is_complete: bool = False) -> str:
 
 
 def _rows(names: list[str]) -> Iterator[str]:
-    helps = {command.name: command.help for command in COMMANDS}
-    room = min(max(shutil.get_terminal_size().columns - 1, COLUMNS_MIN), COLUMNS_MAX)
-    longest = max(map(len, helps))
-    for name in filter(helps.__contains__, names):
-        head = f"{INDENT}{name:{longest}}{INDENT}"
-        yield from textwrap.wrap(_(helps[name]), room, initial_indent=head, subsequent_indent=" " * len(head))
+    help_texts = {command.name: command.help for command in COMMANDS}
+    width = min(max(shutil.get_terminal_size().columns - 1, COLUMNS_MIN), COLUMNS_MAX)
+    name_width = max(map(len, help_texts))
+    for name in filter(help_texts.__contains__, names):
+        name_column = f"{INDENT}{name:{name_width}}{INDENT}"
+        yield from textwrap.wrap(_(help_texts[name]), width, initial_indent=name_column, subsequent_indent=" " * len(name_column))

@@ -44,7 +44,7 @@ def run_bench(options: argparse.Namespace) -> int:
     """Run the measurements and print the results. Return 1 if a result is invalid, else 0."""
     if options.work == LOAD:
         return _run_load(options)
-    problem = _problem(options)
+    problem = _usage_error(options)
     if problem:
         raise CommandError(problem, USAGE)
     progress = _Progress()
@@ -52,14 +52,14 @@ def run_bench(options: argparse.Namespace) -> int:
     try:
         if picture:
             check_picture(picture)
-        figures = measure(_course(options), progress.show)
+        figures = measure(_benchmark(options), progress.show)
         if picture:
             write_new(picture, as_svg(figures), say)
     except OSError as error:
         raise CommandError(str(error)) from None
     finally:
         progress.end()
-    write_lines(sys.stdout, _shown(figures, options))
+    write_lines(sys.stdout, _report_lines(figures, options))
     return FAILED if any(figure.void for figure in figures) else DONE
 
 
@@ -79,16 +79,16 @@ class _Progress:
 
     def __init__(self) -> None:
         self._on_terminal = obeys_escapes(sys.stderr)
-        self._tenth = 0
+        self._printed_tenths = 0
 
-    def show(self, done: int, total: int, following: str) -> None:
+    def show(self, done: int, total: int, next_case: str) -> None:
         if self._on_terminal:
             filled = BAR_CHARACTERS * done // total
             bar = "#" * filled + "." * (BAR_CHARACTERS - filled)
-            sys.stderr.write(f"\r\x1b[K[{bar}] {done}/{total} {visible(following)}")
+            sys.stderr.write(f"\r\x1b[K[{bar}] {done}/{total} {visible(next_case)}")
             sys.stderr.flush()
-        elif done * 10 // total > self._tenth:
-            self._tenth = done * 10 // total
+        elif done * 10 // total > self._printed_tenths:
+            self._printed_tenths = done * 10 // total
             write_lines(sys.stderr, [f"{done}/{total}"])
 
     def end(self) -> None:
@@ -97,7 +97,7 @@ class _Progress:
             sys.stderr.flush()
 
 
-def _problem(options: argparse.Namespace) -> str:
+def _usage_error(options: argparse.Namespace) -> str:
     if (options.host or options.broker) and options.work in OWN_ONLY:
         return _(
             "{work} kills or counts processes, so it has to start its own cluster: leave out --host.",
@@ -110,7 +110,7 @@ def _problem(options: argparse.Namespace) -> str:
     return ""
 
 
-def _course(options: argparse.Namespace) -> Benchmark:
+def _benchmark(options: argparse.Namespace) -> Benchmark:
     folder = Path(options.data) if options.data else None
     return Benchmark(
         work=options.work,
@@ -124,12 +124,12 @@ def _course(options: argparse.Namespace) -> Benchmark:
         runs=options.runs,
         seconds=options.seconds,
         warmup=options.warmup,
-        running=_running(options),
+        running=_running_target(options),
         language=choose_language(options.lang or os.environ.get("CORETO_LANG"), os.environ),
     )
 
 
-def _running(options: argparse.Namespace) -> Target | None:
+def _running_target(options: argparse.Namespace) -> Target | None:
     if not (options.host or options.broker):
         return None
     options.host = options.host or LOOPBACK
@@ -140,50 +140,50 @@ def _running(options: argparse.Namespace) -> Target | None:
     return Target(broker, proxy, Path(options.data or "."))
 
 
-def _shown(figures: Sequence[Figure], options: argparse.Namespace) -> list[str]:
+def _report_lines(figures: Sequence[Figure], options: argparse.Namespace) -> list[str]:
     if options.json:
         return [as_json(figures)]
     if options.csv:
         return as_csv(figures).splitlines()
-    about = about_machine()
-    where = _("{cores} cores, {system}, Python {python}, SQLite {sqlite}, ZeroMQ {zeromq}", **about)
-    void = [
+    machine_info = about_machine()
+    machine_line = _("{cores} cores, {system}, Python {python}, SQLite {sqlite}, ZeroMQ {zeromq}", **machine_info)
+    invalid_lines = [
         _("{case} has no valid result: {reason}", case=case_name(figure.case), reason=figure.void)
         for figure in figures
         if figure.void
     ]
-    return [*render(_table(figures)), visible(where), *map(visible, void)]
+    return [*render(_table(figures)), visible(machine_line), *map(visible, invalid_lines)]
 
 
 def _table(figures: Sequence[Figure]) -> Rows:
-    names = list(dict.fromkeys(name for figure in figures for name in figure.medians))
-    first = next(iter(names), "")
-    heads = [*figures[0].case, *names, f"{first} min", f"{first} max", "sync_ms", "load", "steal"]
-    rows = tuple(_row(figure, names, first) for figure in figures)
+    metric_names = list(dict.fromkeys(name for figure in figures for name in figure.medians))
+    main_metric = next(iter(metric_names), "")
+    headings = [*figures[0].case, *metric_names, f"{main_metric} min", f"{main_metric} max", "sync_ms", "load", "steal"]
+    rows = tuple(_row(figure, metric_names, main_metric) for figure in figures)
     title = _(
-        "Runs for each median: {runs}. Rates are per second, latencies p50 to max in milliseconds.", runs=_runs(figures)
+        "Runs for each median: {runs}. Rates are per second, latencies p50 to max in milliseconds.", runs=_run_count(figures)
     )
-    return Rows(title, tuple(Column(head, head) for head in heads), rows)
+    return Rows(title, tuple(Column(heading, heading) for heading in headings), rows)
 
 
-def _runs(figures: Sequence[Figure]) -> int:
+def _run_count(figures: Sequence[Figure]) -> int:
     return len(figures[0].runs)
 
 
-def _row(figure: Figure, names: Sequence[str], first: str) -> tuple[object, ...]:
-    machine = [run.machine for run in figure.runs]
-    sync = max(state.sync_ms for state in machine)
-    loads = [state.load for state in machine if state.load is not None]
-    steals = [state.steal for state in machine if state.steal is not None]
-    around = (f"{sync:.2f}", f"{max(loads):.1f}" if loads else "", f"{max(steals):.1%}" if steals else "")
+def _row(figure: Figure, metric_names: Sequence[str], main_metric: str) -> tuple[object, ...]:
+    machine_states = [run.machine for run in figure.runs]
+    slowest_sync_ms = max(state.sync_ms for state in machine_states)
+    loads = [state.load for state in machine_states if state.load is not None]
+    steals = [state.steal for state in machine_states if state.steal is not None]
+    machine_cells = (f"{slowest_sync_ms:.2f}", f"{max(loads):.1f}" if loads else "", f"{max(steals):.1%}" if steals else "")
     if figure.void:
-        return (*figure.case.values(), *["-"] * (len(names) + 2), *around)
-    spread = [values[first] for values in figure.good if first in values]
-    told = [*(figure.medians.get(name) for name in names), min(spread, default=None), max(spread, default=None)]
-    return (*figure.case.values(), *map(_number, told), *around)
+        return (*figure.case.values(), *["-"] * (len(metric_names) + 2), *machine_cells)
+    main_values = [values[main_metric] for values in figure.good if main_metric in values]
+    metric_values = [*(figure.medians.get(name) for name in metric_names), min(main_values, default=None), max(main_values, default=None)]
+    return (*figure.case.values(), *map(_format_number, metric_values), *machine_cells)
 
 
-def _number(value: float | None) -> str:
+def _format_number(value: float | None) -> str:
     if value is None:
         return ""
     return f"{value:.0f}" if abs(value) >= 100 else f"{value:.3g}"

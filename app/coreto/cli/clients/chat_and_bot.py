@@ -64,7 +64,7 @@ def run_chat(options: argparse.Namespace) -> int:
         is_reference_guessed=bool(options.broker) != bool(options.reference),
         directory=options.directory,
     )
-    folder, journal = _own_folder(), journal_address(options, options.reference)
+    folder, journal = _chat_folder(), journal_address(options, options.reference)
     return run_prompt(
         chat,
         stdin=sys.stdin,
@@ -87,46 +87,46 @@ def run_chat(options: argparse.Namespace) -> int:
 def run_bot(options: argparse.Namespace) -> int:
     """Run bots until each has sent the requested number of messages, or until they are stopped."""
     broker = role_address(options, options.broker, ports.BROKER)
-    talkers = [_Talker(broker, f"{options.prefix}{number}", options) for number in range(1, options.count + 1)]
-    counting = CountingLine(sys.stderr)
-    threads, has_news = ThreadGroup(), stop_request.StoppableEvent()
-    for talker in talkers:
-        threads.start(talker.bot.name, partial(talker.run, has_news.set), talker.bot.stop)
+    runners = [_BotRunner(broker, f"{options.prefix}{number}", options) for number in range(1, options.count + 1)]
+    progress_line = CountingLine(sys.stderr)
+    threads, bot_ended = ThreadGroup(), stop_request.StoppableEvent()
+    for runner in runners:
+        threads.start(runner.bot.name, partial(runner.run, bot_ended.set), runner.bot.stop)
     try:
-        _watch(talkers, options.messages, counting, has_news)
+        _wait_for_bots(runners, options.messages, progress_line, bot_ended)
     finally:
-        counting.clear()
+        progress_line.clear()
         threads.close(STOP_SECONDS)
-        sent, failed = _counts(talkers)
+        sent, failed = _sent_and_failed(runners)
         if options.json:
-            write_lines(sys.stdout, [as_json({"bots": len(talkers), "sent": sent, "failed": failed})])
+            write_lines(sys.stdout, [as_json({"bots": len(runners), "sent": sent, "failed": failed})])
         else:
             say(_("Bots sent {sent} messages; {failed} were refused or lost.", sent=sent, failed=failed))
-    return next((t.status for t in talkers if t.status), REFUSED if failed else 0)
+    return next((t.status for t in runners if t.status), REFUSED if failed else 0)
 
 
-def _watch(
-    talkers: Sequence[_Talker], messages: int | None, counting: CountingLine, has_news: stop_request.StoppableEvent
+def _wait_for_bots(
+    runners: Sequence[_BotRunner], messages: int | None, progress_line: CountingLine, bot_ended: stop_request.StoppableEvent
 ) -> None:
-    alive = list(talkers)
-    while alive:
-        has_news.wait(PROGRESS_SECONDS)
-        has_news.clear()
-        for ended in [talker for talker in alive if talker.has_ended]:
-            alive.remove(ended)
-            if ended.error is not None:
-                counting.clear()
-                ended.print_error()
+    running = list(runners)
+    while running:
+        bot_ended.wait(PROGRESS_SECONDS)
+        bot_ended.clear()
+        for ended_runner in [runner for runner in running if runner.has_ended]:
+            running.remove(ended_runner)
+            if ended_runner.error is not None:
+                progress_line.clear()
+                ended_runner.print_error()
         if messages is not None:
-            done, total = sum(_counts(talkers)), messages * len(talkers)
-            counting.show(_("{done} of {total} messages", done=done, total=total))
+            done, total = sum(_sent_and_failed(runners)), messages * len(runners)
+            progress_line.show(_("{done} of {total} messages", done=done, total=total))
 
 
-def _counts(talkers: Sequence[_Talker]) -> tuple[int, int]:
-    return sum(t.bot.sent for t in talkers), sum(t.bot.failed for t in talkers)
+def _sent_and_failed(runners: Sequence[_BotRunner]) -> tuple[int, int]:
+    return sum(runner.bot.sent for runner in runners), sum(runner.bot.failed for runner in runners)
 
 
-class _Talker:
+class _BotRunner:
     def __init__(self, broker: str, name: str, options: argparse.Namespace) -> None:
         self._client = Client(
             broker,
@@ -163,7 +163,7 @@ class _Talker:
             say(_("{name} stopped: {reason}", name=self.bot.name, reason=self.error))
 
 
-def _own_folder() -> Path | None:
+def _chat_folder() -> Path | None:
     folder = default_folder("chat")
     try:
         make_folder(folder)

@@ -29,22 +29,22 @@ from coreto.wire.publication import (
 
 PUBLISHER = "coreto pub"
 """The author of messages from `pub`. It is not a valid user name."""
-SLICE_MS = 1000
+POLL_MS = 1000
 """Longest single wait, in milliseconds. Some systems do not deliver signals during a wait."""
 
 
 def run_pub(options: argparse.Namespace) -> int:
     """Publish one message through the proxy."""
     address = role_address(options, options.proxy, ports.XSUB)
-    item = Publication(options.topic, False, PUBLISHER, options.text, 0, 0, "", time.time(), 1)
+    publication = Publication(options.topic, False, PUBLISHER, options.text, 0, 0, "", time.time(), 1)
     context = make_context()
     try:
-        heard = publish_direct(context, address, write_publication(item), key=options.join)
+        has_subscribers = publish_direct(context, address, write_publication(publication), key=options.join)
     finally:
         end_context(context)
     sentences = [
         _("Published on the proxy only: no server has stored the message, and readers see it marked as not confirmed."),
-        "" if heard else _("No program is subscribed to {topic} at the moment.", topic=options.topic),
+        "" if has_subscribers else _("No program is subscribed to {topic} at the moment.", topic=options.topic),
     ]
     say(" ".join(filter(None, sentences)))
     return 0
@@ -59,13 +59,13 @@ def run_sub(options: argparse.Namespace) -> int:
         topics = ", ".join(topic or _("everything") for topic in options.topics)
         say(_("Receiving publications from {address}: {topics}. Press Ctrl-C to stop.", address=address, topics=topics))
         while True:
-            if socket.poll(SLICE_MS):
-                _show(socket.recv_multipart(), options)
+            if socket.poll(POLL_MS):
+                _print_publication(socket.recv_multipart(), options)
     finally:
         context.destroy(linger=0)
 
 
-def _show(frames: list[bytes], options: argparse.Namespace) -> None:
+def _print_publication(frames: list[bytes], options: argparse.Namespace) -> None:
     """Print a message if its topic was requested.
 
     ZeroMQ also delivers messages with longer topics that begin with a requested one.
@@ -73,10 +73,10 @@ def _show(frames: list[bytes], options: argparse.Namespace) -> None:
     topic = frames[0].decode("utf-8", "replace") if len(frames) > 1 else frames[0].decode("utf-8", "replace").split()[0]
     if topic not in options.topics and "" not in options.topics:
         return
-    write_lines(sys.stdout, [_json(topic, frames)] if options.json else _text(topic, frames))
+    write_lines(sys.stdout, [_as_json(topic, frames)] if options.json else _as_lines(topic, frames))
 
 
-def _json(topic: str, frames: list[bytes]) -> str:
+def _as_json(topic: str, frames: list[bytes]) -> str:
     try:
         body = decode(frames[-1])[0]
     except UndecodableError:
@@ -84,25 +84,25 @@ def _json(topic: str, frames: list[bytes]) -> str:
     return json.dumps({"topic": topic, "body": body}, ensure_ascii=False, default=repr)
 
 
-def _text(topic: str, frames: list[bytes]) -> list[str]:
-    announced = read_announcement(frames)
-    if announced is not None:
-        return [_announcement(announced)]
+def _as_lines(topic: str, frames: list[bytes]) -> list[str]:
+    announcement = read_announcement(frames)
+    if announcement is not None:
+        return [_announcement_line(announcement)]
     try:
-        item = read_publication(frames[0], frames[-1])
+        publication = read_publication(frames[0], frames[-1])
     except UndecodableError:
         return [visible(b" ".join(frames).decode("utf-8", "replace"))]
     return render_message(
-        ChatMessage(topic, item.user, item.message, item.time, direct=item.direct, confirmed=item.seq > 0)
+        ChatMessage(topic, publication.user, publication.message, publication.time, direct=publication.direct, confirmed=publication.seq > 0)
     )
 
 
-def _announcement(item: Announcement) -> str:
-    sentence = _(
+def _announcement_line(announcement: Announcement) -> str:
+    text = _(
         "{topic}: {name} (rank {rank}) announces itself as coordinator, epoch {epoch}",
         topic=SERVERS_TOPIC,
-        name=item.coordinator,
-        rank=item.rank or "-",
-        epoch=item.epoch or "-",
+        name=announcement.coordinator,
+        rank=announcement.rank or "-",
+        epoch=announcement.epoch or "-",
     )
-    return f"{clock_time(item.time)} {visible(sentence)}"
+    return f"{clock_time(announcement.time)} {visible(text)}"

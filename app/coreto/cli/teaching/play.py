@@ -61,18 +61,18 @@ def run_play(options: argparse.Namespace) -> int:
     language = choose_language(options.lang, os.environ)
     lessons = read_lessons()
     if not options.lesson:
-        listed = [lesson for lesson in lessons if lesson.is_lesson or options.all]
+        listed_lessons = [lesson for lesson in lessons if lesson.is_lesson or options.all]
         rows = tuple(
-            (lesson.name, lesson.title.in_language(language), lesson.summary.in_language(language)) for lesson in listed
+            (lesson.name, lesson.title.in_language(language), lesson.summary.in_language(language)) for lesson in listed_lessons
         )
         columns = (Column("name", _("name")), Column("title", _("title")), Column("summary", _("what happens")))
         table = Rows(_("Scripts: {count}. Play one with `coreto play NAME`.", count=len(rows)), columns, rows)
         show(table, data_of(table), as_json=options.json)
         return DONE
     if options.lesson.lower() in puzzles() and not os.path.lexists(options.lesson):
-        _describe(puzzles()[options.lesson.lower()], language)
+        _describe_puzzle(puzzles()[options.lesson.lower()], language)
         return DONE
-    player = _Player(_choose(options.lesson, lessons), language)
+    player = _Player(_find_script(options.lesson, lessons), language)
     with journal_to(options.journal, "play", older_forms=options.older_forms) as record:
         with contextlib.suppress(KeyboardInterrupt):
             player.play(to_the_end=options.to_the_end)
@@ -83,7 +83,7 @@ def run_play(options: argparse.Namespace) -> int:
     return player.status if options.to_the_end else DONE
 
 
-def _describe(puzzle: Puzzle, language: str) -> None:
+def _describe_puzzle(puzzle: Puzzle, language: str) -> None:
     paragraphs = (
         puzzle.title.in_language(language),
         _("Rule off: {rule}", rule=puzzle.rule.in_language(language)),
@@ -93,7 +93,7 @@ def _describe(puzzle: Puzzle, language: str) -> None:
     write_lines(sys.stdout, [line for text in paragraphs for line in textwrap.wrap(text, COLUMNS)])
 
 
-def _choose(name: str, lessons: list[ScriptPlayer]) -> ScriptPlayer:
+def _find_script(name: str, lessons: list[ScriptPlayer]) -> ScriptPlayer:
     """Return the built-in script of this name, or else the script in this file."""
     for lesson in lessons:
         if lesson.name.lower() == name.lower():
@@ -101,17 +101,17 @@ def _choose(name: str, lessons: list[ScriptPlayer]) -> ScriptPlayer:
     path = Path(with_home(name))
     if not (os.path.lexists(path) or path.suffix or len(path.parts) > 1):
         names = ", ".join(lesson.name for lesson in lessons if lesson.is_lesson)
-        sentence = _("There is no script called {name}. Available scripts: {names}.", name=name, names=names)
-        raise CommandError(sentence, USAGE)
+        error_text = _("There is no script called {name}. Available scripts: {names}.", name=name, names=names)
+        raise CommandError(error_text, USAGE)
     try:
         return read_script(path)
     except OSError as error:
-        sentence = _("The script {file} cannot be read: {reason}", file=name, reason=reason_of(error))
+        error_text = _("The script {file} cannot be read: {reason}", file=name, reason=reason_of(error))
     except UnreadableError as error:
-        sentence = _("The script {file} cannot be read: {reason}", file=name, reason=error)
+        error_text = _("The script {file} cannot be read: {reason}", file=name, reason=error)
     except ScriptError as error:
-        sentence = _("Line {number} of {file}: {reason}.", number=error.line, file=name, reason=error.why)
-    raise CommandError(sentence, USAGE)
+        error_text = _("Line {number} of {file}: {reason}.", number=error.line, file=name, reason=error.why)
+    raise CommandError(error_text, USAGE)
 
 
 class _Player:
@@ -120,7 +120,7 @@ class _Player:
         self._language = language
         self._game = Game(lesson)
         self._is_coloured = "NO_COLOR" not in os.environ and obeys_escapes(sys.stdout)
-        self._own: dict[str, Callable[[list[str]], None]] = {
+        self._commands: dict[str, Callable[[list[str]], None]] = {
             "next": self._next, "back": self._back, "why": self._why, "without": self._without, "with": self._with,
             "help": self._help,
         }  # fmt: skip
@@ -133,7 +133,7 @@ class _Player:
         while to_the_end and not self._game.is_over and self.status == DONE:
             self._next([])
         if not to_the_end:
-            self._converse()
+            self._read_commands()
 
     def journal(self) -> Iterator[Event]:
         """Yield the events of the steps that were played and not undone, with the text of the lesson."""
@@ -148,18 +148,18 @@ class _Player:
             yield from step.events
             time = step.events[-1].time if step.events else time
 
-    def _converse(self) -> None:
+    def _read_commands(self) -> None:
         with contextlib.suppress(ImportError):  # not on Windows
             importlib.import_module("readline")  # gives `input` its arrow keys
         self._write(["", _("In a log, the bar | comes after the committed entries.")])
         self._write([_("Press Enter for the next step, or type `help` to see the other commands.")])
         for line in self._lines():
-            words = line.split() or ["next"]
-            if words[0] in ("quit", "exit"):
+            tokens = line.split() or ["next"]
+            if tokens[0] in ("quit", "exit"):
                 return
             try:
-                if words[0] in self._own:
-                    self._own[words[0]](words[1:])
+                if tokens[0] in self._commands:
+                    self._commands[tokens[0]](tokens[1:])
                 else:
                     self._show(self._game.do(line))
             except PlayError as error:
@@ -177,13 +177,13 @@ class _Player:
 
     # Commands.
 
-    def _next(self, words: list[str]) -> None:
-        for _step in range(_count(words)):
+    def _next(self, arguments: list[str]) -> None:
+        for _step in range(_step_count(arguments)):
             if not self._step():
                 return
             self._show(self._game.steps[-1])
             if self._game.is_over:
-                self._end()
+                self._write_ending()
                 return
 
     def _step(self) -> bool:
@@ -197,19 +197,19 @@ class _Player:
             self._write([_("Line {number} of the script: {reason}", number=error.line, reason=_explain(error))], RED)
         return self.status != USAGE
 
-    def _back(self, words: list[str]) -> None:
+    def _back(self, arguments: list[str]) -> None:
         self._game.back()
         if self._game.steps:
             self._show(self._game.steps[-1])
         else:
             self._write([_("The script begins here.")])
 
-    def _why(self, words: list[str]) -> None:
-        self._tell(self._lesson.parts[0].story.in_language(self._language))
+    def _why(self, arguments: list[str]) -> None:
+        self._write_story(self._lesson.parts[0].story.in_language(self._language))
         if self._lesson.rule.en:
             self._write([_("The rule: {rule}", rule=self._lesson.rule.in_language(self._language))])
 
-    def _without(self, words: list[str]) -> None:
+    def _without(self, arguments: list[str]) -> None:
         if self._lesson.removal not in RULES:
             raise PlayError(Line(N_("This script names no known rule to switch off in a line `# mutation:`.")))
         self._game = Game(self._lesson, lacks_rule=True)
@@ -222,15 +222,15 @@ class _Player:
             [_("Type `back` to see the steps that led here, or `with` to play the script again with the rule.")]
         )
 
-    def _with(self, words: list[str]) -> None:
+    def _with(self, arguments: list[str]) -> None:
         self._game = Game(self._lesson)
         self._next([])
 
-    def _help(self, words: list[str]) -> None:
+    def _help(self, arguments: list[str]) -> None:
         width = max(len(usage) for usage, _meaning in HELP)
         self._write([f"{INDENT}{usage:{width}}  {_(meaning)}" for usage, meaning in HELP])
 
-    def _end(self) -> None:
+    def _write_ending(self) -> None:
         if self._game.steps[-1].broken is None and not self._lesson.removal:
             self._write(["", _("The script ends here, and no invariant was broken.")])
         elif self._game.steps[-1].broken is None:
@@ -243,73 +243,73 @@ class _Player:
     def _show(self, step: Step) -> None:
         if step.story.en:
             self._write([""])
-            self._tell(step.story.in_language(self._language))
+            self._write_story(step.story.in_language(self._language))
         self._write([""])
         self._write([f"> {step.command}"], BOLD)
-        self._write([f"{INDENT}{_times(str(line), count)}" for line, count in step.shown])
+        self._write([f"{INDENT}{_with_count(str(line), count)}" for line, count in step.shown])
         self._write([f"{INDENT}✓ {check}" for check in step.checks])
         if step.broken is not None:
             self._write([f"{INDENT}✗ {step.broken}"], RED)
         self._write(["", *self._table(step.servers)])
-        mail = _counted(f"{message.source} → {message.target} {message.text}" for message in step.messages)
-        if mail:
-            more = [_("and {count} more", count=len(mail) - MESSAGES_MAX)] if len(mail) > MESSAGES_MAX else []
-            self._write([f"{INDENT}… {line}" for line in [*mail[:MESSAGES_MAX], *more]], FAINT)
+        in_transit = _merge_repeats(f"{message.source} → {message.target} {message.text}" for message in step.messages)
+        if in_transit:
+            overflow_lines = [_("and {count} more", count=len(in_transit) - MESSAGES_MAX)] if len(in_transit) > MESSAGES_MAX else []
+            self._write([f"{INDENT}… {line}" for line in [*in_transit[:MESSAGES_MAX], *overflow_lines]], FAINT)
         if self._game.ending.en:
             self._write([""])
-            self._tell(self._game.ending.in_language(self._language))
+            self._write_story(self._game.ending.in_language(self._language))
 
     def _table(self, servers: tuple[ServerView, ...]) -> list[str]:
         roles = [_(server.role) for server in servers]
         width = max(map(len, roles), default=0)
         return [
-            f"{INDENT}{server.name:3} {role:{width}}  {_log(server)}"
+            f"{INDENT}{server.name:3} {role:{width}}  {_log_line(server)}"
             for server, role in zip(servers, roles, strict=True)
         ]
 
-    def _tell(self, story: str) -> None:
+    def _write_story(self, story: str) -> None:
         for paragraph in story.splitlines():
             self._write(textwrap.wrap(paragraph, COLUMNS))
 
-    def _write(self, lines: list[str], how: str = "") -> None:
-        is_painted = bool(how) and self._is_coloured
-        write_lines(sys.stdout, lines, before=how if is_painted else "", after=PLAIN if is_painted else "")
+    def _write(self, lines: list[str], style: str = "") -> None:
+        is_painted = bool(style) and self._is_coloured
+        write_lines(sys.stdout, lines, before=style if is_painted else "", after=PLAIN if is_painted else "")
 
 
-def _counted(lines: Iterable[str]) -> list[str]:
-    return [_times(line, count) for line, count in Counter(lines).items()]
+def _merge_repeats(lines: Iterable[str]) -> list[str]:
+    return [_with_count(line, count) for line, count in Counter(lines).items()]
 
 
-def _times(line: str, count: int) -> str:
+def _with_count(line: str, count: int) -> str:
     return line if count == 1 else f"{line} (x{count})"
 
 
-def _log(server: ServerView) -> str:
+def _log_line(server: ServerView) -> str:
     """Return a log as one line. In `1: a b | 2: c`, the entries a and b have epoch 1, and c has epoch 2. The entries
     before the bar are committed."""
     if server.role in ("down", "damaged"):
         return _("entries on disk: {count}", count=server.disk)
     cells: list[str] = []
-    before = ""
-    for place, (epoch, text) in enumerate(server.entries, 1):
-        cells.append(text if epoch == before else f"{epoch}: {text}")
-        before = epoch
-        if place == server.commit:
+    previous_epoch = ""
+    for index, (epoch, text) in enumerate(server.entries, 1):
+        cells.append(text if epoch == previous_epoch else f"{epoch}: {text}")
+        previous_epoch = epoch
+        if index == server.commit:
             cells.append("|")
     return " ".join(cells) or _("empty")
 
 
-def _count(words: list[str]) -> int:
+def _step_count(arguments: list[str]) -> int:
     try:
-        return int(number_in(words[0], STEPS_MAX)) if words else 1
+        return int(number_in(arguments[0], STEPS_MAX)) if arguments else 1
     except UsageError as error:
         raise PlayError(error.why, "next [N]") from None
 
 
 def _explain(error: PlayError) -> str:
-    why = str(error.why)
+    reason = str(error.why)
     begins_with_name = error.why.message.startswith("{")
-    sentence = why if begins_with_name else why[:1].upper() + why[1:]
+    text = reason if begins_with_name else reason[:1].upper() + reason[1:]
     if error.usage:
-        return _("{why}. Write it like this: {usage}.", why=sentence, usage=error.usage)
-    return sentence if sentence.endswith(".") else _("{why}: type `help` to list the commands.", why=sentence)
+        return _("{why}. Write it like this: {usage}.", why=text, usage=error.usage)
+    return text if text.endswith(".") else _("{why}: type `help` to list the commands.", why=text)

@@ -70,12 +70,12 @@ def run_check(options: argparse.Namespace) -> int:
     """Print the errors in a scenario file; return 1 if there are any, else 0."""
     problems = _problems(options.scenario)
     if options.json:
-        told = [msgspec.to_builtins(problem) for problem in problems]
-        show_data({"file": options.scenario, "correct": not problems, "problems": told})
+        problem_data = [msgspec.to_builtins(problem) for problem in problems]
+        show_data({"file": options.scenario, "correct": not problems, "problems": problem_data})
     else:
         lines = [problem.in_file(options.scenario) for problem in problems]
-        correct = _("{file} has no errors.", file=options.scenario)
-        write_lines(sys.stdout, [visible(line) for line in lines or [correct]])
+        no_errors_line = _("{file} has no errors.", file=options.scenario)
+        write_lines(sys.stdout, [visible(line) for line in lines or [no_errors_line]])
     return FAILED if problems else DONE
 
 
@@ -84,7 +84,7 @@ def run_run(options: argparse.Namespace) -> int:
     try:
         scenario = read(options.scenario, PromptRunner())
     except ScenarioError as error:
-        return _refuse(error, as_json=options.json)
+        return _report_errors(error, as_json=options.json)
     if options.steered:
         return run_for_page(lambda recorder, sink: _run(scenario, options, sink))
     file = _picture_file(options)
@@ -104,10 +104,10 @@ def run_run(options: argparse.Namespace) -> int:
 def run_for_page(run: Callable[[Recorder, Sink], ScenarioReport]) -> int:
     """Run a scenario or the tour by calling `run`. Send its events and its verdict to the parent process, which shows
     them on the web page."""
-    steering = ParentPipes()
-    steering.watch(lambda order: None, request_stop)
-    recorder = Recorder("cluster", steering.report)
-    report = run(recorder, steering.report)
+    parent = ParentPipes()
+    parent.watch(lambda command: None, request_stop)
+    recorder = Recorder("cluster", parent.report)
+    report = run(recorder, parent.report)
     lines = tuple(report_lines(report))
     recorder.note(
         Explained(role="cluster", title=_(VERDICTS[report.verdict]), lines=lines[:-1], verdict=report.verdict)
@@ -133,8 +133,8 @@ def report_lines(report: ScenarioReport) -> Iterator[str]:
         silence=f"{figures.longest_silence:.2f}",
     )
     verdict = _(VERDICTS[report.verdict])
-    if report.verdict == "invalid" and (finding := _first(report.rules)) is not None:
-        verdict = f"{verdict}: {_sign(finding)}"
+    if report.verdict == "invalid" and (finding := _first_violation(report.rules)) is not None:
+        verdict = f"{verdict}: {_describe_finding(finding)}"
     yield _(
         "{scenario} after {seconds} s: {verdict}",
         scenario=report.scenario,
@@ -155,11 +155,11 @@ def _run(scenario: Scenario, options: argparse.Namespace, sink: Sink) -> Scenari
     if options.processes:
         scenario = msgspec.structs.replace(scenario, cluster=msgspec.structs.replace(scenario.cluster, processes=True))
     is_silent = options.json or options.steered
-    tell: Callable[[str], None] = _tell_nobody if is_silent else _tell
+    on_progress: Callable[[str], None] = _discard_progress if is_silent else _print_progress
     if not is_silent:
         explanation = textwrap.wrap(scenario.explanation.in_language(language), COLUMNS)
         write_lines(sys.stderr, [scenario.title.in_language(language), "", *explanation, ""])
-    return run_scenario(scenario, RunOptions(options.scenario, language, PromptRunner(), tell, sink, options.log))
+    return run_scenario(scenario, RunOptions(options.scenario, language, PromptRunner(), on_progress, sink, options.log))
 
 
 def _problems(file: str) -> list[Any]:
@@ -170,7 +170,7 @@ def _problems(file: str) -> list[Any]:
     return []
 
 
-def _refuse(error: ScenarioError, *, as_json: bool) -> int:
+def _report_errors(error: ScenarioError, *, as_json: bool) -> int:
     if as_json:
         show_data({"error": str(error), "status": USAGE})
         return USAGE
@@ -179,36 +179,36 @@ def _refuse(error: ScenarioError, *, as_json: bool) -> int:
     return USAGE
 
 
-def _rule_lines(row: Judged) -> Iterator[str]:
-    meaning = _(MEANINGS[row.rule])
-    if row.wanted == "break" and row.count:
-        yield _("ok   {rule:<10} broken, as expected: {meaning}", rule=row.rule, meaning=meaning)
-    elif row.passed:
-        yield f"ok   {row.rule:<10} {meaning}"
-    elif row.wanted == "break":
-        yield _("FAIL {rule:<10} expected to be broken, but it held: {meaning}", rule=row.rule, meaning=meaning)
+def _rule_lines(judged_rule: Judged) -> Iterator[str]:
+    meaning = _(MEANINGS[judged_rule.rule])
+    if judged_rule.wanted == "break" and judged_rule.count:
+        yield _("ok   {rule:<10} broken, as expected: {meaning}", rule=judged_rule.rule, meaning=meaning)
+    elif judged_rule.passed:
+        yield f"ok   {judged_rule.rule:<10} {meaning}"
+    elif judged_rule.wanted == "break":
+        yield _("FAIL {rule:<10} expected to be broken, but it held: {meaning}", rule=judged_rule.rule, meaning=meaning)
     else:
-        yield f"FAIL {row.rule:<10} {meaning}"
-    shown: Iterable[Finding] = row.findings[:1] if row.passed else row.findings
-    for finding in shown:
-        yield f"     {_sign(finding)}"
-    if not row.passed and row.count > len(row.findings):
-        yield _("     … and {count} more", count=row.count - len(row.findings))
+        yield f"FAIL {judged_rule.rule:<10} {meaning}"
+    shown_findings: Iterable[Finding] = judged_rule.findings[:1] if judged_rule.passed else judged_rule.findings
+    for finding in shown_findings:
+        yield f"     {_describe_finding(finding)}"
+    if not judged_rule.passed and judged_rule.count > len(judged_rule.findings):
+        yield _("     … and {count} more", count=judged_rule.count - len(judged_rule.findings))
 
 
-def _sign(finding: Finding) -> str:
+def _describe_finding(finding: Finding) -> str:
     return finding.what if finding.message == NOWHERE else f"{finding.message}: {finding.what}"
 
 
-def _first(rules: Iterable[Judged]) -> Finding | None:
+def _first_violation(rules: Iterable[Judged]) -> Finding | None:
     return next((row.findings[0] for row in rules if not row.passed and row.findings), None)
 
 
-def _tell(line: str) -> None:
+def _print_progress(line: str) -> None:
     say(f"… {line}")
 
 
-def _tell_nobody(line: str) -> None:
+def _discard_progress(line: str) -> None:
     """Print nothing: with --json, everything is printed at the end."""
 
 
@@ -248,9 +248,9 @@ def _writing(file: Path) -> Iterator[None]:
         raise CommandError(message) from None
 
 
-OUTSIDERS = frozenset({"clients"})
+NON_ROLE_NAMES = frozenset({"clients"})
 """Names that link faults may use although they are not roles."""
-ALLOWED = frozenset({"lab", "cluster"})
+ALLOWED_GROUPS = frozenset({"lab", "cluster"})
 """Groups of commands that a scenario may use."""
 
 
@@ -260,7 +260,7 @@ class PromptRunner:
     def check(self, line: str, roles: Sequence[str]) -> str:
         try:
             parsed = parse(line)
-            if parsed.command.group not in ALLOWED:
+            if parsed.command.group not in ALLOWED_GROUPS:
                 return _(
                     "A scenario cannot use /{name}: type /help lab for the commands that it can use.",
                     name=parsed.command.name,
@@ -268,7 +268,7 @@ class PromptRunner:
             request = request_of(parsed.command.name, parsed.arguments)
         except (ChatError, ClientError) as error:
             return str(error)
-        unknown = sorted(_roles_in(request) - {*roles, *OUTSIDERS})
+        unknown = sorted(_roles_in(request) - {*roles, *NON_ROLE_NAMES})
         if unknown:
             return _(
                 "There is no {name} in this cluster: choose from {names}.", name=unknown[0], names=", ".join(roles)
@@ -283,17 +283,17 @@ class PromptRunner:
         with closing(chat):
             session = ChatSession(chat)
             session.attach(control)
-            yield lambda line: _typed(session, line)
+            yield lambda line: _execute_line(session, line)
 
 
 def _roles_in(request: ControlRequest | None) -> set[str]:
     if isinstance(request, Inject):
-        return {end for fault in request.faults for end in (fault.source, fault.target)}
+        return {role for fault in request.faults for role in (fault.source, fault.target)}
     name = getattr(request, "name", "")
     return {name} if name else set()
 
 
-def _typed(session: ChatSession, line: str) -> str:
+def _execute_line(session: ChatSession, line: str) -> str:
     try:
         return str(execute(session, line))
     except ChatError as error:

@@ -25,10 +25,10 @@ def run_tour(options: argparse.Namespace) -> int:
     """Run the tour and print the verdict; return 0 for valid, 1 for invalid, 3 for unknown."""
     folder = Path(options.out or FOLDER)
     if options.steered:
-        return run_for_page(lambda recorder, sink: _give(options, folder, JournalNarrator(recorder), sink))
+        return run_for_page(lambda recorder, sink: _give_tour(options, folder, JournalNarrator(recorder), sink))
     narrator = Narrator(_discard if options.json else _write, fast=options.fast or options.json)
     try:
-        report = _give(options, folder, narrator)
+        report = _give_tour(options, folder, narrator)
     except BrokenPipeError:
         raise
     except OSError as error:
@@ -42,7 +42,7 @@ def run_tour(options: argparse.Namespace) -> int:
     return STATUSES[report.verdict]
 
 
-def _give(options: argparse.Namespace, folder: Path, narrator: Narrator, sink: Sink = nowhere) -> ScenarioReport:
+def _give_tour(options: argparse.Namespace, folder: Path, narrator: Narrator, sink: Sink = nowhere) -> ScenarioReport:
     folder.mkdir(parents=True, exist_ok=True)
     language = choose_language(options.lang, os.environ)
     return give_tour(Request(language, PromptRunner(), folder, header("tour"), say, sink), narrator)

@@ -40,14 +40,14 @@ class PersonOperator:
     def operate_until(
         self, goal: Goal, text: str, is_reached: Callable[[ProgramRecord], object], seconds: float
     ) -> bool:
-        wishes = {
+        instructions = {
             "login": _("Start your client and log in. The broker is on port 5555, the proxy on port 5558."),
             "join": _("In your client, join a channel (for example: geral)."),
             "write": _("Write this in the channel: {text}", text=text),
             "direct": _("Send this as a direct message to any user: {text}", text=text),
             "create": _("Create a channel with this name: {text}", text=text),
         }
-        say(f"→ {wishes[goal]}")
+        say(f"→ {instructions[goal]}")
         return self._recorder.wait(PERSON_SECONDS, is_reached)
 
     def failure_reason(self) -> str:

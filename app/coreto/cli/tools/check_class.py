@@ -49,7 +49,7 @@ SYSTEM_EDITION = "2026"
 """The default for whole systems: the edition that the course has now."""
 CONTAINER_MIB_MIN = 1024
 """A container may hold a compiler or a Java machine, and so needs more than a single program."""
-_PROBLEMS = (ArchiveError, DecisionsError, EditionError, FormatError, SubmissionError, TomlError)
+_INPUT_ERRORS = (ArchiveError, DecisionsError, EditionError, FormatError, SubmissionError, TomlError)
 
 
 def run_system(options: argparse.Namespace) -> int:
@@ -58,19 +58,19 @@ def run_system(options: argparse.Namespace) -> int:
     try:
         weights = read_weights(options.weights)
         _refuse_unwritable(options)
-        group, out = _judged_again(path, options) if (path / RECORD).is_file() else _checked(path, options)
+        group, results_folder = _judge_again(path, options) if (path / RECORD).is_file() else _check_system(path, options)
         assert group.system is not None
         report, page = group.system, group_page(group, weights if options.weights else None)
-        write_file(out / PAGE, page)
+        write_file(results_folder / PAGE, page)
         write_reports(report, lambda: page, options)
-    except _PROBLEMS as error:
+    except _INPUT_ERRORS as error:
         return fail(str(error), USAGE, as_json=options.json)
     if options.json:
-        write_lines(sys.stdout, [as_json({**report_data(report), "notes": group.notes, "out": str(out)})])
+        write_lines(sys.stdout, [as_json({**report_data(report), "notes": group.notes, "out": str(results_folder)})])
     else:
-        where = [_("The page: {file}", file=out / PAGE)]
-        where += [_("The replay: coreto open {file}", file=out / REPLAY)] if not report.error_text else []
-        write_lines(sys.stdout, map(visible, [*report_lines(report), *group.notes, *where]))
+        file_lines = [_("The page: {file}", file=results_folder / PAGE)]
+        file_lines += [_("The replay: coreto open {file}", file=results_folder / REPLAY)] if not report.error_text else []
+        write_lines(sys.stdout, map(visible, [*report_lines(report), *group.notes, *file_lines]))
     return class_status([group])
 
 
@@ -81,37 +81,37 @@ def run_folder(options: argparse.Namespace) -> int:
     is_saved = (folder / RESULTS_MARKER).is_file()
     try:
         outputs = Outputs(
-            folder=Path(options.folder) if is_saved else _out(folder, options),
+            folder=Path(options.folder) if is_saved else _results_folder(folder, options),
             weights=read_weights(options.weights),
             excel=options.excel,
             older=options.older_forms,
             files={kind: Path(path) for kind in ("csv", "html", "junit") if (path := getattr(options, kind))},
         )
         _refuse_unwritable(options)
-        book = Gradebook(read_class(folder) if is_saved else _checked_class(folder, outputs, options), outputs)
+        gradebook = Gradebook(read_class(folder) if is_saved else _check_class(folder, outputs, options), outputs)
         if is_saved:
-            _progress(options)(_("These are saved results. To check again, give the hand-ins."))
-        book.write(say)
-    except _PROBLEMS as error:
+            _progress_printer(options)(_("These are saved results. To check again, give the hand-ins."))
+        gradebook.write(say)
+    except _INPUT_ERRORS as error:
         return fail(str(error), USAGE, as_json=options.json)
     if not options.json:
-        where = _("The table, with a page for each group: {file}", file=outputs.folder / INDEX)
-        lines = [*tables.folder_lines(book.groups, outputs.weights), *book.unused(), where]
-        write_lines(sys.stdout, map(visible, [*lines, *([] if options.decide else _open_questions(book))]))
+        index_line = _("The table, with a page for each group: {file}", file=outputs.folder / INDEX)
+        lines = [*tables.folder_lines(gradebook.groups, outputs.weights), *gradebook.unused(), index_line]
+        write_lines(sys.stdout, map(visible, [*lines, *([] if options.decide else _open_questions(gradebook))]))
     if options.decide:
-        _let_decide(book, options)
+        _serve_grading_page(gradebook, options)
     if options.json:
-        data = tables.folder_data(book.groups, outputs.weights) | {"out": str(outputs.folder)}
+        data = tables.folder_data(gradebook.groups, outputs.weights) | {"out": str(outputs.folder)}
         write_lines(sys.stdout, [as_json(data)])
-    return class_status(book.groups)
+    return class_status(gradebook.groups)
 
 
-def _checked_class(folder: Path, outputs: Outputs, options: argparse.Namespace) -> list[GroupResults]:
+def _check_class(folder: Path, outputs: Outputs, options: argparse.Namespace) -> list[GroupResults]:
     read_decisions(outputs.folder / DECISIONS)  # an error in the file must not cost a whole check
     plan = ClassPlan(
         job=shared_job(options), setup=_setup(options), part=options.part, members=read_members(options.members)
     )
-    check = ClassCheck(plan, outputs.folder, _keep, _progress(options), again=options.again)
+    check = ClassCheck(plan, outputs.folder, _judge_and_save, _progress_printer(options), again=options.again)
     try:
         return check.run(folder, options.jobs)
     except KeyboardInterrupt:
@@ -120,30 +120,30 @@ def _checked_class(folder: Path, outputs: Outputs, options: argparse.Namespace) 
         raise
 
 
-def _open_questions(book: Gradebook) -> list[str]:
-    count = sum(len(grade.open) for group in book.groups if (grade := group.grade(book.outputs.weights)))
+def _open_questions(gradebook: Gradebook) -> list[str]:
+    count = sum(len(grade.open) for group in gradebook.groups if (grade := group.grade(gradebook.outputs.weights)))
     return [_("Open questions: {count}. To decide them, repeat the command with --decide.", count=count)] * bool(count)
 
 
-def _let_decide(book: Gradebook, options: argparse.Namespace) -> None:
+def _serve_grading_page(gradebook: Gradebook, options: argparse.Namespace) -> None:
     """Serve the teacher's page until the command is stopped."""
     from coreto.page.tools.grading import serve_grading
     from coreto.page.web.open_browser import open_browser
 
     def on_ready(address: str) -> None:
         say(_("Decide in your browser: {address}", address=address))
-        say(_("Each decision is saved at once in {file}. Press Ctrl-C to stop.", file=book.path))
+        say(_("Each decision is saved at once in {file}. Press Ctrl-C to stop.", file=gradebook.path))
         if not options.no_browser:
             open_browser(address)
 
     sys.stdout.flush()
     with suppress(KeyboardInterrupt):
-        serve_grading(book, on_ready, say)
+        serve_grading(gradebook, on_ready, say)
 
 
-def _checked(path: Path, options: argparse.Namespace) -> tuple[GroupResults, Path]:
-    setup, out = _setup(options), _out(path, options)
-    setup = msgspec.structs.replace(setup, edition=setup.edition.with_members(_members(path.name, options)))
+def _check_system(path: Path, options: argparse.Namespace) -> tuple[GroupResults, Path]:
+    setup, results_folder = _setup(options), _results_folder(path, options)
+    setup = msgspec.structs.replace(setup, edition=setup.edition.with_members(_member_count(path.name, options)))
     if not (path.is_dir() or (path.is_file() and archive_ending(path))):
         raise SubmissionError(_("{folder} is neither a folder nor an archive.", folder=options.folder))
     with tempfile.TemporaryDirectory(prefix="coreto-group-", ignore_cleanup_errors=True) as scratch:
@@ -152,31 +152,31 @@ def _checked(path: Path, options: argparse.Namespace) -> tuple[GroupResults, Pat
             raise SubmissionError(
                 _("There is no compose file (compose.yaml or docker-compose.yml) in {folder}.", folder=path)
             )
-        prepare_results(out)
+        prepare_results(results_folder)
         setup = msgspec.structs.replace(setup, file=options.file or str(project.compose))
-        record = record_system(project.root, setup, _progress(options), threading.Event())
+        record = record_system(project.root, setup, _progress_printer(options), threading.Event())
     record.name = path.name
-    return GroupResults(path.name, notes=() if options.file else tuple(project.notes), system=_keep(record, out)), out
+    return GroupResults(path.name, notes=() if options.file else tuple(project.notes), system=_judge_and_save(record, results_folder)), results_folder
 
 
-def _judged_again(path: Path, options: argparse.Namespace) -> tuple[GroupResults, Path]:
+def _judge_again(path: Path, options: argparse.Namespace) -> tuple[GroupResults, Path]:
     record = read_record(path / RECORD)
     edition = _edition(options) if options.edition else record.edition.up_to(options.part)
-    edition = edition.with_members(_members(record.name, options))
-    out = Path(options.out) if options.out else path
-    if out != path:
-        prepare_results(out)
+    edition = edition.with_members(_member_count(record.name, options))
+    results_folder = Path(options.out) if options.out else path
+    if results_folder != path:
+        prepare_results(results_folder)
     corrections = read_corrections(path)
-    report = _keep(record, out, edition, corrections)
+    report = _judge_and_save(record, results_folder, edition, corrections)
     if (path / CORRECTIONS_FILE).is_file():
         file = read_toml_file(path / CORRECTIONS_FILE)
-        what = _("the reading has no such row, or the row cannot have this meaning")
-        file.refuse((("tap", *key.split("/", 1)), what) for key in report.unmatched if key in corrections.by_row())
-    return GroupResults(record.name or path.name, system=report), out
+        problem = _("the reading has no such row, or the row cannot have this meaning")
+        file.refuse((("tap", *key.split("/", 1)), problem) for key in report.unmatched if key in corrections.by_row())
+    return GroupResults(record.name or path.name, system=report), results_folder
 
 
-def _keep(
-    record: Record, folder: Path, edition: Edition | None = None, group: Corrections = NO_CORRECTIONS
+def _judge_and_save(
+    record: Record, folder: Path, edition: Edition | None = None, corrections: Corrections = NO_CORRECTIONS
 ) -> SystemReport:
     """Judge a record, draw its verdicts, and save it with its replay."""
     try:
@@ -184,21 +184,21 @@ def _keep(
         (folder / REPLAY).unlink(missing_ok=True)
         if not record.entries:
             return judge(record, edition)
-        began = min((entry.time for entry in record.entries if entry.kind == "started"), default=0.0)
-        file = JournalFile(folder / REPLAY, msgspec.structs.replace(header("check"), started=began), say)
+        started_at = min((entry.time for entry in record.entries if entry.kind == "started"), default=0.0)
+        file = JournalFile(folder / REPLAY, msgspec.structs.replace(header("check"), started=started_at), say)
     except OSError as error:
         raise FormatError(_("{file} cannot be written: {reason}", file=folder, reason=error.strerror)) from None
     events: list[Event] = []
     try:
-        report = judge(record, edition, events.append, group=group)
+        report = judge(record, edition, events.append, group=corrections)
     finally:
         for event in events:
             file.record(event)
         file.close()
-    return with_pictures(report, events, began)
+    return with_pictures(report, events, started_at)
 
 
-def _members(name: str, options: argparse.Namespace) -> int | None:
+def _member_count(name: str, options: argparse.Namespace) -> int | None:
     return read_members(options.members).of(name[: len(name) - len(archive_ending(Path(name)))])
 
 
@@ -215,12 +215,12 @@ def _setup(options: argparse.Namespace) -> SystemSetup:
     )
 
 
-def _out(path: Path, options: argparse.Namespace) -> Path:
+def _results_folder(path: Path, options: argparse.Namespace) -> Path:
     name = path.name[: len(path.name) - len(archive_ending(path))]
     return Path(options.out or f"{name}-check")
 
 
-def _progress(options: argparse.Namespace) -> Callable[[str], None]:
+def _progress_printer(options: argparse.Namespace) -> Callable[[str], None]:
     return (lambda _line: None) if options.json else (lambda line: say(f"… {line}"))
 
 

@@ -42,8 +42,8 @@ def run_one(options: argparse.Namespace) -> int:
     try:
         job = _job(options)
         read_weights(options.weights)  # an error in the file must not cost a whole check
-        report = _checked(job, options)
-        journal = _keep_journal(report)
+        report = _run_check(job, options)
+        journal = _save_journal(report)
         write_reports(report, lambda: report_page(report), options)
     except (SubmissionError, FormatError) as error:
         return fail(str(error), USAGE, as_json=options.json)
@@ -59,7 +59,7 @@ def run_pairs(options: argparse.Namespace) -> int:
     from coreto.tools.check.classes.pairs import check_pairs, pair_lines
 
     try:
-        pairs = check_pairs(Path(options.folder).resolve(), shared_job(options), _progress(options))
+        pairs = check_pairs(Path(options.folder).resolve(), shared_job(options), _progress_printer(options))
     except SubmissionError as error:
         return fail(str(error), USAGE, as_json=options.json)
     data = {
@@ -98,7 +98,7 @@ def _edition(options: argparse.Namespace) -> Edition:
         raise SubmissionError(str(error)) from None
 
 
-def _progress(options: argparse.Namespace) -> Callable[[str], None]:
+def _progress_printer(options: argparse.Namespace) -> Callable[[str], None]:
     return (lambda _line: None) if options.json else (lambda line: say(f"… {line}"))
 
 
@@ -109,10 +109,10 @@ def run_list(options: argparse.Namespace) -> int:
         if number and number not in EVERY_RULE:
             raise SubmissionError(_("There is no rule {rule}: see `coreto check list`.", rule=options.rule))
         edition = _edition(options)
-        of_systems = [edition] if options.edition else [read_edition(name, options.part) for name in BUILT_IN]
+        system_editions = [edition] if options.edition else [read_edition(name, options.part) for name in BUILT_IN]
     except (SubmissionError, EditionError) as error:
         return fail(str(error), USAGE, as_json=options.json)
-    rules = describe(edition, of_systems, number)
+    rules = describe(edition, system_editions, number)
     if options.json:
         write_lines(sys.stdout, [as_json({"rules": msgspec.to_builtins(rules)})])
     else:
@@ -153,8 +153,8 @@ def _job(options: argparse.Namespace) -> CheckJob:
     return msgspec.structs.replace(shared_job(options), kind=options.action, program=recipe, copies=copies, only=only)
 
 
-def _checked(job: CheckJob, options: argparse.Namespace) -> CheckReport:
-    command = " ".join(["coreto check", job.kind, *map(_quoted, _settings(options))])
+def _run_check(job: CheckJob, options: argparse.Namespace) -> CheckReport:
+    command = " ".join(["coreto check", job.kind, *map(_quoted, _flags_to_repeat(options))])
     if getattr(options, "by_hand", False):
         from coreto.cli.tools.check_by_hand import check_by_hand
 
@@ -164,16 +164,16 @@ def _checked(job: CheckJob, options: argparse.Namespace) -> CheckReport:
     return msgspec.structs.replace(run_enclosed(job), command=command)
 
 
-def _settings(options: argparse.Namespace) -> Iterator[str]:
+def _flags_to_repeat(options: argparse.Namespace) -> Iterator[str]:
     """Yield the options without which a second check could have another result."""
-    for flag, usual in (
+    for flag, default in (
         ("edition", None),
         ("part", None),
         ("copies", 3),
         ("patience", 1),
         ("memory", ProgramLimits().memory_mib),
     ):
-        if (value := getattr(options, flag, usual)) != usual:
+        if (value := getattr(options, flag, default)) != default:
             yield from (f"--{flag}", str(value))
     for dialect in getattr(options, "dialect", None) or ():
         yield from ("--dialect", dialect)
@@ -184,7 +184,7 @@ def _quoted(word: str) -> str:
     return word if word.startswith("{") and word.endswith("}") else shlex.quote(word)
 
 
-def _keep_journal(report: CheckReport) -> str:
+def _save_journal(report: CheckReport) -> str:
     """Save the journal of a failed check. Return the name of the file, or an empty string if nothing was saved."""
     events = events_of(report)
     if not events or all(verdict.result == "ok" for verdict in report.verdicts):

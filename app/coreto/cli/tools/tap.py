@@ -38,44 +38,44 @@ def run_tap(options: argparse.Namespace) -> int:
 
         return tap_project.run(options)
     print_summary(
-        read_captures([Path(place) for place in (options.place, *options.more)], options).summary(), options.json
+        read_captures([Path(file) for file in (options.place, *options.more)], options).summary(), options.json
     )
     return DONE
 
 
 def read_captures(paths: Sequence[Path], options: argparse.Namespace, sink: Sink | None = None) -> Tap:
     """Read captures with the `.proto` files and the `check.toml` of `--project`, or else with those beside them."""
-    beside = paths[0].parent
+    capture_folder = paths[0].parent
     project = Path(options.project) if getattr(options, "project", None) else None
     if project and not project.is_dir():
         raise CommandError(_("{folder} is not a folder.", folder=project), USAGE)
-    places = [Path(place) for place in getattr(options, "proto", None) or ()]
-    protos = read_protos(places or ([project] if project else sorted(beside.glob("*.proto"))))
-    corrections = read_corrections(project or beside)
-    line, thresholds = CountingLine(sys.stderr), gc.get_threshold()
+    proto_paths = [Path(file) for file in getattr(options, "proto", None) or ()]
+    protos = read_protos(proto_paths or ([project] if project else sorted(capture_folder.glob("*.proto"))))
+    corrections = read_corrections(project or capture_folder)
+    progress_line, thresholds = CountingLine(sys.stderr), gc.get_threshold()
     gc.set_threshold(GARBAGE_OBJECTS)
     try:
         return read_capture(
             paths, sink, protos=protos, corrections=corrections,
-            progress=lambda count: line.show(_("Messages read: {count}", count=count)),
+            progress=lambda count: progress_line.show(_("Messages read: {count}", count=count)),
         )  # fmt: skip
     finally:
         gc.set_threshold(*thresholds)
-        line.clear()
+        progress_line.clear()
 
 
 def journal_of(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Header, Sequence[Event]]:
     """Return the journal of captures, and say what of them could not be read."""
-    latest = Latest(EVENTS_MAX, EVENTS_BYTES_MAX)
-    summary = read_captures(paths, options, latest.record).summary()
+    recent_events = Latest(EVENTS_MAX, EVENTS_BYTES_MAX)
+    summary = read_captures(paths, options, recent_events.record).summary()
     for problem in summary.problems:
         say(problem)
     if not summary.hosts:
         raise CommandError(_("No ZeroMQ message was found. Packets read: {count}.", count=summary.packets))
     try:
-        events, shown = latest.take(), latest.messages
+        events, shown_count = recent_events.take(), recent_events.messages
     except OSError as error:
         raise CommandError(_("A temporary file cannot be written: {reason}", reason=reason_of(error))) from None
-    if shown < summary.messages:
-        say(_("Only the last {shown} of the {count} messages are shown.", shown=shown, count=summary.messages))
+    if shown_count < summary.messages:
+        say(_("Only the last {shown} of the {count} messages are shown.", shown=shown_count, count=summary.messages))
     return msgspec.structs.replace(header("tap"), started=summary.began), events

@@ -48,16 +48,16 @@ def run(options: argparse.Namespace) -> int:
                 stop_interrupting()
     except BuildError as error:
         if options.json:
-            sentence = "\n".join([str(error), *error.lines])
-            return show_failure(ComposeError(sentence), options)
+            error_text = "\n".join([str(error), *error.lines])
+            return show_failure(ComposeError(error_text), options)
         for line in error.lines:
             say(f"  │ {line}")
         raise
 
 
 def _run(options: argparse.Namespace, stack: ExitStack) -> int:
-    place = Path(options.place)
-    folder, file = (place, options.file) if place.is_dir() else (place.parent, place.name)
+    path = Path(options.place)
+    folder, file = (path, options.file) if path.is_dir() else (path.parent, path.name)
     title, engine, spool = folder.resolve().name, Engine.find(), Spool()
     stack.callback(spool.close)
     sinks: list[Sink] = [spool.record, stack.enter_context(journal_to(options.journal, "tap"))]
@@ -68,68 +68,68 @@ def _run(options: argparse.Namespace, stack: ExitStack) -> int:
 
     seconds = options.seconds + SPARE_SECONDS if options.seconds else options.time_limit
     limits = ProjectLimits(memory_mib=options.memory, run_seconds=seconds)
-    chosen = _compose_file(folder, file)
-    started = stack.enter_context(
-        ProjectRun(engine, folder, limits=limits, sink=record, file=chosen, profiles=options.profile or ())
+    compose_file = _compose_file(folder, file)
+    project_run = stack.enter_context(
+        ProjectRun(engine, folder, limits=limits, sink=record, file=compose_file, profiles=options.profile or ())
     )
-    protos = read_protos(map(Path, options.proto) if options.proto else [started.folder])
-    tap = started.observer = Tap(record, protos=protos, corrections=read_corrections(Path(options.project or folder)))
-    project = TappedProject(started, tap.summary)
+    protos = read_protos(map(Path, options.proto) if options.proto else [project_run.folder])
+    tap = project_run.observer = Tap(record, protos=protos, corrections=read_corrections(Path(options.project or folder)))
+    project = TappedProject(project_run, tap.summary)
     project.save = partial(_save, spool, title)
     sinks.append(project.record)
     with _showing_progress() as report:
-        started.build(report, say)
+        project_run.build(report, say)
     if not options.no_page:
         page = ProjectPage(project, lambda: write_page(spool.latest(), title), say)
         stack.callback(page.stop)
         sinks.append(page.record)
         project.show_page = page.show
         say(_("See it in your browser: {address}", address=page.address))
-    stack.callback(_say_goodbye)
-    status = _start(started, options)
+    stack.callback(_announce_removal)
+    status = _start(project_run, options)
     if project.show_page is not None and sys.stdin.isatty():
         project.show_page()
     with suppress(KeyboardInterrupt):  # the usual way to stop a project
-        status = _attend(project, options) or status
+        status = _run_until_user_leaves(project, options) or status
     stop_interrupting()
-    started.finish()
+    project_run.finish()
     print_summary(tap.summary(), options.json)
-    return status or (FAILED if started.ended.is_set() else DONE)
+    return status or (FAILED if project_run.ended.is_set() else DONE)
 
 
 def _compose_file(folder: Path, file: str | None) -> Path:
     """`--file` may be written from the current folder, as a shell completes it, or from the project's."""
     if not file:
-        chosen, note = find_compose_file(folder.resolve())
+        compose_file, note = find_compose_file(folder.resolve())
         if note:
             say(_("{note} To choose another, add --file.", note=note))
-        return chosen
+        return compose_file
     is_from_here = Path(file).is_file() and Path(file).resolve().is_relative_to(folder.resolve())
     return Path(file).resolve() if is_from_here else Path(file)
 
 
-def _start(started: ProjectRun, options: argparse.Namespace) -> int:
+def _start(project_run: ProjectRun, options: argparse.Namespace) -> int:
     """A container that does not start is what the user came to see, so the others run on."""
-    say(_("Starting the containers: {count}", count=len(started.containers)))
+    say(_("Starting the containers: {count}", count=len(project_run.containers)))
     status = DONE
     try:
-        started.start()
+        project_run.start()
     except ComposeError as error:
-        if all(started.state(name) == "created" for name in started.containers):
+        if all(project_run.state(name) == "created" for name in project_run.containers):
             raise
         say(str(error))
         status = FAILED
-    for container in started.containers.values() if options.publish else ():
-        for outer, inner in container.ports:
+    for container in project_run.containers.values() if options.publish else ():
+        for host_port, container_port in container.ports:
             try:
-                address = started.forward(container.name, inner, outer)
-                say(_("{address} leads to port {port} of {name}.", address=address, port=inner, name=container.name))
+                address = project_run.forward(container.name, container_port, host_port)
+                say(_("{address} leads to port {port} of {name}.", address=address, port=container_port, name=container.name))
             except ComposeError as error:
                 say(str(error))
     return status
 
 
-def _attend(project: TappedProject, options: argparse.Namespace) -> int:
+def _run_until_user_leaves(project: TappedProject, options: argparse.Namespace) -> int:
     if options.seconds:
         with printing_news(project):
             wait(project.run, options.seconds)
@@ -138,7 +138,7 @@ def _attend(project: TappedProject, options: argparse.Namespace) -> int:
     return run_project_prompt(project, as_data=options.json, is_plain=options.plain)
 
 
-def _say_goodbye() -> None:
+def _announce_removal() -> None:
     with suppress(OSError):  # the terminal was closed
         say(_("Removing the containers …"))
 
@@ -173,17 +173,17 @@ class _ProgressLines:
 
 
 def _save(spool: Spool, title: str, path: Path) -> list[str]:
-    told: list[str] = []
+    notices: list[str] = []
     try:
         if path.suffix.lower() in PAGE_ENDINGS:
-            write_new(path, write_page(spool.latest(), title), told.append)
-            return [*told, _("The run is in {file}, which opens in any browser.", file=path)]
-        first = msgspec.json.encode(header("tap")) + b"\n"
-        with open_new(path, first, told.append, private=True) as file:
-            file.write(first)
+            write_new(path, write_page(spool.latest(), title), notices.append)
+            return [*notices, _("The run is in {file}, which opens in any browser.", file=path)]
+        header_line = msgspec.json.encode(header("tap")) + b"\n"
+        with open_new(path, header_line, notices.append, private=True) as file:
+            file.write(header_line)
             file.writelines(spool.lines())
     except (OSError, ValueError) as error:
         reason = getattr(error, "strerror", None) or error
-        sentence = _("The file {file} cannot be written ({error}): choose another name.", file=path, error=reason)
-        raise CommandError(sentence) from None
-    return [*told, _("The run is in {file}: `coreto open {file}` shows it again.", file=path)]
+        error_text = _("The file {file} cannot be written ({error}): choose another name.", file=path, error=reason)
+        raise CommandError(error_text) from None
+    return [*notices, _("The run is in {file}: `coreto open {file}` shows it again.", file=path)]

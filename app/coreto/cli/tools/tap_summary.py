@@ -19,7 +19,7 @@ from coreto.tools.capture.coverage_sentences import describe_examined, describe_
 from coreto.tools.capture.formats.payloads import FORMATS
 from coreto.tools.capture.summary import HostSummary, Summary
 
-ANNOUNCEMENTS_SHOWN, HOSTS_OF_A_ROLE, FINDINGS_OF_A_KIND = 10, 12, 4
+ANNOUNCEMENTS_SHOWN, HOSTS_PER_ROLE_MAX, FINDINGS_PER_KIND_MAX = 10, 12, 4
 FORMAT_NAMES = {name: one.title for name, one in FORMATS.items()}
 INFERRED = "≈"
 
@@ -37,20 +37,20 @@ def _lines(summary: Summary) -> Iterator[str]:
     else:
         yield _("Messages: {count}, in {time}.", count=summary.messages, time=write_span(summary.seconds))
     if summary.hosts:
-        shown = _busiest(summary.hosts)
-        yield from render(_hosts(shown), columns(sys.stdout))
-        if len(shown) < len(summary.hosts):
-            yield _("Further hosts, which --json lists: {count}.", count=len(summary.hosts) - len(shown))
+        busiest_hosts = _busiest(summary.hosts)
+        yield from render(_host_table(busiest_hosts), columns(sys.stdout))
+        if len(busiest_hosts) < len(summary.hosts):
+            yield _("Further hosts, which --json lists: {count}.", count=len(summary.hosts) - len(busiest_hosts))
     if summary.messages:
         yield ""
-        yield from _guesses(summary)
-        yield from _announcements(summary)
+        yield from _inference_lines(summary)
+        yield from _announcement_lines(summary)
     if summary.messages or summary.findings:
         yield ""
-        yield from _findings(summary)
+        yield from _finding_lines(summary)
     if summary.hosts or summary.problems:
         yield ""
-        yield from _coverage(summary)
+        yield from _coverage_lines(summary)
     if summary.messages:
         yield ""
         yield _("{sign} is inferred from the traffic. The table [tap] in check.toml corrects it.", sign=INFERRED)
@@ -58,10 +58,10 @@ def _lines(summary: Summary) -> Iterator[str]:
 
 def _busiest(hosts: list[HostSummary]) -> list[HostSummary]:
     by_traffic = sorted(hosts, key=lambda host: -host.sent - host.received)
-    return [host for role in ROLE_NAMES for host in [one for one in by_traffic if one.role == role][:HOSTS_OF_A_ROLE]]
+    return [host for role in ROLE_NAMES for host in [one for one in by_traffic if one.role == role][:HOSTS_PER_ROLE_MAX]]
 
 
-def _hosts(hosts: list[HostSummary]) -> Rows:
+def _host_table(hosts: list[HostSummary]) -> Rows:
     labels = {
         "name": _("host"), "address": _("address"), "role": _("role"), "sockets": _("sockets"), "sent": _("sent"),
         "received": _("received"),
@@ -70,7 +70,7 @@ def _hosts(hosts: list[HostSummary]) -> Rows:
     rows = tuple(
         (
             host.name, host.address,
-            _marked(sentence_for_code(ROLE_NAMES, host.role), host.corrected or host.role == "unknown"),
+            _marked_if_inferred(sentence_for_code(ROLE_NAMES, host.role), host.corrected or host.role == "unknown"),
             ", ".join(host.sockets), host.sent, host.received,
         )
         for host in sorted(hosts, key=lambda host: (order.index(host.role), host.name))
@@ -78,71 +78,71 @@ def _hosts(hosts: list[HostSummary]) -> Rows:
     return Rows("", tuple(Column(*column) for column in labels.items()), rows)
 
 
-def _marked(text: str, is_certain: bool) -> str:
+def _marked_if_inferred(text: str, is_certain: bool) -> str:
     return text if is_certain else f"{INFERRED} {text}"
 
 
-def _guesses(summary: Summary) -> Iterator[str]:
+def _inference_lines(summary: Summary) -> Iterator[str]:
     names = {**FORMAT_NAMES, "text": _("text"), "bytes": _("bytes in an unknown format")}
     yield _("Format: {formats}", formats=", ".join(names[name] for name in summary.formats) or _("unknown"))
-    field = _marked(summary.lamport, summary.lamport_reason == "corrected") if summary.lamport else _("unknown")
-    if others := [name for name in summary.lamport_fields if name != summary.lamport]:
-        field = _("{field}, in some messages {others}", field=field, others=", ".join(others))
+    field = _marked_if_inferred(summary.lamport, summary.lamport_reason == "corrected") if summary.lamport else _("unknown")
+    if other_fields := [name for name in summary.lamport_fields if name != summary.lamport]:
+        field = _("{field}, in some messages {others}", field=field, others=", ".join(other_fields))
     yield _("Lamport field: {field} ({why})", field=field, why=sentence_for_code(GUESSES, summary.lamport_reason))
     if summary.coordinator is None:
         yield _("Coordinator: unknown (no announcement was seen)")
     else:
-        yield _("Coordinator: {name} (by the latest announcement)", name=_marked(summary.coordinator, False))
+        yield _("Coordinator: {name} (by the latest announcement)", name=_marked_if_inferred(summary.coordinator, False))
 
 
-def _announcements(summary: Summary) -> Iterator[str]:
+def _announcement_lines(summary: Summary) -> Iterator[str]:
     """List those that say something new."""
-    ones = summary.announcements
-    news = [
-        one
-        for before, one in zip([None, *ones], ones, strict=False)
-        if before is None or (before.sender, before.coordinator) != (one.sender, one.coordinator)
+    announcements = summary.announcements
+    changes = [
+        announcement
+        for previous, announcement in zip([None, *announcements], announcements, strict=False)
+        if previous is None or (previous.sender, previous.coordinator) != (announcement.sender, announcement.coordinator)
     ]
-    for one in news[-ANNOUNCEMENTS_SHOWN:]:
-        if one.sender == one.coordinator:
-            words = _("{who} announces itself", who=one.sender)
+    for announcement in changes[-ANNOUNCEMENTS_SHOWN:]:
+        if announcement.sender == announcement.coordinator:
+            text = _("{who} announces itself", who=announcement.sender)
         else:
-            words = _("{who} names {coordinator}", who=one.sender, coordinator=one.coordinator)
-        yield f"  {_moment(one.time, summary)}  {words}"
+            text = _("{who} names {coordinator}", who=announcement.sender, coordinator=announcement.coordinator)
+        yield f"  {_relative_time(announcement.time, summary)}  {text}"
 
 
-def _findings(summary: Summary) -> Iterator[str]:
+def _finding_lines(summary: Summary) -> Iterator[str]:
     if summary.findings:
         yield _("Findings: {count}. Begin with the first, since it may cause the others.", count=len(summary.findings))
     else:
         yield describe_no_finding(summary)
-    shown: Counter[str] = Counter()
+    count_by_code: Counter[str] = Counter()
     for finding in summary.findings:
-        shown[finding.code] += 1
-        if shown[finding.code] > FINDINGS_OF_A_KIND and finding.code != "exited":
-            alike = [one for one in summary.findings if one.code == finding.code]
-            if finding is alike[-1]:
-                names = dict.fromkeys(one.names[0] for one in alike[FINDINGS_OF_A_KIND:])
-                words = _(
+        count_by_code[finding.code] += 1
+        if count_by_code[finding.code] > FINDINGS_PER_KIND_MAX and finding.code != "exited":
+            same_kind = [other for other in summary.findings if other.code == finding.code]
+            if finding is same_kind[-1]:
+                names = dict.fromkeys(other.names[0] for other in same_kind[FINDINGS_PER_KIND_MAX:])
+                text = _(
                     "… and {count} more of this kind, which --json lists: {names}",
-                    count=len(alike) - FINDINGS_OF_A_KIND,
-                    names=", ".join(list(names)[:HOSTS_OF_A_ROLE]),
+                    count=len(same_kind) - FINDINGS_PER_KIND_MAX,
+                    names=", ".join(list(names)[:HOSTS_PER_ROLE_MAX]),
                 )
-                yield f"{'':12}{words}"
+                yield f"{'':12}{text}"
             continue
-        yield f"  {_moment(finding.time, summary)}  {_marked(finding.text, not finding.inferred)}"
+        yield f"  {_relative_time(finding.time, summary)}  {_marked_if_inferred(finding.text, not finding.inferred)}"
         yield from (f"      │ {line}" for line in finding.lines)
-        if finding.cure and shown[finding.code] == 1:
+        if finding.cure and count_by_code[finding.code] == 1:
             yield f"{'':12}→ {finding.cure}"
 
 
-def _coverage(summary: Summary) -> Iterator[str]:
+def _coverage_lines(summary: Summary) -> Iterator[str]:
     yield from describe_examined(summary)
     if summary.unexamined or summary.problems:
         yield _("Not examined, or not certain:")
     yield from (f"  {sentence}" for sentence in (*summary.unexamined, *summary.problems))
 
 
-def _moment(time: float, summary: Summary) -> str:
+def _relative_time(time: float, summary: Summary) -> str:
     """Return the time as `--from` and `--to` take it."""
     return f"+{max(time - summary.began, 0.0):.1f}s".rjust(8)

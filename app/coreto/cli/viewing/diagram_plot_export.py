@@ -88,8 +88,8 @@ def _read(path: Path) -> tuple[Header, Sequence[Event]]:
 
 
 def _diagram(events: Sequence[Event], options: argparse.Namespace) -> int:
-    chosen = select_events(events, _filters(events, options, default_window(events)))
-    picture = lay_out(chosen, options.title or _("What happened, message by message"))
+    selection = select_events(events, _filters(events, options, default_window(events)))
+    picture = lay_out(selection, options.title or _("What happened, message by message"))
     if options.svg:
         return _write(write_svg(place_diagram(picture)), picture_path(options.svg, say))
     title = f"{picture.title} ({picture.subtitle})"
@@ -102,14 +102,14 @@ def _data(picture: Picture) -> dict[str, object]:
 
 
 def _plot(events: Sequence[Event], options: argparse.Namespace) -> int:
-    only = options.only or PANELS_DEFAULT
-    _known(only, PANELS)
-    inside = _window(events, options, whole_window(events))
-    shown = between(events, inside.since, inside.until)
-    shown = shown[-inside.last :] if inside.last else shown
+    panels = options.only or PANELS_DEFAULT
+    _require_among(panels, PANELS)
+    window = _window(events, options, whole_window(events))
+    shown_events = between(events, window.since, window.until)
+    shown_events = shown_events[-window.last :] if window.last else shown_events
     if options.svg:
-        return _write(plot_svg(shown, only, options.title or ""), picture_path(options.svg, say))
-    series = series_of(shown, only)
+        return _write(plot_svg(shown_events, panels, options.title or ""), picture_path(options.svg, say))
+    series = series_of(shown_events, panels)
     if options.json:
         write_lines(sys.stdout, [msgspec.json.encode(series).decode()])
     elif series.panels:
@@ -123,71 +123,71 @@ def _plot(events: Sequence[Event], options: argparse.Namespace) -> int:
 
 def _export(header: Header, events: Sequence[Event], options: argparse.Namespace) -> int:
     if options.format == "page":
-        inside = _window(events, options, whole_window(events))
-        shown = between(events, -math.inf, inside.until)
-        say_what_is_missing(shown, say)
-        return _write_parts(page_parts(shown, Path(options.files[0]).stem), Path(options.output or "-"))
-    filters = _filters(events, options, whole_window(events), most=len(events))
+        window = _window(events, options, whole_window(events))
+        shown_events = between(events, -math.inf, window.until)
+        say_what_is_missing(shown_events, say)
+        return _write_parts(page_parts(shown_events, Path(options.files[0]).stem), Path(options.output or "-"))
+    filters = _filters(events, options, whole_window(events), max_events=len(events))
     if not filters.kinds and not filters.entry and not filters.channel:
         filters = msgspec.structs.replace(filters, kinds=(*CATEGORIES,))
     history = select_events(events, filters).history
     text = write_shiviz(history) if options.format == "shiviz" else write_journal(history, header)
-    return _put(text, options)
+    return _write_output(text, options)
 
 
-def _put(text: str, options: argparse.Namespace) -> int:
+def _write_output(text: str, options: argparse.Namespace) -> int:
     return _write(text, Path(options.output or "-"))
 
 
 def _filters(
-    events: Sequence[Event], options: argparse.Namespace, else_shown: Window, most: int = EVENTS_MAX
+    events: Sequence[Event], options: argparse.Namespace, fallback_window: Window, max_events: int = EVENTS_MAX
 ) -> DiagramFilter:
     lanes, kinds = options.lanes or (), options.kinds or ()
     if lanes:
-        _known(
+        _require_among(
             lanes, sorted({event.lane for event in events} | {getattr(event, "peer", "") for event in events} - {""})
         )
     if kinds:
-        ours = [kind for sort in CATEGORIES.values() for kind in sort]
-        theirs = sorted({event.kind for event in events if isinstance(event, Sent) and event.pattern})
-        _known(kinds, [*CATEGORIES, *(theirs or ours)])
+        own_kinds = [kind for category_kinds in CATEGORIES.values() for kind in category_kinds]
+        captured_kinds = sorted({event.kind for event in events if isinstance(event, Sent) and event.pattern})
+        _require_among(kinds, [*CATEGORIES, *(captured_kinds or own_kinds)])
     about_entries = bool(options.entry or options.channel)
     return DiagramFilter(
-        window=_window(events, options, whole_window(events) if about_entries else else_shown),
+        window=_window(events, options, whole_window(events) if about_entries else fallback_window),
         lanes=lanes,
         kinds=kinds,
         entry=options.entry or 0,
         channel=options.channel or "",
-        max_events=getattr(options, "most", None) or most,
+        max_events=getattr(options, "most", None) or max_events,
         by_the_book=getattr(options, "by_the_book", False),
     )
 
 
-def _known(words: Sequence[str], there: Sequence[str]) -> None:
-    for word in words:
-        if word not in there:
-            message = _("There is no {word} here: choose from {names}.", word=word, names=", ".join(there))
+def _require_among(names: Sequence[str], choices: Sequence[str]) -> None:
+    for name in names:
+        if name not in choices:
+            message = _("There is no {word} here: choose from {names}.", word=name, names=", ".join(choices))
             raise CommandError(message, USAGE)
 
 
-def _window(events: Sequence[Event], options: argparse.Namespace, else_shown: Window) -> Window:
-    everything = whole_window(events)
+def _window(events: Sequence[Event], options: argparse.Namespace, fallback_window: Window) -> Window:
+    whole_journal = whole_window(events)
     if options.around:
         window = window_around(events, options.around)
     elif options.last:
         window = window_of_last_events(events, options.last)
     else:
-        window = everything if options.since or options.until else else_shown
-    since = _moment(options.since, everything.since) if options.since else window.since
-    until = _moment(options.until, everything.since) if options.until else window.until
+        window = whole_journal if options.since or options.until else fallback_window
+    since = _parse_time(options.since, whole_journal.since) if options.since else window.since
+    until = _parse_time(options.until, whole_journal.since) if options.until else window.until
     if since > until:
         message = _("Nothing happened between {begin} and {end}.", begin=options.since, end=options.until)
         raise CommandError(message, USAGE)
     return msgspec.structs.replace(window, since=since, until=until)
 
 
-def _moment(text: str, begun: float) -> float:
-    return begun + read_jump(text) if text.startswith("+") else read_moment(text)
+def _parse_time(text: str, journal_start: float) -> float:
+    return journal_start + read_jump(text) if text.startswith("+") else read_moment(text)
 
 
 def _write_parts(parts: Iterable[str], path: Path) -> int:

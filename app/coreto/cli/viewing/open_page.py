@@ -53,22 +53,22 @@ def _serve_journal(path: Path, options: argparse.Namespace) -> int:
     from coreto.page.hosting.journal_page import replace_recording, say_what_is_missing, serve_recording
     from coreto.page.web.open_browser import open_browser
 
-    beginning = read_beginning(path)
+    first_events = read_beginning(path)
     try:
-        events = beginning or _read(path, options)
+        events = first_events or _read(path, options)
     except JournalError as error:
         return fail(str(error))
     gc.freeze()  # what exists now stays to the end
-    title = _("Still reading… This is the beginning of {name}", name=path.stem) if beginning else path.stem
+    title = _("Still reading… This is the beginning of {name}", name=path.stem) if first_events else path.stem
     server, address = serve_recording(events, LOOPBACK, 0, title)
     try:
         say(_("See it in your browser: {address}", address=address))
         say(_("Press Ctrl-C to stop."))
         if not options.no_browser:
             open_browser(address)
-        if beginning:
-            until = time.monotonic() + HEAD_START_SECONDS
-            while not server.streams and time.monotonic() < until:
+        if first_events:
+            deadline = time.monotonic() + HEAD_START_SECONDS
+            while not server.streams and time.monotonic() < deadline:
                 time.sleep(0.02)
             events = _read(path, options)
             gc.freeze()
