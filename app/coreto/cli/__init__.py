@@ -15,7 +15,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from coreto.cli.commands import ROLES, CLIENT_COMMAND_NAMES
+from coreto.cli.commands import CLIENT_COMMAND_NAMES, ROLES
 from coreto.cli.parser import language_flag, parse
 from coreto.cli.settings import file_language
 from coreto.cli.statuses import DONE, FAILED, INTERNAL, INTERRUPTED

@@ -78,10 +78,13 @@ def bind(name: str, help_text: str, convert: Callable[[str], object] = types.add
 
 def under(heading: str, *flags: Flag | list[Flag]) -> list[Flag | list[Flag]]:
     """Return the flags with a heading. `--help` shows the headings in the order of their first flags."""
-    return [
-        [flag._replace(heading=heading) for flag in item] if isinstance(item, list) else item._replace(heading=heading)
-        for item in flags
-    ]
+    flags_with_heading: list[Flag | list[Flag]] = []
+    for item in flags:
+        if isinstance(item, list):
+            flags_with_heading.append([flag._replace(heading=heading) for flag in item])
+        else:
+            flags_with_heading.append(item._replace(heading=heading))
+    return flags_with_heading
 
 
 # Headings in the help of commands with many flags.
@@ -121,10 +124,12 @@ BASE_PORT = value(
     default=5555,
 )
 HOST = value(
-    "--host", "HOST", types.host,
+    "--host",
+    "HOST",
+    types.host,
     N_("machine where the other programs of the cluster run, on their usual ports (default: 127.0.0.1)"),
     default="127.0.0.1",
-)  # fmt: skip
+)
 CLUSTER_LOCATION = (HOST, BASE_PORT, DATA)
 """The flags of the commands in `CLIENT_COMMAND_NAMES`."""
 REFERENCE = address("--reference", N_("address of the reference (default port: 5560)"))
@@ -132,30 +137,40 @@ BROKER = address("--broker", N_("address where the broker accepts connections fr
 PROXY = address("--proxy", N_("address where the proxy receives publications (default port: 5557)"))
 PROXY_SUB = address("--proxy-sub", N_("address where the proxy sends publications (default port: 5558)"))
 JOIN = value(
-    "--join", "CODE", types.join_code,
+    "--join",
+    "CODE",
+    types.join_code,
     N_("secret code for joining the cluster, shown by /invite server or `coreto key`"),
-)  # fmt: skip
+)
 TIMESTAMP = value(
-    "--timestamp", "KIND", None, N_("time format to send, if a server accepts only one (default: float)"),
-    choices=get_args(TimestampKind), default="float",
-)  # fmt: skip
+    "--timestamp",
+    "KIND",
+    None,
+    N_("time format to send, if a server accepts only one (default: float)"),
+    choices=get_args(TimestampKind),
+    default="float",
+)
 SERVERS = value("--servers", "N", types.servers, N_("number of servers, from 1 to 9 (default: 3)"), default=3)
 PROCESSES = switch("--processes", N_("run each program of the cluster as a separate process"))
 LOG = value(
-    "--log", "PLACE", types.log_storage,
+    "--log",
+    "PLACE",
+    types.log_storage,
     N_(
         "store the log of a new cluster in NATS JetStream: give `jetstream` for NATS servers on this machine, the "
         "addresses of other NATS servers (nats://HOST:PORT,…), or a file with these addresses"
     ),
     default=(),
-)  # fmt: skip
+)
 JOURNAL = value("--journal", "FILE", None, N_("record every event in this file, as a JSON line"))
 OLDER_FORMS = switch("--older-forms", N_("handle journals, CSV tables and settings as earlier releases did"))
 """The forms of release 048bf916, where they contradict those of a later release."""
 ADVERTISE = value(
-    "--advertise", "HOST", types.host,
+    "--advertise",
+    "HOST",
+    types.host,
     N_("name or address at which other machines reach this one, if it is not the address in --listen"),
-)  # fmt: skip
+)
 LISTEN = value(
     "--listen",
     "ADDRESS",
@@ -164,18 +179,24 @@ LISTEN = value(
 )
 DIALECT = (
     value(
-        "--dialect", "NAME|FILE", types.dialect,
+        "--dialect",
+        "NAME|FILE",
+        types.dialect,
         N_("use the service and field names of other programs: a dialect from `coreto dialects`, or a file"),
         action="append",
     ),
     switch("--wide", N_("the same as --dialect wide")),
-)  # fmt: skip
+)
 FORMATS = ("msgpack", "json", "text")
 CLIENT_RATE = value(
-    "--client-rate", "RATE", types.client_rate,
-    N_("requests per second allowed for each client; 0 means no limit (default: 25 if other machines can connect, "
-       "else 0)"),
-)  # fmt: skip
+    "--client-rate",
+    "RATE",
+    types.client_rate,
+    N_(
+        "requests per second allowed for each client; 0 means no limit (default: 25 if other machines can connect, "
+        "else 0)"
+    ),
+)
 USER_AND_CHANNEL = (
     value("--user", "NAME", types.name, N_("log in as this user")),
     value("--channel", "CHANNEL", types.channel, N_("open this channel")),
@@ -349,7 +370,7 @@ _OFFLINE_FLAGS = (
 )
 _NEW_CLUSTER = command_line_switch(
     "--new-cluster", N_("confirm that you want a new cluster, separate from the original one")
-)  # fmt: skip
+)
 _YES = command_line_switch("--yes", N_("do not ask for confirmation"))
 DATA_COMMANDS = (
     Command("backup", N_("copy the servers of a stopped cluster to a new folder"),
@@ -386,10 +407,15 @@ DATA_COMMANDS = (
 )  # fmt: skip
 
 _PROMPT_LINE = (
-    value("line", "COMMAND", None, N_("a prompt command in quotes, with or without its slash: 'publish geral oi'"),
-          nargs="+"),
+    value(
+        "line",
+        "COMMAND",
+        None,
+        N_("a prompt command in quotes, with or without its slash: 'publish geral oi'"),
+        nargs="+",
+    ),
     value("--user", "NAME", types.name, N_("log in as this user first")),
-)  # fmt: skip
+)
 RUNNING_COMMANDS = (
     Command("status", N_("check whether a cluster works, with an exit status for scripts"),
         "operate.control:run_status", (
@@ -461,19 +487,30 @@ _JOURNALS = value(
     nargs="+",
 )
 _TIME_WINDOW = (
-    value("--from", "TIME", None, N_("start of the period: a time, or +2s for 2 s after the journal begins"),
-          dest="since"),
+    value(
+        "--from", "TIME", None, N_("start of the period: a time, or +2s for 2 s after the journal begins"), dest="since"
+    ),
     value("--to", "TIME", None, N_("end of the period: a time, or +5s for 5 s after the journal begins"), dest="until"),
-    [value("--around", "STORY", None,
-           N_("only the last election (`coordinator`) or the last crash (`kill`)"),
-           choices=DIAGRAM_TOPICS),
-     value("--last", "N", types.messages, N_("only the last N events"))],
-)  # fmt: skip
+    [
+        value(
+            "--around",
+            "STORY",
+            None,
+            N_("only the last election (`coordinator`) or the last crash (`kill`)"),
+            choices=DIAGRAM_TOPICS,
+        ),
+        value("--last", "N", types.messages, N_("only the last N events")),
+    ],
+)
 _CAPTURE = (
-    value("--project", "FOLDER", types.folder,
-          N_("for a capture: the folder with its .proto files and check.toml (default: beside the capture)")),
+    value(
+        "--project",
+        "FOLDER",
+        types.folder,
+        N_("for a capture: the folder with its .proto files and check.toml (default: beside the capture)"),
+    ),
     value("--proto", "FILE", None, N_("for a capture: a .proto file that names its fields"), action="append"),
-)  # fmt: skip
+)
 _EVENT_SELECTION = (
     _JOURNALS,
     *under(SELECTION,
@@ -598,9 +635,12 @@ EDITION = (
     value("--part", "N", types.positive, N_("judge only what is due up to this part of the assignment")),
 )
 _PATIENCE = value(
-    "--patience", "FACTOR", types.seconds,
-    N_("multiply the waits for a start, a heartbeat or an election by this (default: 1)"), default=1.0,
-)  # fmt: skip
+    "--patience",
+    "FACTOR",
+    types.seconds,
+    N_("multiply the waits for a start, a heartbeat or an election by this (default: 1)"),
+    default=1.0,
+)
 _GRADESCOPE = value("--gradescope", "FILE", None, N_("also write the results for Gradescope"))
 _PROGRAM_CHECK_FLAGS = (
     value("words", "COMMAND", None, N_("the command that starts the program, after --"), nargs="*"),

@@ -45,7 +45,9 @@ class _Parser(argparse.ArgumentParser):
     def _get_value(self, action: argparse.Action, arg_string: str) -> Any:  # noqa: ANN401 -- argparse's own
         """Remove quotes that were copied along with a value."""
         is_text = action.nargs is not None or action.type is argument_types.message
-        return super()._get_value(action, arg_string if is_text else normalize_value(action, without_quotes(arg_string)))
+        return super()._get_value(
+            action, arg_string if is_text else normalize_value(action, without_quotes(arg_string))
+        )
 
     def error(self, message: str) -> None:  # type: ignore[override]  # argparse says NoReturn, and raising is that
         raise _UsageError(self.prog, message.rstrip("."))
@@ -85,7 +87,9 @@ def build(only: str = "") -> tuple[argparse.ArgumentParser, dict[str, argparse.A
     return parser, dict(commands.choices)
 
 
-def _add_command(commands: argparse._SubParsersAction[_Parser], command: Command, parent_flags: Sequence[Flag] = ()) -> None:
+def _add_command(
+    commands: argparse._SubParsersAction[_Parser], command: Command, parent_flags: Sequence[Flag] = ()
+) -> None:
     """`parent_flags` contains the flags of the parent command. This command accepts them too."""
     parser = commands.add_parser(command.name, help=_(command.help))
     sections: dict[str, argparse._ActionsContainer] = {"": parser}
@@ -121,18 +125,20 @@ def _short_usage(parser: argparse.ArgumentParser) -> str:
 
 
 def _add_flag(parser: argparse._ActionsContainer, flag: Flag, **overrides: object) -> None:
-    can_repeat = flag.settings.get("action") == "append" and flag.help != argparse.SUPPRESS
-    help_text = flag.help if flag.help == argparse.SUPPRESS else _(flag.help)
-    settings = {**flag.settings, **overrides}
-    parser.add_argument(flag.name, help=help_text + _("; may be repeated") if can_repeat else help_text, **settings)
+    help_text = flag.help
+    if help_text != argparse.SUPPRESS:
+        help_text = _(help_text)
+        if flag.settings.get("action") == "append":
+            help_text += _("; may be repeated")
+    parser.add_argument(flag.name, help=help_text, **{**flag.settings, **overrides})
 
 
 def parse(arguments: list[str]) -> argparse.Namespace:
     """Parse the command line; the default command is `up`. In the result, `run` is the function of the command."""
     if not "".join(arguments).isascii():
-        arguments = _repair_pasted_arguments(
-            arguments, {name for action in flag_actions(build()[0]) for name in action.option_strings}
-        )
+        top_level_parser, _commands = build()
+        flags = {name for action in flag_actions(top_level_parser) for name in action.option_strings}
+        arguments = _repair_pasted_arguments(arguments, flags)
     if _asks_only_for_help(arguments):
         arguments = ["--help"]
     command_name = arguments[0] if arguments else "up"
@@ -147,7 +153,8 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         _check_dialects(commands[command_name], options)
     except _UsageError as error:
         command = commands.get(command_name)
-        _report(error, as_json="--json" in arguments or (command is not None and command.get_default("json") is True))
+        is_json_by_default = command is not None and command.get_default("json") is True
+        _report(error, as_json="--json" in arguments or is_json_by_default)
         raise SystemExit(USAGE) from None
     # Only the requested command is imported, so that the program starts quickly.
     module, _colon, function = options.run.partition(":")
@@ -173,11 +180,13 @@ def _check_dialects(parser: argparse.ArgumentParser, options: argparse.Namespace
 def _asks_only_for_help(arguments: list[str]) -> bool:
     """Whether this is `coreto --lang pt --help`, which is no question about `up`."""
     language = language_flag(arguments)
-    return set(arguments) - {"--lang", language, f"--lang={language}"} in ({"--help"}, {"-h"})
+    other_arguments = set(arguments) - {"--lang", language, f"--lang={language}"}
+    return other_arguments in ({"--help"}, {"-h"})
 
 
 def _all_command_parsers() -> Iterator[argparse.ArgumentParser]:
-    yield from build()[1].values()
+    _top_level_parser, commands = build()
+    yield from commands.values()
 
 
 def _with_command_first(arguments: list[str], parser: argparse.ArgumentParser, commands: Collection[str]) -> list[str]:
@@ -213,9 +222,13 @@ def _repair_pasted_arguments(arguments: list[str], flags: set[str]) -> list[str]
         flag, equals, value = with_hyphens(argument).partition("=")
         if flag not in flags:
             flag, equals, value = "", "", argument
-        closing_indexes = [index for index, later_argument in enumerate(remaining) if later_argument[-1:] in CURLY_CLOSING]
+        closing_indexes = [
+            index for index, later_argument in enumerate(remaining) if later_argument[-1:] in CURLY_CLOSING
+        ]
         if value[:1] in CURLY_OPENING and value[-1:] not in CURLY_CLOSING and closing_indexes:
-            value = without_quotes(" ".join([value, *(remaining.popleft() for _index in range(closing_indexes[0] + 1))]))
+            value = without_quotes(
+                " ".join([value, *(remaining.popleft() for _index in range(closing_indexes[0] + 1))])
+            )
         repaired.append(f"{flag}{equals}{value}")
     return repaired
 

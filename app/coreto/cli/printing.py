@@ -14,13 +14,14 @@ from coreto.cli.commands import ROLES
 from coreto.cli.statuses import FAILED
 from coreto.cli.windows_console import obeys_escapes
 from coreto.output.control_characters import visible, width, write_lines
-from coreto.output.json_data import as_json as one_line
+from coreto.output.json_data import as_json as json_line
 from coreto.output.json_data import error_data
 from coreto.output.render import render, render_error
 from coreto.output.results import Result
 from coreto.texts import ExplainedError
 
-RED, PLAIN = "\x1b[31m", "\x1b[0m"
+RED = "\x1b[31m"
+PLAIN = "\x1b[0m"
 
 
 def say(text: str) -> None:
@@ -30,15 +31,16 @@ def say(text: str) -> None:
 
 def alarm(text: str) -> None:
     """Write a warning about something that must never happen."""
-    coloured = "NO_COLOR" not in os.environ and obeys_escapes(sys.stderr)
-    before, after = (RED, PLAIN) if coloured else ("", "")
-    write_lines(sys.stderr, [visible(text)], before=before, after=after)
+    if "NO_COLOR" not in os.environ and obeys_escapes(sys.stderr):
+        write_lines(sys.stderr, [visible(text)], before=RED, after=PLAIN)
+    else:
+        say(text)
 
 
 def fail(text: str, status: int = FAILED, *, as_json: bool = False) -> int:
     """Print an error message, as JSON if requested; return the exit status."""
     if as_json:
-        write_lines(sys.stdout, [one_line({"error": text, "status": status})])
+        write_lines(sys.stdout, [json_line({"error": text, "status": status})])
     else:
         say(text)
     return status
@@ -46,13 +48,13 @@ def fail(text: str, status: int = FAILED, *, as_json: bool = False) -> int:
 
 def show(result: Result, data: Mapping[str, object], *, as_json: bool) -> None:
     """Print the result of a command, as text or as JSON."""
-    lines = [one_line(dict(data))] if as_json else render(result, columns(sys.stdout))
+    lines = [json_line(dict(data))] if as_json else render(result, columns(sys.stdout))
     write_lines(sys.stdout, lines)
 
 
 def show_data(data: Mapping[str, object]) -> None:
     """Print data as one line of JSON."""
-    write_lines(sys.stdout, [one_line(dict(data))])
+    write_lines(sys.stdout, [json_line(dict(data))])
 
 
 def columns(stream: TextIO) -> int:
@@ -70,7 +72,7 @@ def show_failure(error: ExplainedError, options: argparse.Namespace) -> int:
 
         report_start_error(error)
     elif getattr(options, "json", False):
-        write_lines(sys.stdout, [one_line(error_data(error, error.status))])
+        write_lines(sys.stdout, [json_line(error_data(error, error.status))])
     else:
         write_lines(sys.stderr, render_error(error, columns(sys.stderr)))
     return error.status

@@ -12,7 +12,7 @@ import os
 import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coreto.texts import ExplainedError, _
 from coreto.texts.languages import language_code
@@ -38,12 +38,20 @@ USUALLY_FOR = {"bench": {"rate": "bot", "messages": "bot"}, "watch": {"count": "
 """Settings that mean something else for another command. Outside a table they count for both, with a warning."""
 COMMAND_LINE_ONLY = frozenset({"erased_user", "erased_entry"})
 """Flags that no setting fills, by their `dest`: `user = "ana"` is meant for the chat, and must not erase her texts."""
-ON, OFF = frozenset({"1", "true", "yes", "on"}), frozenset({"", "0", "false", "no", "off"})
+ON = frozenset({"1", "true", "yes", "on"})
+OFF = frozenset({"", "0", "false", "no", "off"})
 """The allowed values of a variable whose flag takes no value."""
 
-Source = tuple[str, Callable[[], object]]
-"""The name of a setting in its source, and a function that returns its value or reports a usage error."""
 Actions = Iterable[argparse.Action]
+
+
+class Source(NamedTuple):
+    """A variable, or a line of the file, that sets a flag."""
+
+    label: str
+    """Names the source in an error message."""
+    read: Callable[[], object]
+    """Returns the value, or reports a usage error."""
 
 
 def apply_settings(
@@ -65,10 +73,12 @@ def apply_settings(
     file = _checked_file(parser, commands, environ)
     uses_older_forms = _wants_older_forms(parser, actions, arguments, environ, file)
     table_only = set() if uses_older_forms else ONLY_IN_ITS_TABLE.get(_command(parser), set())
-    for layer in (_from_environment(parser, actions, environ, table_only), _from_file(parser, actions, file, table_only)):
-        values = {action: read() for action, (_label, read) in layer.items() if action not in decided_actions}
+    from_environment = _from_environment(parser, actions, environ, table_only)
+    from_file = _from_file(parser, actions, file, table_only)
+    for layer in (from_environment, from_file):
+        values = {action: source.read() for action, source in layer.items() if action not in decided_actions}
         enabled_actions = {action for action, value in values.items() if value is not False}
-        _refuse_exclusive_settings(parser, {action: layer[action][0] for action in enabled_actions})
+        _refuse_exclusive_settings(parser, {action: layer[action].label for action in enabled_actions})
         for action, value in values.items():
             action.default = value
             action.required = False
@@ -89,7 +99,7 @@ def _wants_older_forms(
     if any(_is_given(flag, arguments) for flag in flags):
         return True
     sources = _from_file(parser, flags, file, ()) | _from_environment(parser, flags, environ, ())
-    return any(read() for _label, read in sources.values())
+    return any(source.read() for source in sources.values())
 
 
 def normalize_value(action: argparse.Action, text: str) -> str:
@@ -104,7 +114,12 @@ def _command(parser: argparse.ArgumentParser) -> str:
 
 
 def _setting_name(action: argparse.Action) -> str:
-    if action.help == argparse.SUPPRESS or action.dest in COMMAND_LINE_ONLY or (action.nargs == 0 and not _is_switch(action)):
+    """Return the name under which a flag can be set, or an empty string if only the command line can set it."""
+    if (
+        action.help == argparse.SUPPRESS
+        or action.dest in COMMAND_LINE_ONLY
+        or (action.nargs == 0 and not _is_switch(action))
+    ):
         return ""
     return next((flag.removeprefix("--") for flag in action.option_strings if flag.startswith("--")), "")
 
@@ -114,7 +129,9 @@ def _is_switch(action: argparse.Action) -> bool:
 
 
 def _is_given(action: argparse.Action, arguments: Sequence[str]) -> bool:
-    return any(argument == flag or argument.startswith(flag + "=") for flag in action.option_strings for argument in arguments)
+    return any(
+        argument == flag or argument.startswith(flag + "=") for flag in action.option_strings for argument in arguments
+    )
 
 
 # Flags that exclude each other.
@@ -142,13 +159,18 @@ def _from_environment(
     sources: dict[argparse.Action, Source] = {}
     for action in actions:
         name = _setting_name(action)
-        aliases = [former_name for former_name, current_name in FORMER_NAMES.get(_command(parser), {}).items() if current_name == name]
+        aliases = [
+            former_name
+            for former_name, current_name in FORMER_NAMES.get(_command(parser), {}).items()
+            if current_name == name
+        ]
         underscored_name = name.replace("-", "_")  # differs from `dest` in a few flags, which then have two variables
         if environ.get(PREFIX + underscored_name.upper()):
             aliases.append(underscored_name)
         for variable in (PREFIX + alias.upper() for alias in (*aliases, action.dest)):
             if variable in environ and name not in table_only:
-                sources[action] = variable, _variable_reader(parser, action, variable, as_typed(environ[variable]))
+                read = _variable_reader(parser, action, variable, as_typed(environ[variable]))
+                sources[action] = Source(variable, read)
     return sources
 
 
@@ -203,7 +225,11 @@ def _checked_file(
         if file is None or not file.values:
             _warn_of_misnamed_file(environ)
             return None
-        file.refuse(_mistakes(file.values, {_command(command_parser): _setting_names(command_parser) for command_parser in commands}))
+        file.refuse(
+            _mistakes(
+                file.values, {_command(command_parser): _setting_names(command_parser) for command_parser in commands}
+            )
+        )
     except ExplainedError as error:
         parser.error(str(error).partition("\n")[0])
     return file
@@ -219,11 +245,14 @@ def _from_file(
     sources: dict[argparse.Action, Source] = {}
     for key, value in _entries(file.values, command):
         name = _name_of(key[-1], command)
-        if name in by_name and (len(key) > 1 or name not in table_only):
+        is_in_table = len(key) > 1
+        if name in by_name and (is_in_table or name not in table_only):
             label = f"{file.name}:{file.line_of(key)}: {'.'.join(key)}"
             read = _file_reader(parser, by_name[name], label, value)
-            other_command = USUALLY_FOR.get(command, {}).get(name) if len(key) == 1 else None
-            sources[by_name[name]] = label, _with_warning(read, label, command, other_command) if other_command else read
+            other_command = USUALLY_FOR.get(command, {}).get(name)
+            if other_command and not is_in_table:
+                read = _with_warning(read, label, command, other_command)
+            sources[by_name[name]] = Source(label, read)
     return sources
 
 

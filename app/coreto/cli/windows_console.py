@@ -15,7 +15,8 @@ from coreto.texts import _
 
 PROCESSES_MAX = 16
 """Maximum process ids to read."""
-STANDARD_OUTPUT, STANDARD_ERROR = -11, -12
+STANDARD_OUTPUT = -11
+STANDARD_ERROR = -12
 """Windows' numbers for the streams of a console."""
 OBEYS_ESCAPES = 0x0004
 """ENABLE_VIRTUAL_TERMINAL_PROCESSING of the Windows API."""

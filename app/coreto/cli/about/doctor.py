@@ -81,7 +81,9 @@ def run_doctor(options: argparse.Namespace) -> int:
     """Run all checks and print the findings; return 1 if a cluster cannot run, else 0."""
     folder = cluster_folder(options.data)
     findings = [finding for check in _checks(options, folder) for finding in check()]
-    rows = tuple((_(LEVELS[finding.level]), _(NAMES[finding.check]), _result_and_advice(finding)) for finding in findings)
+    rows = tuple(
+        (_(LEVELS[finding.level]), _(NAMES[finding.check]), _result_and_advice(finding)) for finding in findings
+    )
     columns = Column("level", _("verdict")), Column("check", _("check")), Column("found", _("result, and what to do"))
     title = _("Checked this machine; problems to fix: {count}", count=sum(bool(finding.advice) for finding in findings))
     data = {"findings": [msgspec.structs.asdict(finding) for finding in findings]}
@@ -175,7 +177,9 @@ def check_sync(path: Path) -> Iterator[Finding]:
         rate=round(1000 / max(sync_ms, SYNC_NONE_MS)),
     )
     if sync_ms > SYNC_SLOW_MS:
-        yield Finding("sync", WARN, result, _("Choose a faster disk with --data; for a demonstration, use --ephemeral."))
+        yield Finding(
+            "sync", WARN, result, _("Choose a faster disk with --data; for a demonstration, use --ephemeral.")
+        )
     elif sync_ms < SYNC_NONE_MS:
         result = _(
             "Writing to this disk takes no time: either the disk is held in memory, or it reports "
@@ -221,7 +225,9 @@ def check_versions() -> Iterator[Finding]:
     result = _(
         "Coreto {version} on {system}: {parts}.", version=__version__, system=_system(), parts=", ".join(installed)
     )
-    required = [f"{name} {_dotted(minimum)}" for name, (version, minimum) in versions.items() if tuple(version) < minimum]
+    required = [
+        f"{name} {_dotted(minimum)}" for name, (version, minimum) in versions.items() if tuple(version) < minimum
+    ]
     if required:
         yield Finding(
             "versions",
@@ -299,7 +305,8 @@ def check_ports(base_port: int, folder: Path) -> Iterator[Finding]:
     needed_ports = _ports(base_port)
     busy_ports = [port for port in needed_ports if not is_free(LOOPBACK, port)]
     running = find_running(DataFolder(folder).control) if busy_ports else None
-    first, last = needed_ports[0], needed_ports[-1]
+    first = needed_ports[0]
+    last = needed_ports[-1]
     if not busy_ports:
         yield Finding(
             "ports", OK, _("The ports that Coreto uses, from {first} to {last}, are free.", first=first, last=last)
@@ -394,7 +401,9 @@ def check_firewall(base_port: int) -> Iterator[Finding]:
     if sys.platform == "win32":
         result = _("Windows asks once whether Coreto may accept connections: allow it for private networks.")
         port_ranges = ",".join(f"{first}-{last}" for first, last in ranges)
-        command = f"netsh advfirewall firewall add rule name=Coreto dir=in action=allow protocol=TCP localport={port_ranges}"
+        command = (
+            f"netsh advfirewall firewall add rule name=Coreto dir=in action=allow protocol=TCP localport={port_ranges}"
+        )
     elif sys.platform == "darwin":
         result = _("macOS may ask once whether Coreto may accept connections: allow it.")
         command = _("System Settings, Network, Firewall")
@@ -413,7 +422,9 @@ def check_firewall(base_port: int) -> Iterator[Finding]:
 
 
 def check_other_machine(host: str, base_port: int) -> Iterator[Finding]:
-    closed_ports = [port for port in (base_port + ports.BROKER, base_port + ports.XPUB) if not _accepts_connections(host, port)]
+    closed_ports = [
+        port for port in (base_port + ports.BROKER, base_port + ports.XPUB) if not _accepts_connections(host, port)
+    ]
     if closed_ports:
         numbers = ", ".join(map(str, closed_ports))
         result = _("{host} does not accept connections on these ports: {ports}.", host=host, ports=numbers)

@@ -67,8 +67,8 @@ def _save(pages: dict[str, bytes], options: argparse.Namespace) -> int:
         error_text = _("Coreto cannot write to the folder {folder}: {reason}", folder=folder, reason=reason)
         return fail(error_text, FAILED, as_json=options.json)
     readme = str(folder / "README.md")
-    show(Done(_("All chapters are in {folder}. Begin with {file}.", folder=folder, file=readme)), {"file": readme},
-         as_json=options.json)  # fmt: skip
+    result = Done(_("All chapters are in {folder}. Begin with {file}.", folder=folder, file=readme))
+    show(result, {"file": readme}, as_json=options.json)
     return DONE
 
 
@@ -88,5 +88,6 @@ def _sheet(chapter: Chapter, text: str, width: int) -> list[str]:
     names_line = _("Names: {line}  Date: {short_line}", line="_" * (width // 2), short_line="_" * (width // 6))
     lines = [*underlined(chapter.title), "", names_line]
     for number, question in enumerate(questions(text), 1):
-        lines += ["", *hanging_indent(f"{number}. ", question, width), *["", "   " + "_" * (width - 3)] * ANSWER_LINES]
+        lines += ["", *hanging_indent(f"{number}. ", question, width)]
+        lines += ["", "   " + "_" * (width - 3)] * ANSWER_LINES
     return lines

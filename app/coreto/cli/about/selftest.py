@@ -33,7 +33,9 @@ def run(options: argparse.Namespace) -> int:
     the computer is too slow."""
     missing_part = _missing_part()
     if missing_part:
-        return _conclude(options, {"passed": False, "version": __version__, "missing": missing_part}, [missing_part], FAILED)
+        return _conclude(
+            options, {"passed": False, "version": __version__, "missing": missing_part}, [missing_part], FAILED
+        )
     scenario = read(SCENARIO, PromptRunner())
     cluster = msgspec.structs.replace(scenario.cluster, processes=options.processes)
     language = choose_language(options.lang, os.environ)
@@ -65,7 +67,8 @@ def _missing_part() -> str:
 
 
 def _can_use_key() -> bool:
-    context, key = make_context(), make_key()
+    context = make_context()
+    key = make_key()
     zap_handler = ZapHandler(context, key)
     zap_handler.start()
     try:

@@ -10,7 +10,8 @@ from typing import NamedTuple
 from coreto.cli.commands import COMMANDS
 from coreto.texts import N_, _
 
-COLUMNS_MIN, COLUMNS_MAX = 60, 120
+COLUMNS_MIN = 60
+COLUMNS_MAX = 120
 INDENT = "  "
 
 
@@ -39,12 +40,11 @@ def overview(*, is_complete: bool = False) -> str:
     for group in GROUPS:
         names = f"{group.first} {group.further}" if is_complete else group.first
         lines += ["", _(group.heading), *_rows(names.split())]
-    lines += [
-        "",
-        *([] if is_complete else [_("All commands: coreto help")]),
-        _("The options of a command: coreto COMMAND --help"),
-        _("The version: coreto --version"),
-    ]
+    lines.append("")
+    if not is_complete:
+        lines.append(_("All commands: coreto help"))
+    lines.append(_("The options of a command: coreto COMMAND --help"))
+    lines.append(_("The version: coreto --version"))
     return "\n".join(lines) + "\n"
 
 
@@ -54,4 +54,6 @@ def _rows(names: list[str]) -> Iterator[str]:
     name_width = max(map(len, help_texts))
     for name in filter(help_texts.__contains__, names):
         name_column = f"{INDENT}{name:{name_width}}{INDENT}"
-        yield from textwrap.wrap(_(help_texts[name]), width, initial_indent=name_column, subsequent_indent=" " * len(name_column))
+        yield from textwrap.wrap(
+            _(help_texts[name]), width, initial_indent=name_column, subsequent_indent=" " * len(name_column)
+        )

@@ -46,13 +46,16 @@ def formats() -> dict[str, int]:
 
 def commit(package: Path = _PACKAGE) -> str:
     """Return the commit that setup.py has noted in a built package, or that of the checkout; "" if it is unknown."""
-    commit_file, checkout = package / "commit.txt", package.parents[1]
+    commit_file = package / "commit.txt"
+    checkout = package.parents[1]
     if commit_file.is_file():
         return commit_file.read_text("utf-8").strip()
     if not (checkout / ".git").exists():  # git would answer for any repository further up
         return ""
     git_command = ["git", "-C", str(checkout), "describe", "--always", "--dirty", "--abbrev=8", "--exclude=*"]
     try:
-        return subprocess.run(git_command, capture_output=True, text=True, timeout=GIT_SECONDS, check=False).stdout.strip()
+        return subprocess.run(
+            git_command, capture_output=True, text=True, timeout=GIT_SECONDS, check=False
+        ).stdout.strip()
     except (OSError, subprocess.TimeoutExpired):
         return ""

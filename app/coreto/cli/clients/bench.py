@@ -133,10 +133,8 @@ def _running_target(options: argparse.Namespace) -> Target | None:
     if not (options.host or options.broker):
         return None
     options.host = options.host or LOOPBACK
-    broker, proxy = (
-        role_address(options, options.broker, ports.BROKER),
-        role_address(options, options.proxy_sub, ports.XPUB),
-    )
+    broker = role_address(options, options.broker, ports.BROKER)
+    proxy = role_address(options, options.proxy_sub, ports.XPUB)
     return Target(broker, proxy, Path(options.data or "."))
 
 
@@ -161,7 +159,8 @@ def _table(figures: Sequence[Figure]) -> Rows:
     headings = [*figures[0].case, *metric_names, f"{main_metric} min", f"{main_metric} max", "sync_ms", "load", "steal"]
     rows = tuple(_row(figure, metric_names, main_metric) for figure in figures)
     title = _(
-        "Runs for each median: {runs}. Rates are per second, latencies p50 to max in milliseconds.", runs=_run_count(figures)
+        "Runs for each median: {runs}. Rates are per second, latencies p50 to max in milliseconds.",
+        runs=_run_count(figures),
     )
     return Rows(title, tuple(Column(heading, heading) for heading in headings), rows)
 
@@ -175,11 +174,19 @@ def _row(figure: Figure, metric_names: Sequence[str], main_metric: str) -> tuple
     slowest_sync_ms = max(state.sync_ms for state in machine_states)
     loads = [state.load for state in machine_states if state.load is not None]
     steals = [state.steal for state in machine_states if state.steal is not None]
-    machine_cells = (f"{slowest_sync_ms:.2f}", f"{max(loads):.1f}" if loads else "", f"{max(steals):.1%}" if steals else "")
+    machine_cells = (
+        f"{slowest_sync_ms:.2f}",
+        f"{max(loads):.1f}" if loads else "",
+        f"{max(steals):.1%}" if steals else "",
+    )
     if figure.void:
         return (*figure.case.values(), *["-"] * (len(metric_names) + 2), *machine_cells)
     main_values = [values[main_metric] for values in figure.good if main_metric in values]
-    metric_values = [*(figure.medians.get(name) for name in metric_names), min(main_values, default=None), max(main_values, default=None)]
+    metric_values = [
+        *(figure.medians.get(name) for name in metric_names),
+        min(main_values, default=None),
+        max(main_values, default=None),
+    ]
     return (*figure.case.values(), *map(_format_number, metric_values), *machine_cells)
 
 

@@ -64,7 +64,8 @@ def run_chat(options: argparse.Namespace) -> int:
         is_reference_guessed=bool(options.broker) != bool(options.reference),
         directory=options.directory,
     )
-    folder, journal = _chat_folder(), journal_address(options, options.reference)
+    folder = _chat_folder()
+    journal = journal_address(options, options.reference)
     return run_prompt(
         chat,
         stdin=sys.stdin,
@@ -89,7 +90,8 @@ def run_bot(options: argparse.Namespace) -> int:
     broker = role_address(options, options.broker, ports.BROKER)
     runners = [_BotRunner(broker, f"{options.prefix}{number}", options) for number in range(1, options.count + 1)]
     progress_line = CountingLine(sys.stderr)
-    threads, bot_ended = ThreadGroup(), stop_request.StoppableEvent()
+    threads = ThreadGroup()
+    bot_ended = stop_request.StoppableEvent()
     for runner in runners:
         threads.start(runner.bot.name, partial(runner.run, bot_ended.set), runner.bot.stop)
     try:
@@ -102,11 +104,14 @@ def run_bot(options: argparse.Namespace) -> int:
             write_lines(sys.stdout, [as_json({"bots": len(runners), "sent": sent, "failed": failed})])
         else:
             say(_("Bots sent {sent} messages; {failed} were refused or lost.", sent=sent, failed=failed))
-    return next((t.status for t in runners if t.status), REFUSED if failed else 0)
+    return next((runner.status for runner in runners if runner.status), REFUSED if failed else 0)
 
 
 def _wait_for_bots(
-    runners: Sequence[_BotRunner], messages: int | None, progress_line: CountingLine, bot_ended: stop_request.StoppableEvent
+    runners: Sequence[_BotRunner],
+    messages: int | None,
+    progress_line: CountingLine,
+    bot_ended: stop_request.StoppableEvent,
 ) -> None:
     running = list(runners)
     while running:
@@ -118,7 +123,8 @@ def _wait_for_bots(
                 progress_line.clear()
                 ended_runner.print_error()
         if messages is not None:
-            done, total = sum(_sent_and_failed(runners)), messages * len(runners)
+            done = sum(_sent_and_failed(runners))
+            total = messages * len(runners)
             progress_line.show(_("{done} of {total} messages", done=done, total=total))
 
 

@@ -42,11 +42,12 @@ def run_pub(options: argparse.Namespace) -> int:
         has_subscribers = publish_direct(context, address, write_publication(publication), key=options.join)
     finally:
         end_context(context)
-    sentences = [
-        _("Published on the proxy only: no server has stored the message, and readers see it marked as not confirmed."),
-        "" if has_subscribers else _("No program is subscribed to {topic} at the moment.", topic=options.topic),
-    ]
-    say(" ".join(filter(None, sentences)))
+    notice = _(
+        "Published on the proxy only: no server has stored the message, and readers see it marked as not confirmed."
+    )
+    if not has_subscribers:
+        notice += " " + _("No program is subscribed to {topic} at the moment.", topic=options.topic)
+    say(notice)
     return 0
 
 
@@ -70,7 +71,9 @@ def _print_publication(frames: list[bytes], options: argparse.Namespace) -> None
 
     ZeroMQ also delivers messages with longer topics that begin with a requested one.
     """
-    topic = frames[0].decode("utf-8", "replace") if len(frames) > 1 else frames[0].decode("utf-8", "replace").split()[0]
+    topic = frames[0].decode("utf-8", "replace")
+    if len(frames) == 1:  # a text view sends the topic and the message in one frame
+        topic = topic.split()[0]
     if topic not in options.topics and "" not in options.topics:
         return
     write_lines(sys.stdout, [_as_json(topic, frames)] if options.json else _as_lines(topic, frames))
@@ -93,7 +96,14 @@ def _as_lines(topic: str, frames: list[bytes]) -> list[str]:
     except UndecodableError:
         return [visible(b" ".join(frames).decode("utf-8", "replace"))]
     return render_message(
-        ChatMessage(topic, publication.user, publication.message, publication.time, direct=publication.direct, confirmed=publication.seq > 0)
+        ChatMessage(
+            topic,
+            publication.user,
+            publication.message,
+            publication.time,
+            direct=publication.direct,
+            confirmed=publication.seq > 0,
+        )
     )
 
 

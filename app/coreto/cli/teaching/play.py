@@ -38,7 +38,10 @@ MESSAGES_MAX = 8
 STEPS_MAX = 1000
 """Maximum steps of one `next N`."""
 INDENT = "  "
-BOLD, FAINT, RED, PLAIN = "\x1b[1m", "\x1b[2m", "\x1b[31m", "\x1b[0m"
+BOLD = "\x1b[1m"
+FAINT = "\x1b[2m"
+RED = "\x1b[31m"
+PLAIN = "\x1b[0m"
 HELP = (
     ("Enter, next [N]", N_("play the next step, or the next N steps")),
     ("back", N_("undo the last step")),
@@ -63,7 +66,8 @@ def run_play(options: argparse.Namespace) -> int:
     if not options.lesson:
         listed_lessons = [lesson for lesson in lessons if lesson.is_lesson or options.all]
         rows = tuple(
-            (lesson.name, lesson.title.in_language(language), lesson.summary.in_language(language)) for lesson in listed_lessons
+            (lesson.name, lesson.title.in_language(language), lesson.summary.in_language(language))
+            for lesson in listed_lessons
         )
         columns = (Column("name", _("name")), Column("title", _("title")), Column("summary", _("what happens")))
         table = Rows(_("Scripts: {count}. Play one with `coreto play NAME`.", count=len(rows)), columns, rows)
@@ -115,15 +119,21 @@ def _find_script(name: str, lessons: list[ScriptPlayer]) -> ScriptPlayer:
 
 
 class _Player:
+    """Plays one script at the terminal: reads the user's commands, and prints each step."""
+
     def __init__(self, lesson: ScriptPlayer, language: str) -> None:
         self._lesson = lesson
         self._language = language
         self._game = Game(lesson)
         self._is_coloured = "NO_COLOR" not in os.environ and obeys_escapes(sys.stdout)
         self._commands: dict[str, Callable[[list[str]], None]] = {
-            "next": self._next, "back": self._back, "why": self._why, "without": self._without, "with": self._with,
+            "next": self._next,
+            "back": self._back,
+            "why": self._why,
+            "without": self._without,
+            "with": self._with,
             "help": self._help,
-        }  # fmt: skip
+        }
         self.status = DONE
         """Whether the script was played to its end as written, as an exit status."""
 
@@ -253,7 +263,9 @@ class _Player:
         self._write(["", *self._table(step.servers)])
         in_transit = _merge_repeats(f"{message.source} → {message.target} {message.text}" for message in step.messages)
         if in_transit:
-            overflow_lines = [_("and {count} more", count=len(in_transit) - MESSAGES_MAX)] if len(in_transit) > MESSAGES_MAX else []
+            overflow_lines = (
+                [_("and {count} more", count=len(in_transit) - MESSAGES_MAX)] if len(in_transit) > MESSAGES_MAX else []
+            )
             self._write([f"{INDENT}… {line}" for line in [*in_transit[:MESSAGES_MAX], *overflow_lines]], FAINT)
         if self._game.ending.en:
             self._write([""])
@@ -272,8 +284,10 @@ class _Player:
             self._write(textwrap.wrap(paragraph, COLUMNS))
 
     def _write(self, lines: list[str], style: str = "") -> None:
-        is_painted = bool(style) and self._is_coloured
-        write_lines(sys.stdout, lines, before=style if is_painted else "", after=PLAIN if is_painted else "")
+        if style and self._is_coloured:
+            write_lines(sys.stdout, lines, before=style, after=PLAIN)
+        else:
+            write_lines(sys.stdout, lines)
 
 
 def _merge_repeats(lines: Iterable[str]) -> list[str]:

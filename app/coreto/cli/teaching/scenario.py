@@ -89,7 +89,9 @@ def run_run(options: argparse.Namespace) -> int:
         return run_for_page(lambda recorder, sink: _run(scenario, options, sink))
     file = _picture_file(options)
     with tempfile.TemporaryDirectory(prefix="coreto-picture-") as folder:
-        journal = options.journal or (str(Path(folder) / "journal.jsonl") if file else None)
+        journal = options.journal or None
+        if file and not journal:  # the picture is drawn from a journal
+            journal = str(Path(folder) / "journal.jsonl")
         with journal_to(journal, "scenario", older_forms=options.older_forms) as sink:
             report = _run(scenario, options, sink)
         if file is not None and journal is not None:
@@ -159,7 +161,9 @@ def _run(scenario: Scenario, options: argparse.Namespace, sink: Sink) -> Scenari
     if not is_silent:
         explanation = textwrap.wrap(scenario.explanation.in_language(language), COLUMNS)
         write_lines(sys.stderr, [scenario.title.in_language(language), "", *explanation, ""])
-    return run_scenario(scenario, RunOptions(options.scenario, language, PromptRunner(), on_progress, sink, options.log))
+    return run_scenario(
+        scenario, RunOptions(options.scenario, language, PromptRunner(), on_progress, sink, options.log)
+    )
 
 
 def _problems(file: str) -> list[Any]:
@@ -243,8 +247,11 @@ def _writing(file: Path) -> Iterator[None]:
         yield
     except OSError as error:
         reason = error.strerror or error
-        message = _("The picture cannot be written to {file} ({reason}): choose another file with --svg.", file=file,
-                    reason=reason)  # fmt: skip
+        message = _(
+            "The picture cannot be written to {file} ({reason}): choose another file with --svg.",
+            file=file,
+            reason=reason,
+        )
         raise CommandError(message) from None
 
 

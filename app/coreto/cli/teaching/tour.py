@@ -32,8 +32,11 @@ def run_tour(options: argparse.Namespace) -> int:
     except BrokenPipeError:
         raise
     except OSError as error:
-        message = _("The folder {folder} cannot be used ({reason}): choose another with --out.", folder=folder,
-                    reason=error.strerror or error)  # fmt: skip
+        message = _(
+            "The folder {folder} cannot be used ({reason}): choose another with --out.",
+            folder=folder,
+            reason=error.strerror or error,
+        )
         raise CommandError(message) from None
     if options.json:
         show_data(report_data(report))

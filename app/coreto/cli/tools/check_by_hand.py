@@ -70,11 +70,10 @@ class PersonOperator:
         return count != "0"
 
     def wait_for_complaint(self, reason: str) -> None:
-        yes, no = _("y"), _("n")
-        if (
-            _ask(_("Did your client say that this message was refused? {yes} or {no}:", yes=yes, no=no), (yes, no))
-            == yes
-        ):
+        yes = _("y")
+        no = _("n")
+        question = _("Did your client say that this message was refused? {yes} or {no}:", yes=yes, no=no)
+        if _ask(question, (yes, no)) == yes:
             self._recorder.add(PrintedText(time=0.0, text=reason))
 
 

@@ -58,9 +58,11 @@ def run_system(options: argparse.Namespace) -> int:
     try:
         weights = read_weights(options.weights)
         _refuse_unwritable(options)
-        group, results_folder = _judge_again(path, options) if (path / RECORD).is_file() else _check_system(path, options)
+        is_saved = (path / RECORD).is_file()
+        group, results_folder = _judge_again(path, options) if is_saved else _check_system(path, options)
         assert group.system is not None
-        report, page = group.system, group_page(group, weights if options.weights else None)
+        report = group.system
+        page = group_page(group, weights if options.weights else None)
         write_file(results_folder / PAGE, page)
         write_reports(report, lambda: page, options)
     except _INPUT_ERRORS as error:
@@ -69,7 +71,8 @@ def run_system(options: argparse.Namespace) -> int:
         write_lines(sys.stdout, [as_json({**report_data(report), "notes": group.notes, "out": str(results_folder)})])
     else:
         file_lines = [_("The page: {file}", file=results_folder / PAGE)]
-        file_lines += [_("The replay: coreto open {file}", file=results_folder / REPLAY)] if not report.error_text else []
+        if not report.error_text:
+            file_lines.append(_("The replay: coreto open {file}", file=results_folder / REPLAY))
         write_lines(sys.stdout, map(visible, [*report_lines(report), *group.notes, *file_lines]))
     return class_status([group])
 
@@ -97,7 +100,9 @@ def run_folder(options: argparse.Namespace) -> int:
     if not options.json:
         index_line = _("The table, with a page for each group: {file}", file=outputs.folder / INDEX)
         lines = [*tables.folder_lines(gradebook.groups, outputs.weights), *gradebook.unused(), index_line]
-        write_lines(sys.stdout, map(visible, [*lines, *([] if options.decide else _open_questions(gradebook))]))
+        if not options.decide:
+            lines += _open_questions(gradebook)
+        write_lines(sys.stdout, map(visible, lines))
     if options.decide:
         _serve_grading_page(gradebook, options)
     if options.json:
@@ -121,8 +126,11 @@ def _check_class(folder: Path, outputs: Outputs, options: argparse.Namespace) ->
 
 
 def _open_questions(gradebook: Gradebook) -> list[str]:
-    count = sum(len(grade.open) for group in gradebook.groups if (grade := group.grade(gradebook.outputs.weights)))
-    return [_("Open questions: {count}. To decide them, repeat the command with --decide.", count=count)] * bool(count)
+    grades = [group.grade(gradebook.outputs.weights) for group in gradebook.groups]
+    count = sum(len(grade.open) for grade in grades if grade)
+    if not count:
+        return []
+    return [_("Open questions: {count}. To decide them, repeat the command with --decide.", count=count)]
 
 
 def _serve_grading_page(gradebook: Gradebook, options: argparse.Namespace) -> None:
@@ -142,7 +150,8 @@ def _serve_grading_page(gradebook: Gradebook, options: argparse.Namespace) -> No
 
 
 def _check_system(path: Path, options: argparse.Namespace) -> tuple[GroupResults, Path]:
-    setup, results_folder = _setup(options), _results_folder(path, options)
+    setup = _setup(options)
+    results_folder = _results_folder(path, options)
     setup = msgspec.structs.replace(setup, edition=setup.edition.with_members(_member_count(path.name, options)))
     if not (path.is_dir() or (path.is_file() and archive_ending(path))):
         raise SubmissionError(_("{folder} is neither a folder nor an archive.", folder=options.folder))
@@ -156,7 +165,8 @@ def _check_system(path: Path, options: argparse.Namespace) -> tuple[GroupResults
         setup = msgspec.structs.replace(setup, file=options.file or str(project.compose))
         record = record_system(project.root, setup, _progress_printer(options), threading.Event())
     record.name = path.name
-    return GroupResults(path.name, notes=() if options.file else tuple(project.notes), system=_judge_and_save(record, results_folder)), results_folder
+    notes = () if options.file else tuple(project.notes)
+    return GroupResults(path.name, notes=notes, system=_judge_and_save(record, results_folder)), results_folder
 
 
 def _judge_again(path: Path, options: argparse.Namespace) -> tuple[GroupResults, Path]:
@@ -221,7 +231,9 @@ def _results_folder(path: Path, options: argparse.Namespace) -> Path:
 
 
 def _progress_printer(options: argparse.Namespace) -> Callable[[str], None]:
-    return (lambda _line: None) if options.json else (lambda line: say(f"… {line}"))
+    if options.json:
+        return lambda _line: None
+    return lambda line: say(f"… {line}")
 
 
 def _refuse_unwritable(options: argparse.Namespace) -> None:

@@ -62,13 +62,15 @@ def run_pairs(options: argparse.Namespace) -> int:
         pairs = check_pairs(Path(options.folder).resolve(), shared_job(options), _progress_printer(options))
     except SubmissionError as error:
         return fail(str(error), USAGE, as_json=options.json)
-    data = {
-        key: {client: {server: getattr(pair, field) for server, pair in row.items()} for client, row in pairs.items()}
-        for key, field in (("pairs", "problem"), ("results", "result"))
-    }
+    data: dict[str, dict[str, object]] = {"pairs": {}, "results": {}}
+    for client, row in pairs.items():
+        data["pairs"][client] = {server: pair.problem for server, pair in row.items()}
+        data["results"][client] = {server: pair.result for server, pair in row.items()}
     write_lines(sys.stdout, [as_json(data)] if options.json else map(visible, pair_lines(pairs)))
     results = {pair.result for row in pairs.values() for pair in row.values()}
-    return FAILED if "wrong" in results else UNKNOWN if "no verdict" in results else DONE
+    if "wrong" in results:
+        return FAILED
+    return UNKNOWN if "no verdict" in results else DONE
 
 
 def shared_job(options: argparse.Namespace) -> CheckJob:
@@ -99,7 +101,9 @@ def _edition(options: argparse.Namespace) -> Edition:
 
 
 def _progress_printer(options: argparse.Namespace) -> Callable[[str], None]:
-    return (lambda _line: None) if options.json else (lambda line: say(f"… {line}"))
+    if options.json:
+        return lambda _line: None
+    return lambda line: say(f"… {line}")
 
 
 def run_list(options: argparse.Namespace) -> int:
@@ -145,8 +149,10 @@ def _job(options: argparse.Namespace) -> CheckJob:
     if options.words:
         recipe = msgspec.structs.replace(recipe, run=tuple(options.words))
     if not recipe.run and not getattr(options, "by_hand", False):
-        example = _("Give the command that starts your program, for example: coreto check {kind} -- python program.py",
-                    kind=options.action)  # fmt: skip
+        example = _(
+            "Give the command that starts your program, for example: coreto check {kind} -- python program.py",
+            kind=options.action,
+        )
         raise SubmissionError(example)
     only = tuple(rule.upper() for rule in options.only)
     copies = getattr(options, "copies", 1)

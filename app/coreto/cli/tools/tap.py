@@ -23,7 +23,8 @@ from coreto.tools.capture.files import read_capture, read_corrections, read_prot
 from coreto.tools.capture.recent_events import Latest
 from coreto.tools.capture.tap import Tap
 
-EVENTS_MAX, EVENTS_BYTES_MAX = 200_000, 64 << 20
+EVENTS_MAX = 200_000
+EVENTS_BYTES_MAX = 64 << 20
 """How much of a capture a picture or a page gets; each message is two events."""
 GARBAGE_OBJECTS = 50_000
 """Messages make few cycles, so looking for them as often as usual only costs time."""
@@ -37,9 +38,8 @@ def run_tap(options: argparse.Namespace) -> int:
         from coreto.cli.tools import tap_project
 
         return tap_project.run(options)
-    print_summary(
-        read_captures([Path(file) for file in (options.place, *options.more)], options).summary(), options.json
-    )
+    paths = [Path(file) for file in (options.place, *options.more)]
+    print_summary(read_captures(paths, options).summary(), options.json)
     return DONE
 
 
@@ -50,15 +50,21 @@ def read_captures(paths: Sequence[Path], options: argparse.Namespace, sink: Sink
     if project and not project.is_dir():
         raise CommandError(_("{folder} is not a folder.", folder=project), USAGE)
     proto_paths = [Path(file) for file in getattr(options, "proto", None) or ()]
-    protos = read_protos(proto_paths or ([project] if project else sorted(capture_folder.glob("*.proto"))))
+    if not proto_paths:
+        proto_paths = [project] if project else sorted(capture_folder.glob("*.proto"))
+    protos = read_protos(proto_paths)
     corrections = read_corrections(project or capture_folder)
-    progress_line, thresholds = CountingLine(sys.stderr), gc.get_threshold()
+    progress_line = CountingLine(sys.stderr)
+    thresholds = gc.get_threshold()
     gc.set_threshold(GARBAGE_OBJECTS)
     try:
         return read_capture(
-            paths, sink, protos=protos, corrections=corrections,
+            paths,
+            sink,
+            protos=protos,
+            corrections=corrections,
             progress=lambda count: progress_line.show(_("Messages read: {count}", count=count)),
-        )  # fmt: skip
+        )
     finally:
         gc.set_threshold(*thresholds)
         progress_line.clear()
@@ -73,7 +79,8 @@ def journal_of(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Head
     if not summary.hosts:
         raise CommandError(_("No ZeroMQ message was found. Packets read: {count}.", count=summary.packets))
     try:
-        events, shown_count = recent_events.take(), recent_events.messages
+        events = recent_events.take()
+        shown_count = recent_events.messages
     except OSError as error:
         raise CommandError(_("A temporary file cannot be written: {reason}", reason=reason_of(error))) from None
     if shown_count < summary.messages:

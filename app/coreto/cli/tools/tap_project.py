@@ -58,7 +58,9 @@ def run(options: argparse.Namespace) -> int:
 def _run(options: argparse.Namespace, stack: ExitStack) -> int:
     path = Path(options.place)
     folder, file = (path, options.file) if path.is_dir() else (path.parent, path.name)
-    title, engine, spool = folder.resolve().name, Engine.find(), Spool()
+    title = folder.resolve().name
+    engine = Engine.find()
+    spool = Spool()
     stack.callback(spool.close)
     sinks: list[Sink] = [spool.record, stack.enter_context(journal_to(options.journal, "tap"))]
 
@@ -73,7 +75,9 @@ def _run(options: argparse.Namespace, stack: ExitStack) -> int:
         ProjectRun(engine, folder, limits=limits, sink=record, file=compose_file, profiles=options.profile or ())
     )
     protos = read_protos(map(Path, options.proto) if options.proto else [project_run.folder])
-    tap = project_run.observer = Tap(record, protos=protos, corrections=read_corrections(Path(options.project or folder)))
+    tap = project_run.observer = Tap(
+        record, protos=protos, corrections=read_corrections(Path(options.project or folder))
+    )
     project = TappedProject(project_run, tap.summary)
     project.save = partial(_save, spool, title)
     sinks.append(project.record)
@@ -119,14 +123,26 @@ def _start(project_run: ProjectRun, options: argparse.Namespace) -> int:
             raise
         say(str(error))
         status = FAILED
-    for container in project_run.containers.values() if options.publish else ():
+    if options.publish:
+        _publish_ports(project_run)
+    return status
+
+
+def _publish_ports(project_run: ProjectRun) -> None:
+    for container in project_run.containers.values():
         for host_port, container_port in container.ports:
             try:
                 address = project_run.forward(container.name, container_port, host_port)
-                say(_("{address} leads to port {port} of {name}.", address=address, port=container_port, name=container.name))
+                say(
+                    _(
+                        "{address} leads to port {port} of {name}.",
+                        address=address,
+                        port=container_port,
+                        name=container.name,
+                    )
+                )
             except ComposeError as error:
                 say(str(error))
-    return status
 
 
 def _run_until_user_leaves(project: TappedProject, options: argparse.Namespace) -> int:
@@ -161,9 +177,8 @@ class _ProgressLines:
     def __call__(self, progress: BuildProgress) -> None:
         names = _("Coreto's helper") if progress.services == (VISITOR,) else ", ".join(progress.services)
         if progress.line:
-            self.latest.show(
-                f"  {names}: {progress.line}".encode("ascii", "replace").decode()[: columns(sys.stderr) - 1]
-            )
+            ascii_line = f"  {names}: {progress.line}".encode("ascii", "replace").decode()
+            self.latest.show(ascii_line[: columns(sys.stderr) - 1])
             return
         self.latest.clear()
         if progress.state == "building":

@@ -19,8 +19,10 @@ from coreto.tools.capture.coverage_sentences import describe_examined, describe_
 from coreto.tools.capture.formats.payloads import FORMATS
 from coreto.tools.capture.summary import HostSummary, Summary
 
-ANNOUNCEMENTS_SHOWN, HOSTS_PER_ROLE_MAX, FINDINGS_PER_KIND_MAX = 10, 12, 4
-FORMAT_NAMES = {name: one.title for name, one in FORMATS.items()}
+ANNOUNCEMENTS_SHOWN = 10
+HOSTS_PER_ROLE_MAX = 12
+FINDINGS_PER_KIND_MAX = 4
+FORMAT_NAMES = {name: payload_format.title for name, payload_format in FORMATS.items()}
 INFERRED = "≈"
 
 
@@ -58,24 +60,27 @@ def _lines(summary: Summary) -> Iterator[str]:
 
 def _busiest(hosts: list[HostSummary]) -> list[HostSummary]:
     by_traffic = sorted(hosts, key=lambda host: -host.sent - host.received)
-    return [host for role in ROLE_NAMES for host in [one for one in by_traffic if one.role == role][:HOSTS_PER_ROLE_MAX]]
+    busiest_hosts = []
+    for role in ROLE_NAMES:
+        busiest_hosts += [host for host in by_traffic if host.role == role][:HOSTS_PER_ROLE_MAX]
+    return busiest_hosts
 
 
 def _host_table(hosts: list[HostSummary]) -> Rows:
     labels = {
-        "name": _("host"), "address": _("address"), "role": _("role"), "sockets": _("sockets"), "sent": _("sent"),
+        "name": _("host"),
+        "address": _("address"),
+        "role": _("role"),
+        "sockets": _("sockets"),
+        "sent": _("sent"),
         "received": _("received"),
-    }  # fmt: skip
-    order = list(ROLE_NAMES)
-    rows = tuple(
-        (
-            host.name, host.address,
-            _marked_if_inferred(sentence_for_code(ROLE_NAMES, host.role), host.corrected or host.role == "unknown"),
-            ", ".join(host.sockets), host.sent, host.received,
-        )
-        for host in sorted(hosts, key=lambda host: (order.index(host.role), host.name))
-    )  # fmt: skip
-    return Rows("", tuple(Column(*column) for column in labels.items()), rows)
+    }
+    role_order = list(ROLE_NAMES)
+    rows = []
+    for host in sorted(hosts, key=lambda host: (role_order.index(host.role), host.name)):
+        role = _marked_if_inferred(sentence_for_code(ROLE_NAMES, host.role), host.corrected or host.role == "unknown")
+        rows.append((host.name, host.address, role, ", ".join(host.sockets), host.sent, host.received))
+    return Rows("", tuple(Column(key, label) for key, label in labels.items()), tuple(rows))
 
 
 def _marked_if_inferred(text: str, is_certain: bool) -> str:
@@ -85,14 +90,18 @@ def _marked_if_inferred(text: str, is_certain: bool) -> str:
 def _inference_lines(summary: Summary) -> Iterator[str]:
     names = {**FORMAT_NAMES, "text": _("text"), "bytes": _("bytes in an unknown format")}
     yield _("Format: {formats}", formats=", ".join(names[name] for name in summary.formats) or _("unknown"))
-    field = _marked_if_inferred(summary.lamport, summary.lamport_reason == "corrected") if summary.lamport else _("unknown")
+    field = (
+        _marked_if_inferred(summary.lamport, summary.lamport_reason == "corrected") if summary.lamport else _("unknown")
+    )
     if other_fields := [name for name in summary.lamport_fields if name != summary.lamport]:
         field = _("{field}, in some messages {others}", field=field, others=", ".join(other_fields))
     yield _("Lamport field: {field} ({why})", field=field, why=sentence_for_code(GUESSES, summary.lamport_reason))
     if summary.coordinator is None:
         yield _("Coordinator: unknown (no announcement was seen)")
     else:
-        yield _("Coordinator: {name} (by the latest announcement)", name=_marked_if_inferred(summary.coordinator, False))
+        yield _(
+            "Coordinator: {name} (by the latest announcement)", name=_marked_if_inferred(summary.coordinator, False)
+        )
 
 
 def _announcement_lines(summary: Summary) -> Iterator[str]:
@@ -101,7 +110,8 @@ def _announcement_lines(summary: Summary) -> Iterator[str]:
     changes = [
         announcement
         for previous, announcement in zip([None, *announcements], announcements, strict=False)
-        if previous is None or (previous.sender, previous.coordinator) != (announcement.sender, announcement.coordinator)
+        if previous is None
+        or (previous.sender, previous.coordinator) != (announcement.sender, announcement.coordinator)
     ]
     for announcement in changes[-ANNOUNCEMENTS_SHOWN:]:
         if announcement.sender == announcement.coordinator:

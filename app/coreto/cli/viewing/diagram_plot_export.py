@@ -55,21 +55,27 @@ from coreto.views.picture.text import write_text
 def run_pictures(options: argparse.Namespace) -> int:
     try:
         header, events = _read_all([Path(file) for file in options.files], options)
-        made = {"diagram": _diagram, "plot": _plot}.get(options.command)
-        return made(events, options) if made else _export(header, events, options)
+        if options.command == "diagram":
+            return _diagram(events, options)
+        if options.command == "plot":
+            return _plot(events, options)
+        return _export(header, events, options)
     except (MomentError, UnreadableError) as error:
         raise CommandError(str(error), USAGE) from None
     except OSError as error:
         reason = error.strerror or error
-        message = _("The file {file} cannot be written ({error}): choose another name.", file=error.filename,
-                    error=reason)  # fmt: skip
+        message = _(
+            "The file {file} cannot be written ({error}): choose another name.", file=error.filename, error=reason
+        )
         raise CommandError(message) from None
 
 
 def _read_all(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Header, Sequence[Event]]:
     captures = [path for path in paths if is_capture(path)]
-    read = [_read(path) for path in paths if path not in captures]
-    headers, journals = zip(*read, *([journal_of(captures, options)] if captures else []), strict=True)
+    headers_and_events = [_read(path) for path in paths if path not in captures]
+    if captures:
+        headers_and_events.append(journal_of(captures, options))
+    headers, journals = zip(*headers_and_events, strict=True)
     return headers[0], merge(journals)
 
 
@@ -81,7 +87,8 @@ def _read(path: Path) -> tuple[Header, Sequence[Event]]:
             raise
         say(_("{reason} All events before that line are shown.", reason=error))
         with open_as_utf8(path) as file:
-            header, events = msgspec.json.decode(file.readline(), type=Header), error.events
+            header = msgspec.json.decode(file.readline(), type=Header)
+        events = error.events
     if not events:
         raise CommandError(_("The journal {file} has no events yet.", file=path), USAGE)
     return header, events
@@ -142,11 +149,11 @@ def _write_output(text: str, options: argparse.Namespace) -> int:
 def _filters(
     events: Sequence[Event], options: argparse.Namespace, fallback_window: Window, max_events: int = EVENTS_MAX
 ) -> DiagramFilter:
-    lanes, kinds = options.lanes or (), options.kinds or ()
+    lanes = options.lanes or ()
+    kinds = options.kinds or ()
     if lanes:
-        _require_among(
-            lanes, sorted({event.lane for event in events} | {getattr(event, "peer", "") for event in events} - {""})
-        )
+        peers = {getattr(event, "peer", "") for event in events} - {""}
+        _require_among(lanes, sorted({event.lane for event in events} | peers))
     if kinds:
         own_kinds = [kind for category_kinds in CATEGORIES.values() for kind in category_kinds]
         captured_kinds = sorted({event.kind for event in events if isinstance(event, Sent) and event.pattern})

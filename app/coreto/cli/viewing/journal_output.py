@@ -31,8 +31,11 @@ def journal_to(path: str | None, command: str, *, older_forms: bool = False) -> 
         file = JournalFile(Path(path), header(command), say, packs=not older_forms)
     except OSError as error:
         reason = error.strerror or error
-        message = _("The journal {file} cannot be written ({reason}): choose another file with --journal.", file=path,
-                    reason=reason)  # fmt: skip
+        message = _(
+            "The journal {file} cannot be written ({reason}): choose another file with --journal.",
+            file=path,
+            reason=reason,
+        )
         raise CommandError(message) from None
     try:
         yield file.record

@@ -92,7 +92,8 @@ def _read(path: Path, options: argparse.Namespace) -> Sequence[Event]:
     from coreto.tools.capture.files import is_capture
 
     try:
-        return (journal_of([path], options) if is_capture(path) else open_journal(path))[1]
+        _header, events = journal_of([path], options) if is_capture(path) else open_journal(path)
+        return events
     except JournalError as error:
         if not error.events:
             raise
