@@ -6,7 +6,7 @@ import re
 import shutil
 from pathlib import Path
 
-from coreto.page.teaching.lesson_fit import cast_card
+from coreto.page.teaching.lesson_fit import card_with_names
 from coreto.page.teaching.own_lessons import read_own
 from coreto.page.teaching.progress import Progress, ProgressFile
 from coreto.teaching.lesson_file import Card, Fact, Lesson, Term, read_plan
@@ -57,7 +57,7 @@ def test_braces_and_a_block_marked_check_stay_text_in_format_1():
 
 def test_lesson_of_format_2_keeps_its_meaning():
     lesson = read_own(FILES / "lesson-format-2.md").lesson
-    assert cast_card(lesson.cards[0], DEFAULT_SERVERS_BY_ROLE) == Card(
+    assert card_with_names(lesson.cards[0], DEFAULT_SERVERS_BY_ROLE) == Card(
         "O s3 fica isolado. Quem escreve?",
         ("O s3", "Os outros 2"),
         1,

@@ -7,10 +7,10 @@ import pytest
 from aiohttp import web
 
 from coreto.page.web import request_filter as gate_module
-from coreto.page.web.access_keys import KEY_HEADER, RIGHTS, TAB_HEADER, Keys
+from coreto.page.web.access_keys import KEY_HEADER, ACCESS_LEVELS, TAB_HEADER, Keys
 from coreto.page.web.connection_limit import is_local
-from coreto.page.web.request_filter import HEADERS, Gate
-from coreto.page.web.routes import Call, StatusError
+from coreto.page.web.request_filter import HEADERS, RequestFilter
+from coreto.page.web.routes import RouteCall, StatusError
 
 HERE, ELSEWHERE = "10.0.0.1", "10.0.0.2"
 PLACE, NAME = f"{HERE}:8000", "lab.example"
@@ -32,7 +32,7 @@ def request(method="GET", remote=HERE, content_type="application/json", **header
 
 
 def gate(reported=None):
-    return Gate(KEYS, [PLACE], [NAME], (reported if reported is not None else []).append)
+    return RequestFilter(KEYS, [PLACE], [NAME], (reported if reported is not None else []).append)
 
 
 def guarded(asked, error=None, reported=None):
@@ -121,18 +121,18 @@ def test_only_an_unexpected_error_of_a_route_is_reported():
     ],
 )
 def test_key_opens_the_routes_up_to_its_level_and_teaches_only_on_this_computer(key, remote, rights):
-    answers = [admitted(request(remote=remote, **{KEY_HEADER: key}), least) for least in RIGHTS]
+    answers = [admitted(request(remote=remote, **{KEY_HEADER: key}), least) for least in ACCESS_LEVELS]
     assert [getattr(answer, "right", answer) for answer in answers] == rights
 
 
 def test_request_without_a_key_reaches_only_the_open_routes():
     assert admitted(request(), "chat") == 403
-    assert admitted(request(remote=None), None) == Call("chat", "", {"a": "query", "b": "path"}, b"", "")
+    assert admitted(request(remote=None), None) == RouteCall("chat", "", {"a": "query", "b": "path"}, b"", "")
 
 
 def test_open_route_ignores_the_teachers_key_and_gets_the_body_of_a_post():
     asked = request("POST", **{KEY_HEADER: "teach", TAB_HEADER: "tab"})
-    assert admitted(asked, None) == Call("chat", HERE, {"a": "query", "b": "path"}, b"body", "tab")
+    assert admitted(asked, None) == RouteCall("chat", HERE, {"a": "query", "b": "path"}, b"body", "tab")
 
 
 def test_body_that_does_not_arrive_in_time_is_refused(monkeypatch):

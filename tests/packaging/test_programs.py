@@ -15,7 +15,7 @@ import pytest
 import clean_root
 from coreto.exercises.solution import STANDARD_MODULES
 from coreto.launcher.program.unpacked import PREFIX
-from coreto.page.web.bundle import joined
+from coreto.page.web.bundle import bundle
 from coreto.simulator.puzzles.reading import puzzles
 from tests.packaging.conftest import ROOT
 from tests.support.cluster import LOGGED
@@ -143,7 +143,7 @@ def test_packaged_simulator_uses_several_processes(programs, settings, kind, unp
 def test_packaged_program_serves_the_page(family, kind):
     address = family(kind).ready["page"].partition("#")[0]
     with build_opener(ProxyHandler({})).open(f"{address}files/main.js", timeout=SECONDS) as answer:
-        assert answer.read().decode() == joined("main.js")
+        assert answer.read().decode() == bundle("main.js")
 
 
 def test_puzzle_is_solved_in_the_packaged_program_and_shows_its_code(family, browser):

@@ -11,7 +11,7 @@ import pytest
 from coreto.journal.election_events import RoleChanged
 from coreto.journal.events import Explained, FaultChanged, RoleEnded
 from coreto.journal.traffic_events import Applied
-from coreto.page.timeline.frames import recorded, with_own_times
+from coreto.page.timeline.frames import frames_of_journal, with_own_times
 from coreto.views.why import why_coordinator
 from tests.support.journals import real
 from tests.support.tools import require
@@ -23,7 +23,7 @@ SECONDS = 60
 def folded(events):
     """What the page shows when all of these events have come."""
     node = require("node")
-    lines = b"\n".join(msgspec.json.encode(frame) for frame in recorded(with_own_times(events)))
+    lines = b"\n".join(msgspec.json.encode(frame) for frame in frames_of_journal(with_own_times(events)))
     done = subprocess.run([node, SCRIPT], input=lines, capture_output=True, timeout=SECONDS, check=False)
     assert done.returncode == 0, done.stderr.decode()
     return json.loads(done.stdout)

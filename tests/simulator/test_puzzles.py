@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.page.teaching.progress import ProgressFile
-from coreto.page.teaching.puzzle_games import TEXTS, PuzzleGames
+from coreto.page.teaching.puzzle_games import TEXT_FIELDS, PuzzleGames
 from coreto.page.web.static_files import text_of
 from coreto.simulator.puzzles.game import MOVES_MAX, PuzzleGame, with_rule
 from coreto.simulator.puzzles.reading import code_of, puzzles
@@ -129,7 +129,7 @@ def test_impossible_move_is_answered_with_its_reason(name, moves, error):
 @every_puzzle
 def test_puzzle_has_two_hints_and_every_text_in_both_languages(puzzle):
     assert len(puzzle.hints) == 2
-    texts = (*(getattr(puzzle, key) for key in TEXTS), *puzzle.hints, *puzzle.coaching)
+    texts = (*(getattr(puzzle, key) for key in TEXT_FIELDS), *puzzle.hints, *puzzle.coaching)
     assert all(words.en and words.pt for words in texts)
 
 
@@ -139,9 +139,9 @@ def test_every_puzzle_lies_on_the_path():
 
 def test_solved_puzzle_and_the_place_in_a_lesson_keep_each_other(tmp_path):
     file = ProgressFile(tmp_path)
-    file.note_puzzle("pizza-twice")
+    file.mark_puzzle_solved("pizza-twice")
     file.note("failover", 2, is_finished=False, is_solved=False)
-    file.note_puzzle("broken-promise")
+    file.mark_puzzle_solved("broken-promise")
     progress = ProgressFile(tmp_path).read()
     assert (progress.lesson, progress.card) == ("failover", 2)
     assert progress.solved == ("puzzle/pizza-twice", "puzzle/broken-promise")

@@ -97,5 +97,5 @@ def test_page_shows_missed_messages_and_marks_them_as_read_everywhere(town, tmp_
         assert "While you were away: geral 1 (mentions: 1)." in greeting["greeting"]
         asyncio.run(page.run(TAB, "chat", "/join geral", "en", "2"))
         asyncio.run(page.run(TAB, "chat", "/read", "en", "3"))
-        page.attend()
+        page.sync_tabs()
         wait_until(lambda: unread(laptop) == {}, "what was read on the page is read on the laptop")

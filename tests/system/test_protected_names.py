@@ -22,10 +22,10 @@ from coreto.journal.events import Applied
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.admin.requests import ShowPage
 from coreto.launcher.jetstream.nats import OWN
-from coreto.page.chat.routes import ChatDesk
+from coreto.page.chat.routes import ChatRoutes
 from coreto.page.timeline.diagrams import KINDS
 from coreto.page.web.access_keys import COMMANDS
-from coreto.page.web.routes import Part
+from coreto.page.web.routes import ServerPart
 from coreto.prompt.commands import BY_NAME
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.name_codes import hash_of, new_code
@@ -78,8 +78,8 @@ def page_routes():
     for module in pkgutil.walk_packages(page.__path__, "coreto.page."):
         importlib.import_module(module.name)
     idle = MagicMock()
-    idle._route = ChatDesk._route.__get__(idle)
-    parts = [part for part in Part.__subclasses__() if part.__module__.startswith("coreto.")]
+    idle._route = ChatRoutes._route.__get__(idle)
+    parts = [part for part in ServerPart.__subclasses__() if part.__module__.startswith("coreto.")]
     return [route for part in parts for route in part.routes(idle)]
 
 

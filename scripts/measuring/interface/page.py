@@ -24,8 +24,8 @@ from msgspec.structs import replace
 from coreto.journal.file import read_journal
 from coreto.net.sockets import make_context
 from coreto.page.hosting.journal_page import write_page
-from coreto.page.timeline.frames import recorded
-from coreto.page.web.bundle import JOINED, joined
+from coreto.page.timeline.frames import frames_of_journal
+from coreto.page.web.bundle import BUNDLED_FILES, bundle
 from coreto.page.web.static_files import loaded_by, text_of
 from scripts.measuring.flood import Flood, prepare, rate
 from scripts.measuring.interface.audience import crowd
@@ -75,9 +75,9 @@ def sizes() -> bool:
 def packed(names: list[str] | tuple[str, ...]) -> float:
     """Return the compressed size of what a browser is sent for these files, in kB: it gets the modules joined."""
     sent = [
-        joined(name) if name in JOINED else text_of(name)
+        bundle(name) if name in BUNDLED_FILES else text_of(name)
         for name in names
-        if name in JOINED or name.endswith((".html", ".svg"))
+        if name in BUNDLED_FILES or name.endswith((".html", ".svg"))
     ]
     return sum(len(gzip.compress(text.encode())) for text in sent) / 1000
 
@@ -127,7 +127,7 @@ def seek() -> bool:
     """Measure jumps in a journal of one hour, and the memory that it needs."""
     with tempfile.TemporaryDirectory() as folder:
         events = read_journal(_flooded(Path(folder))[0])[1]
-        lines = b"\n".join(msgspec.json.encode(frame) for frame in recorded(events))
+        lines = b"\n".join(msgspec.json.encode(frame) for frame in frames_of_journal(events))
     command = [_tool("node"), "--expose-gc", str(HERE / "seek.js"), str(HOUR_FRAMES)]
     found = json.loads(subprocess.run(command, input=lines, capture_output=True, check=True).stdout)
     print(f"     {found['frames']} frames read in {found['load'] / 1000:.1f} s")

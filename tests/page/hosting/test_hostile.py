@@ -7,7 +7,7 @@ import pytest
 
 from coreto.page.hosting.journal_page import write_page
 from coreto.page.timeline.diagrams import KINDS, draw
-from coreto.page.timeline.frames import recorded
+from coreto.page.timeline.frames import frames_of_journal
 from coreto.views.picture.event_selection import default_window, whole_window
 from tests.page.hosting.hostile_journal import HTML, hostile
 
@@ -17,7 +17,7 @@ FORMAT = "{who.__class__} {who:>999999999} {0} {"
 @pytest.mark.parametrize("text", [HTML, FORMAT, "\x1b[2J\x00", "a\nb c", "x" * 10_000])
 def test_every_event_of_a_hostile_journal_is_shown(text):
     events = hostile(text)
-    told = [told for frame in recorded(events) for told in frame.told]
+    told = [told for frame in frames_of_journal(events) for told in frame.told]
     assert len(told) == len(events) - 1
     assert max(len(words) for one in told for words in one.words.values()) < 100_000
 
@@ -39,5 +39,5 @@ def test_diagram_of_a_hostile_journal_does_not_contain_injected_html(kind):
 
 
 def test_every_frame_of_a_hostile_journal_is_valid_json():
-    for frame in recorded(hostile(FORMAT)):
+    for frame in frames_of_journal(hostile(FORMAT)):
         assert msgspec.json.decode(msgspec.json.encode(frame))["number"] == frame.number

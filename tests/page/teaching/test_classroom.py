@@ -5,7 +5,7 @@ import json
 from coreto.page.teaching import votes
 from coreto.page.teaching.classroom import Classroom
 from coreto.page.teaching.votes import ADDRESS_VOTERS_MAX, VOTERS_MAX, Votes
-from coreto.page.web.routes import Call
+from coreto.page.web.routes import RouteCall
 from coreto.teaching.learning_path import steps
 from coreto.teaching.lesson_file import lessons
 from coreto.teaching.manual import documents, questions
@@ -73,7 +73,7 @@ def test_only_the_teacher_presents_and_phones_learn_the_answer_when_the_vote_has
     site = Site(parts=[room])
 
     def news(right):
-        return json.loads(next(room.news(Call(right, "", {}))).splitlines()[-1])
+        return json.loads(next(room.stream_updates(RouteCall(right, "", {}))).splitlines()[-1])
 
     def post(path, right, **body):
         return site.ask(path, method="POST", right=right, body=body)

@@ -7,7 +7,7 @@ import textwrap
 import pytest
 
 from coreto.page.teaching import own_lessons
-from coreto.page.teaching.lesson_fit import USUAL_PROGRAMS, cast_card, obstacles, vacant_roles
+from coreto.page.teaching.lesson_fit import USUAL_PROGRAMS, card_with_names, obstacles, vacant_roles
 from coreto.page.teaching.own_lessons import LessonError, OwnLessons, read_own
 from coreto.teaching.lesson_file import plans, read_plan
 from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE
@@ -229,7 +229,7 @@ def test_our_lessons_fit_any_three_voters_and_those_without_faults_fit_one():
 )
 def test_roles_in_an_action_become_names(line, typed):
     card = with_line(line).lesson.cards[0]
-    assert list(cast_card(card, DEFAULT_SERVERS_BY_ROLE).action[:-1]) == typed
+    assert list(card_with_names(card, DEFAULT_SERVERS_BY_ROLE).action[:-1]) == typed
     assert vacant_roles(card, DEFAULT_SERVERS_BY_ROLE) == []
 
 

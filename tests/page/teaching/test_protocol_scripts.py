@@ -5,7 +5,7 @@ import json
 import pytest
 
 from coreto.page.teaching import protocol_scripts
-from coreto.page.teaching.protocol_scripts import END, MOVES_MAX, NEXT, Asked, ProtocolScripts, answer
+from coreto.page.teaching.protocol_scripts import END, MOVES_MAX, NEXT, ScriptRequest, ProtocolScripts, answer
 from coreto.simulator.script_player import read_lessons
 
 KNOWN = {lesson.name: lesson for lesson in read_lessons() if lesson.is_lesson}
@@ -57,12 +57,12 @@ def test_invalid_request_gets_an_error(raw):
 
 
 def test_step_that_takes_too_long_is_stopped_and_the_next_one_succeeds(monkeypatch):
-    asked = Asked("en", NAME, (NEXT,))
+    asked = ScriptRequest("en", NAME, (NEXT,))
     playing = ProtocolScripts()
     try:
         with monkeypatch.context() as patched:
             patched.setattr(protocol_scripts, "ANSWER_SECONDS", 0.001)
-            endless = Asked("en", NAME, (NEXT, *["run 60"] * 900))
+            endless = ScriptRequest("en", NAME, (NEXT, *["run 60"] * 900))
             assert "too long" in json.loads(playing.ask(endless))["error"]
         assert len(json.loads(playing.ask(asked))["steps"]) == 1
     finally:

@@ -6,13 +6,13 @@ import pytest
 
 from coreto.journal.event import Event
 from coreto.journal.events import Explained
-from coreto.page.teaching.scenarios import ScenarioProcess, guide
+from coreto.page.teaching.scenarios import ScenarioProcess, list_scenarios
 from tests.support.waiting import wait_until
 
 
 @pytest.mark.parametrize("language", ["en", "pt"])
 def test_every_question_of_the_guide_has_an_answer(language):
-    tour, *scenarios = guide(language)
+    tour, *scenarios = list_scenarios(language)
     assert tour["name"] == "tour"
     assert [entry["name"] for entry in scenarios if len(entry["answers"]) != len(entry["questions"])] == []
 

@@ -7,18 +7,18 @@ import tracemalloc
 from msgspec.structs import replace
 
 from coreto.journal.election_events import RoleChanged
-from coreto.page.timeline.feed import BEHIND_MAX, PAGE_FRAMES, RECENT, Feed
-from coreto.page.timeline.frames import Frame, Sample, Way, tell
+from coreto.page.timeline.feed import BEHIND_MAX, BLOCK_FRAMES, RECENT_FRAMES, Feed
+from coreto.page.timeline.frames import Frame, Sample, MessageFlow, with_description
 from coreto.page.timeline.message_archive import MessageArchive
 from tests.support.journals import BEGUN, sent
 
 
 def frame(number, *told):
-    return Frame(number, BEGUN + number / 10, [Way("s1", "s2", "append", 1)], {}, {}, list(told))
+    return Frame(number, BEGUN + number / 10, [MessageFlow("s1", "s2", "append", 1)], {}, {}, list(told))
 
 
 def decided(epoch):
-    return tell(RoleChanged(role="server", lane="s1", name="s1", state="coordinator", epoch=epoch, reason=""))
+    return with_description(RoleChanged(role="server", lane="s1", name="s1", state="coordinator", epoch=epoch, reason=""))
 
 
 def numbers(lines):
@@ -37,15 +37,15 @@ def test_slow_browser_misses_only_old_frames_without_events():
 
 
 def test_old_frames_without_events_are_sent_only_to_the_teacher():
-    feed, last = Feed(), RECENT + 5 * PAGE_FRAMES
+    feed, last = Feed(), RECENT_FRAMES + 5 * BLOCK_FRAMES
     for number in range(1, last + 1):
         feed.add(frame(number, *([decided(1)] if number == 50 else [])))
     assert numbers(feed.read(has_all=True)) == [*range(1, last + 1)]
-    assert numbers(feed.read()) == [50, *range(last - RECENT + 1, last + 1)]
+    assert numbers(feed.read()) == [50, *range(last - RECENT_FRAMES + 1, last + 1)]
 
 
 def test_older_frames_are_compressed():
-    feed, ways = Feed(), [Way(f"s{one}", f"s{two}", "append", 100) for one in range(1, 5) for two in range(1, 5)]
+    feed, ways = Feed(), [MessageFlow(f"s{one}", f"s{two}", "append", 100) for one in range(1, 5) for two in range(1, 5)]
     numbers = itertools.count(1)
 
     def add(count):
@@ -56,21 +56,21 @@ def test_older_frames_are_compressed():
 
     tracemalloc.start()
     try:
-        recent = add(RECENT)
-        assert add(10 * PAGE_FRAMES) < 1.5 * recent
+        recent = add(RECENT_FRAMES)
+        assert add(10 * BLOCK_FRAMES) < 1.5 * recent
     finally:
         tracemalloc.stop()
 
 
 def test_new_browser_gets_the_latest_event_about_each_role_from_before_its_first_frame(monkeypatch):
     """Later events would make the past on the page false."""
-    monkeypatch.setattr("coreto.page.timeline.feed.PAGES_MAX", 2)
+    monkeypatch.setattr("coreto.page.timeline.feed.BLOCKS_MAX", 2)
     feed, decisions = Feed(), {1: 1, 2: 2, 150: 3}
-    for number in range(1, RECENT + 2 * PAGE_FRAMES + 1):
+    for number in range(1, RECENT_FRAMES + 2 * BLOCK_FRAMES + 1):
         feed.add(frame(number, *([decided(decisions[number])] if number in decisions else [])))
     assert feed.standing() == []
-    for number in range(PAGE_FRAMES):
-        feed.add(frame(RECENT + 2 * PAGE_FRAMES + 1 + number))
+    for number in range(BLOCK_FRAMES):
+        feed.add(frame(RECENT_FRAMES + 2 * BLOCK_FRAMES + 1 + number))
     assert [told.event["epoch"] for told in feed.standing()] == [2]
     assert min(numbers(feed.read())) == 150
 
@@ -101,7 +101,7 @@ def test_small_frames_are_stored_together_in_one_block(tmp_path):
 
 
 def test_oldest_messages_are_dropped_when_the_files_are_full(tmp_path):
-    past = MessageArchive(tmp_path, most=1000)
+    past = MessageArchive(tmp_path, file_bytes_max=1000)
     for second in range(100):
         past.add(messages(second, second + 1))
     kept = list(past.read(0, BEGUN + 100))

@@ -9,7 +9,7 @@ from coreto.journal.election_events import RoleChanged
 from coreto.journal.events import ClockRound
 from coreto.journal.traffic_events import Applied, AppliedEntry, Item, LogChanged, LoggedEntry, Received, Sent
 from coreto.page.hosting.process_pipes import EventQueue
-from coreto.page.timeline.frames import LOST_SECONDS, REPORT_SECONDS, SAMPLES_MAX, Frames, recorded
+from coreto.page.timeline.frames import LOST_SECONDS, REPORT_SECONDS, SAMPLES_MAX, FrameBuilder, frames_of_journal
 from coreto.page.timeline.server_states import REPEAT_SECONDS
 from tests.support.lenses import TALK, scripted
 
@@ -26,7 +26,7 @@ def received(number, *, time=1.0):
 @pytest.fixture
 def frames():
     """s2 has reported something, so what is sent to it can be lost."""
-    made = Frames()
+    made = FrameBuilder()
     made.frame([received(0)], 1.0)
     return made
 
@@ -95,7 +95,7 @@ def test_frames_are_created_only_for_times_with_events():
         ClockRound(role="server", lane="s1", name="s1", epoch=1, round=1, agreed=True, clocks=(), time=time)
         for time in (5.0, 5.05, 60.0)
     ]
-    assert [(frame.number, len(frame.told)) for frame in recorded(rounds)] == [(1, 2), (2, 1)]
+    assert [(frame.number, len(frame.told)) for frame in frames_of_journal(rounds)] == [(1, 2), (2, 1)]
 
 
 def test_client_requests_are_counted_when_the_broker_receives_them(frames):
@@ -129,7 +129,7 @@ def log_changed(time, **more):
 
 
 def test_logs_from_before_the_first_browser_reach_it_and_are_repeated_for_later_ones():
-    queue, frames = EventQueue(), Frames(repeats=True)
+    queue, frames = EventQueue(), FrameBuilder(repeats=True)
     listed, latest = log_changed(1.0, entries=(LoggedEntry(1, "s1", 5, "noop"),)), log_changed(3.0, commit=1)
     for event in (listed, log_changed(2.0, durable=1), sent(1), latest):
         queue.record(event)
@@ -139,7 +139,7 @@ def test_logs_from_before_the_first_browser_reach_it_and_are_repeated_for_later_
 
 
 def test_frames_do_not_tell_who_writes_privately_to_whom():
-    frames = recorded(scripted(3, TALK)[0])
+    frames = frames_of_journal(scripted(3, TALK)[0])
     entries = [
         entry for frame in frames for one in frame.reports if isinstance(one, LogChanged) for entry in one.entries
     ]

@@ -11,7 +11,7 @@ from coreto.journal.events import ClockSet, Received
 from coreto.journal.file import JournalFile, open_journal, read_journal
 from coreto.journal.traffic_events import Applied, AppliedEntry, TimerSet
 from coreto.page.timeline import replay
-from coreto.page.timeline.frames import Frames
+from coreto.page.timeline.frames import FrameBuilder
 from coreto.views.picture import series
 from tests.journal.examples import JOURNAL, as_if_large
 
@@ -63,7 +63,7 @@ def test_busy_server_of_an_older_journal_has_few_logs_in_a_frame_and_the_last_is
         Applied(role="server", lane="s1", name="s1", first=n, entries=(AppliedEntry(0, n, "publish"),), time=n / 1e4)
         for n in range(1, 101)
     ]
-    reports = Frames().frame(events, 0.1).reports
+    reports = FrameBuilder().frame(events, 0.1).reports
     assert [report.last for report in reports] == [1, 2, 3, 4, 5, 100]
     assert [entry.stamp for entry in reports[-1].entries] == list(range(89, 101))
 

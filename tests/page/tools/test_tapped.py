@@ -4,8 +4,8 @@ import json
 
 from coreto.journal.events import FaultChanged, JournalFull, Logged, Sent
 from coreto.page.tools import tapped_details
-from coreto.page.tools.tapped_details import Details
-from coreto.page.web.routes import Call
+from coreto.page.tools.tapped_details import TappedDetails
+from coreto.page.web.routes import RouteCall
 from coreto.recording import spool
 from coreto.recording.spool import Spool
 
@@ -23,20 +23,20 @@ def received(news):
 def test_browser_gets_each_line_once_and_a_late_one_the_latest(monkeypatch):
     monkeypatch.setattr(tapped_details, "BLOCK_BYTES", 100)
     monkeypatch.setattr(tapped_details, "BYTES_MAX", 1000)
-    details, seen = Details(), []
-    early = details.news(Call("watch", "", {}))
+    details, seen = TappedDetails(), []
+    early = details.stream_updates(RouteCall("watch", "", {}))
     for number in range(200):
         details.record(logged(number))
         seen += received(early) if number % 7 == 0 else []
     assert seen + received(early) == list(range(200))
-    late = received(details.news(Call("watch", "", {})))
+    late = received(details.stream_updates(RouteCall("watch", "", {})))
     assert 30 < len(late) < 70
     assert late == list(range(200 - len(late), 200))
-    assert list(details.news(Call("chat", "", {}))) == []
+    assert list(details.stream_updates(RouteCall("chat", "", {}))) == []
 
 
 def test_messages_of_our_own_cluster_are_not_kept():
-    assert Details([Sent(role="server", peer="s2", kind="append")]).lines() == []
+    assert TappedDetails([Sent(role="server", peer="s2", kind="append")]).lines() == []
 
 
 def test_spool_keeps_all_state_events_and_the_latest_traffic(monkeypatch):

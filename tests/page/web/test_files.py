@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from coreto.page.web.bundle import JOINED, joined
+from coreto.page.web.bundle import BUNDLED_FILES, bundle
 from coreto.page.web.static_files import FILES, loaded_by, read_file, text_of
 from scripts.measuring.interface.page import PAGE, PAGE_KB, PHONE, PHONE_KB, packed
 
@@ -36,9 +36,9 @@ def test_phone_loads_nothing_of_the_frame_and_its_lenses():
 
 def test_each_page_asks_for_one_script_and_one_style_sheet_that_need_no_other_file():
     pages = text_of("index.html") + text_of("phone.html")
-    assert sorted(re.findall(r'files/(\S+\.(?:js|css))"', pages)) == sorted(JOINED)
-    for name in JOINED:
-        assert not re.search(r"^@?import\b|</script|<!--", joined(name), re.MULTILINE)  # the last two end an export
+    assert sorted(re.findall(r'files/(\S+\.(?:js|css))"', pages)) == sorted(BUNDLED_FILES)
+    for name in BUNDLED_FILES:
+        assert not re.search(r"^@?import\b|</script|<!--", bundle(name), re.MULTILINE)  # the last two end an export
 
 
 @pytest.mark.parametrize(
@@ -54,4 +54,4 @@ def test_module_that_would_behave_differently_when_joined_is_refused(monkeypatch
     (tmp_path / "other.js").write_text(other)
     monkeypatch.setattr("coreto.page.web.static_files.FILES", tmp_path)
     with pytest.raises(ValueError, match=problem):
-        joined("main.js")
+        bundle("main.js")

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from coreto.launcher.admin.control_client import ControlClient
-from coreto.page.web.access_keys import COMMANDS, RIGHTS, Keys, Right, allows
+from coreto.page.web.access_keys import COMMANDS, ACCESS_LEVELS, Keys, AccessLevel, allows
 from coreto.page.web.prompt_route import TabPrompts
 from coreto.prompt.commands import COMMANDS as TABLE
 from tests.prompt.conftest import FakeChat
@@ -14,8 +14,8 @@ from tests.prompt.conftest import FakeChat
 
 def test_only_the_three_keys_of_the_page_grant_access():
     keys = Keys()
-    assert [keys.right_of(keys.key(right)) for right in RIGHTS] == list(RIGHTS)
-    assert keys.right_of("") is keys.right_of("é") is None
+    assert [keys.access_level_of(keys.key(right)) for right in ACCESS_LEVELS] == list(ACCESS_LEVELS)
+    assert keys.access_level_of("") is keys.access_level_of("é") is None
 
 
 @pytest.mark.parametrize(
@@ -37,7 +37,7 @@ def test_no_access_level_includes_a_command_that_reads_or_writes_files():
 def test_command_above_the_access_level_of_a_browser_is_refused():
     people = TabPrompts(lambda _machine: FakeChat(), ControlClient(Path("none")))
     try:
-        asked: list[tuple[Right, str]] = [
+        asked: list[tuple[AccessLevel, str]] = [
             ("chat", "/kill s3"),
             ("watch", "/kill s3"),
             ("chat", "/servers"),

@@ -62,7 +62,7 @@ def test_messages_visible_in_a_browser_tab_count_as_read(people, chats):
     asyncio.run(people.run(TABS[0], "chat", "oi", "en", "2"))
     chats[0].publish("bia", "geral", "oi, ana")
     assert [message["message"] for message in people.received(TABS[0])] == ["oi", "oi, ana"]
-    people.attend()
+    people.sync_tabs()
     assert chats[0].marks["ana"]["geral"].read == chats[0].rooms["geral"][-1].index
 
 

@@ -13,7 +13,7 @@ from coreto.page.timeline.feed import Feed
 from coreto.page.timeline.replay import RecordedFeed
 from coreto.page.web import connection_limit, server, streams
 from coreto.page.web.access_keys import KEY_HEADER, TAB_HEADER
-from coreto.page.web.bundle import JOINED
+from coreto.page.web.bundle import BUNDLED_FILES
 from coreto.page.web.invitation import GUESSES_MAX
 from coreto.page.web.server import REQUEST_BYTES_MAX
 from scripts.measuring.interface.page import PAGE, PAGE_KB, PHONE, PHONE_KB
@@ -316,7 +316,7 @@ def test_frames_are_less_frequent_if_they_need_much_processor_time():
 
 @pytest.mark.parametrize(("files", "goal"), [(PAGE, PAGE_KB), (PHONE, PHONE_KB)], ids=["page", "phone"])
 def test_another_computer_is_sent_no_more_bytes_than_the_goal(site, files, goal):
-    asked = [name for name in files if name in JOINED or name.endswith((".html", ".svg"))]
+    asked = [name for name in files if name in BUNDLED_FILES or name.endswith((".html", ".svg"))]
     answers = [site.ask(f"/files/{name}", machine="127.0.0.9", Accept_Encoding="gzip") for name in asked]
     assert [answer.status for answer in answers] == [200] * 4
     assert sum(len(answer.body) for answer in answers) <= 1000 * goal

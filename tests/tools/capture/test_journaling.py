@@ -5,7 +5,7 @@ import json
 import pytest
 
 from coreto.journal.events import RoleEnded, Sent
-from coreto.page.timeline.chapters import CHAPTERS_MAX, describe
+from coreto.page.timeline.chapters import CHAPTERS_MAX, describe_recording
 from coreto.tools.capture.tap import Tap
 from tests.support.captures import pcap
 from tests.support.own_system import AHEAD_SECONDS, OwnSystem, journal_of, story
@@ -69,7 +69,7 @@ def test_chapters_are_at_elections_findings_and_kills_and_open_their_lenses():
     events = journal_of(story())
     end = events[-1].time
     events.append(RoleEnded(role="cluster", lane="cluster", name="alfa", reason="killed", time=end + 1))
-    about = describe(events, "", 1)
+    about = describe_recording(events, "", 1)
     starts = [(chapter.words["en"].split()[:2], chapter.tab) for chapter in about.chapters]
     assert starts == [
         (["beta", "announces"], "election"),
@@ -80,4 +80,4 @@ def test_chapters_are_at_elections_findings_and_kills_and_open_their_lenses():
     ]
     assert about.opening == 3
     events += [RoleEnded(role="cluster", name="ana", reason="killed", time=end + 2 + late) for late in range(99)]
-    assert len(describe(events, "", 1).chapters) == CHAPTERS_MAX
+    assert len(describe_recording(events, "", 1).chapters) == CHAPTERS_MAX

@@ -23,7 +23,7 @@ from coreto.journal.traffic_events import Sent
 from coreto.output.control_characters import write_lines
 from coreto.output.dates import MomentError, read_moment
 from coreto.output.results import Drawing
-from coreto.page.hosting.journal_page import page_parts, say_what_is_missing
+from coreto.page.hosting.journal_page import page_parts, warn_if_truncated
 from coreto.texts import _
 from coreto.texts.quantities import UnreadableError, read_jump
 from coreto.texts.user_text import open_as_utf8
@@ -132,7 +132,7 @@ def _export(header: Header, events: Sequence[Event], options: argparse.Namespace
     if options.format == "page":
         window = _window(events, options, whole_window(events))
         shown_events = between(events, -math.inf, window.until)
-        say_what_is_missing(shown_events, say)
+        warn_if_truncated(shown_events, say)
         return _write_parts(page_parts(shown_events, Path(options.files[0]).stem), Path(options.output or "-"))
     filters = _filters(events, options, whole_window(events), max_events=len(events))
     if not filters.kinds and not filters.entry and not filters.channel:

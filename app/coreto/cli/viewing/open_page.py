@@ -50,7 +50,7 @@ def _serve_journal(path: Path, options: argparse.Namespace) -> int:
     from coreto.cli.printing import fail, say
     from coreto.journal.file import JournalError, read_beginning
     from coreto.net.own_address import LOOPBACK
-    from coreto.page.hosting.journal_page import replace_recording, say_what_is_missing, serve_recording
+    from coreto.page.hosting.journal_page import replace_recording, warn_if_truncated, serve_recording
     from coreto.page.web.open_browser import open_browser
 
     first_events = read_beginning(path)
@@ -73,7 +73,7 @@ def _serve_journal(path: Path, options: argparse.Namespace) -> int:
             events = _read(path, options)
             gc.freeze()
             replace_recording(server, events, path.stem)
-        say_what_is_missing(events, say)
+        warn_if_truncated(events, say)
         while True:  # in slices, so that every system delivers signals
             time.sleep(1.0)
     except JournalError as error:  # the file has changed meanwhile

@@ -9,36 +9,36 @@ from typing import Any
 
 from coreto.output.results import Drawing, Facts, Result, Rows
 from coreto.output.tables import cell
-from coreto.page.web.access_keys import COMMANDS, Right, allows
+from coreto.page.web.access_keys import COMMANDS, AccessLevel, allows
 from coreto.prompt.commands import COMMANDS as ALL
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.command_definition import PromptCommand
 from coreto.prompt.interpreter.parse import parse
 from coreto.texts import _
 
-IN_BROWSER = COMMANDS["chat"] | {"help", "ignore", "show", "protect"}
+BROWSER_COMMANDS = COMMANDS["chat"] | {"help", "ignore", "show", "protect"}
 """The commands that the browser carries out."""
 
 
-def offered(right: Right) -> list[dict[str, Any]]:
+def available_commands(access_level: AccessLevel) -> list[dict[str, Any]]:
     """Return the commands of an access level, for completion and /help."""
-    return [_described(command) for command in ALL if command.name in IN_BROWSER or allows(right, command.name)]
+    return [_command_data(command) for command in ALL if command.name in BROWSER_COMMANDS or allows(access_level, command.name)]
 
 
-def _described(command: PromptCommand) -> dict[str, Any]:
+def _command_data(command: PromptCommand) -> dict[str, Any]:
     arguments = [
         {"kind": argument.kind, "choices": [choice.split()[0] for choice in argument.choices if choice[0].islower()]}
         for argument in command.arguments
     ]
-    texts = {"usage": command.usage, "help": _(command.help), "example": command.example}
-    return {"name": command.name, "aliases": command.aliases, "group": command.group, "arguments": arguments, **texts}
+    documentation = {"usage": command.usage, "help": _(command.help), "example": command.example}
+    return {"name": command.name, "aliases": command.aliases, "group": command.group, "arguments": arguments, **documentation}
 
 
-def read(line: str, right: Right) -> dict[str, Any]:
+def parse_command(line: str, access_level: AccessLevel) -> dict[str, Any]:
     """Return the command in a line, with its arguments; raise `ChatError` if it is wrong or not allowed."""
     parsed = parse(line)
     name = parsed.command.name
-    if name and name not in IN_BROWSER and not allows(right, name):
+    if name and name not in BROWSER_COMMANDS and not allows(access_level, name):
         raise ChatError(_("You cannot use /{name} on this page.", name=name))
     return {"command": name, "arguments": parsed.arguments}
 

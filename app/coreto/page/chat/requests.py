@@ -9,8 +9,8 @@ import msgspec
 
 from coreto.client.errors import RefusedError
 from coreto.client.refusals import with_translated_note
-from coreto.page.chat.shared_state import HOME, USERS_MAX
-from coreto.page.chat.tab_connections import Seat, message_data
+from coreto.page.chat.shared_state import HOME_CHANNEL, USERS_MAX
+from coreto.page.chat.tab_connections import TabSession, message_data
 from coreto.page.web.routes import Language
 from coreto.texts import _
 from coreto.wire.limits import IGNORED_MAX, REQUEST_ID_CHARACTERS
@@ -19,13 +19,13 @@ from coreto.wire.publication import read_history_row
 
 PAGE_MESSAGES = 60
 """Messages in one page of history."""
-FOUND_MAX = 50
+SEARCH_RESULTS_MAX = 50
 Index = Annotated[int, msgspec.Meta(ge=0, lt=2**53)]
 Name = Annotated[str, msgspec.Meta(min_length=1)]
-Data = dict[str, Any]
+JsonObject = dict[str, Any]
 
 
-class Request(msgspec.Struct, kw_only=True):
+class ChatRequest(msgspec.Struct, kw_only=True):
     """The fields of every request."""
 
     lang: Language
@@ -34,33 +34,33 @@ class Request(msgspec.Struct, kw_only=True):
     """The code of the user's name, if it is protected."""
 
 
-class Enter(Request):
-    """Log in. A user who is in no channel joins `HOME`."""
+class LoginRequest(ChatRequest):
+    """Log in. A user who is in no channel joins `HOME_CHANNEL`."""
 
     protect: bool = False
     """Whether to protect the name with `name_code`."""
 
 
-def enter(seat: Seat, asked: Enter) -> Data:
-    chat = seat.chat
-    _refuse_code(asked.user, asked.name_code)
+def log_in(tab: TabSession, request: LoginRequest) -> JsonObject:
+    chat = tab.chat
+    _refuse_stray_code(request.user, request.name_code)
     try:
-        told, has_code = chat.ask("protect" if asked.protect else "login", user=asked.user), asked.protect
+        reply, has_code = chat.ask("protect" if request.protect else "login", user=request.user), request.protect
     except RefusedError as refusal:
-        if not asked.protect or refusal.rule != "name_protected":
+        if not request.protect or refusal.rule != "name_protected":
             raise
-        told, has_code = chat.login(asked.user), False  # the teacher's browser needs no code for the teacher's name
-    user = str(told["user"])
-    if not any(place.joined and not place.place.startswith("@") for place in chat.places(user).places):
-        if HOME not in chat.channels():  # a refused request would be an entry in the log too
+        reply, has_code = chat.login(request.user), False  # the teacher's browser needs no code for the teacher's name
+    user = str(reply["user"])
+    if not any(conversation.joined and not conversation.place.startswith("@") for conversation in chat.places(user).places):
+        if HOME_CHANNEL not in chat.channels():  # a refused request would be an entry in the log too
             with suppress(RefusedError):  # somebody else was faster
-                chat.create_channel(HOME)
+                chat.create_channel(HOME_CHANNEL)
         with suppress(RefusedError):  # a user has this name, or the class is closed
-            chat.mark_place(user, HOME, read=told["index"], joined=True)
+            chat.mark_place(user, HOME_CHANNEL, read=reply["index"], joined=True)
     return {"user": user} | ({"has_code": True} if has_code else {})
 
 
-def _refuse_code(text: str, own_code: str) -> None:
+def _refuse_stray_code(text: str, own_code: str) -> None:
     if has_stray_code(text, (code_in(own_code),)):
         raise RefusedError(
             _(
@@ -71,40 +71,40 @@ def _refuse_code(text: str, own_code: str) -> None:
         )
 
 
-class Claim(Request):
+class ClaimRequest(ChatRequest):
     """Ask the teacher for the protected name `user`, which would get `name_code`."""
 
 
-def claim(seat: Seat, asked: Claim) -> Data:
-    request = seat.chat.claim(asked.user, asked.name_code)
-    return {key: request[key] for key in ("user", "digits", "seconds")}
+def claim_name(tab: TabSession, request: ClaimRequest) -> JsonObject:
+    name_request = tab.chat.claim(request.user, request.name_code)
+    return {key: name_request[key] for key in ("user", "digits", "seconds")}
 
 
-def granted(seat: Seat, asked: Claim) -> Data:
-    return {"is_granted": seat.chat.has_code(asked.user, asked.name_code)}
+def check_claim(tab: TabSession, request: ClaimRequest) -> JsonObject:
+    return {"is_granted": tab.chat.has_code(request.user, request.name_code)}
 
 
-class Places(Request):
+class ConversationsRequest(ChatRequest):
     """List the user's conversations, and receive their new messages from now on. Without a user, receive nothing."""
 
     ignored: Annotated[list[str], msgspec.Meta(max_length=IGNORED_MAX)] = []
 
 
-def places(seat: Seat, asked: Places) -> Data:
-    if not asked.user:
-        seat.follow("", {})
+def list_conversations(tab: TabSession, request: ConversationsRequest) -> JsonObject:
+    if not request.user:
+        tab.follow("", {})
         return {}
-    client = seat.chat.background
+    client = tab.chat.background
     # This is read first, so that a direct message is counted in the list, or received, or both.
-    direct = [] if seat.user == asked.user else client.history(user=asked.user, limit=1)
-    state = client.places(asked.user, ignored=asked.ignored)
-    channels = {place.place: place.seq for place in state.places if place.joined and not place.place.startswith("@")}
-    seat.follow(asked.user, {**channels, asked.user: direct[-1].seq if direct else 0})
-    listed = [place for place in state.places if place.joined or place.unread]
-    return {"index": state.index, "places": listed, "active": [active.user for active in state.active]}
+    last_direct_messages = [] if tab.user == request.user else client.history(user=request.user, limit=1)
+    overview = client.places(request.user, ignored=request.ignored)
+    channels = {conversation.place: conversation.seq for conversation in overview.places if conversation.joined and not conversation.place.startswith("@")}
+    tab.follow(request.user, {**channels, request.user: last_direct_messages[-1].seq if last_direct_messages else 0})
+    conversations = [conversation for conversation in overview.places if conversation.joined or conversation.unread]
+    return {"index": overview.index, "places": conversations, "active": [active_user.user for active_user in overview.active]}
 
 
-class History(Request):
+class HistoryRequest(ChatRequest):
     """Read a page of a conversation; the latest one by default.
 
     `before` and `after` are numbers of messages (`seq`) in a channel, and log indexes in a direct chat.
@@ -115,17 +115,17 @@ class History(Request):
     after: Index | None = None
 
 
-def history(seat: Seat, asked: History) -> Data:
-    is_direct = asked.place.startswith("@")
-    where = {"user": asked.user, "peer": asked.place[1:]} if is_direct else {"channel": asked.place}
+def read_history(tab: TabSession, request: HistoryRequest) -> JsonObject:
+    is_direct = request.place.startswith("@")
+    conversation_fields = {"user": request.user, "peer": request.place[1:]} if is_direct else {"channel": request.place}
     # `Client.history` does not say whether there is more, and a page of long messages is short.
-    page = seat.chat.background.ask("history", **where, before=asked.before, after=asked.after, limit=PAGE_MESSAGES)
-    translated = map(with_translated_note, page["messages"])
-    rows = [read_history_row(row.get("dst", asked.place), row, direct=is_direct) for row in translated]
-    return {"messages": [message_data(row, asked.user) for row in rows], "more": page["more"]}
+    page = tab.chat.background.ask("history", **conversation_fields, before=request.before, after=request.after, limit=PAGE_MESSAGES)
+    translated_rows = map(with_translated_note, page["messages"])
+    rows = [read_history_row(row.get("dst", request.place), row, direct=is_direct) for row in translated_rows]
+    return {"messages": [message_data(row, request.user) for row in rows], "more": page["more"]}
 
 
-class Send(Request):
+class SendRequest(ChatRequest):
     """Send a message. The same `id` with the same text is stored once."""
 
     place: Name
@@ -135,17 +135,17 @@ class Send(Request):
     """See `wire.services.DirectText`."""
 
 
-def send(seat: Seat, asked: Send) -> Data:
-    _refuse_code(asked.text, asked.name_code)
-    if asked.place.startswith("@"):
-        names = {"src": asked.user, "dst": asked.place[1:]}
-        told = seat.chat.ask("message", **names, message=asked.text, id=asked.id, warn=asked.warn)
+def send_message(tab: TabSession, request: SendRequest) -> JsonObject:
+    _refuse_stray_code(request.text, request.name_code)
+    if request.place.startswith("@"):
+        sender_and_receiver = {"src": request.user, "dst": request.place[1:]}
+        reply = tab.chat.ask("message", **sender_and_receiver, message=request.text, id=request.id, warn=request.warn)
     else:
-        told = seat.chat.ask("publish", user=asked.user, channel=asked.place, message=asked.text, id=asked.id)
-    return {"index": told["index"]}
+        reply = tab.chat.ask("publish", user=request.user, channel=request.place, message=request.text, id=request.id)
+    return {"index": reply["index"]}
 
 
-class Mark(Request):
+class MarkRequest(ChatRequest):
     """Store how far the user has read a conversation, or that they joined or left it. No `place` means all."""
 
     place: str = ""
@@ -153,11 +153,11 @@ class Mark(Request):
     joined: bool | None = None
 
 
-def mark(seat: Seat, asked: Mark) -> Data:
-    return {"index": seat.chat.mark_place(asked.user, asked.place, read=asked.read, joined=asked.joined)["index"]}
+def mark_conversation(tab: TabSession, request: MarkRequest) -> JsonObject:
+    return {"index": tab.chat.mark_place(request.user, request.place, read=request.read, joined=request.joined)["index"]}
 
 
-class Change(Request):
+class ChannelRequest(ChatRequest):
     """Create or change a channel. `text` is the topic, or the new name."""
 
     channel: Name
@@ -165,37 +165,37 @@ class Change(Request):
     text: str = ""
 
 
-def change(seat: Seat, asked: Change) -> Data:
-    if asked.change == "create":
-        told = seat.chat.create_channel(asked.channel, "" if asked.channel == HOME else asked.user)
+def change_channel(tab: TabSession, request: ChannelRequest) -> JsonObject:
+    if request.change == "create":
+        reply = tab.chat.create_channel(request.channel, "" if request.channel == HOME_CHANNEL else request.user)
     else:
-        how = {asked.change: True if asked.change == "remove" else asked.text}
-        told = seat.chat.ask("change_channel", user=asked.user, channel=asked.channel, **how)
-    return {"channel": told["channel"]}
+        change_fields = {request.change: True if request.change == "remove" else request.text}
+        reply = tab.chat.ask("change_channel", user=request.user, channel=request.channel, **change_fields)
+    return {"channel": reply["channel"]}
 
 
-class Names(Request):
+class NamesRequest(ChatRequest):
     """List the users, and the new names of renamed channels."""
 
 
-def names(seat: Seat, _asked: Names) -> Data:
-    client = seat.chat.background
+def list_names(tab: TabSession, _request: NamesRequest) -> JsonObject:
+    client = tab.chat.background
     return {"users": client.ask("users", limit=USERS_MAX)["users"], "renamed": client.renamed_channels()}
 
 
-class Search(Request):
+class SearchRequest(ChatRequest):
     """Find messages in some conversations; by default in all."""
 
     text: Name
     places: list[str] = []
 
 
-def search(seat: Seat, asked: Search) -> Data:
-    found = seat.chat.background.search(asked.user, asked.text, places=asked.places, limit=FOUND_MAX)
-    return {"messages": [message_data(row, asked.user) for row in found]}
+def search(tab: TabSession, request: SearchRequest) -> JsonObject:
+    matches = tab.chat.background.search(request.user, request.text, places=request.places, limit=SEARCH_RESULTS_MAX)
+    return {"messages": [message_data(row, request.user) for row in matches]}
 
 
-class Moderate(Request):
+class ModerationRequest(ChatRequest):
     """A decision of the teacher (see `wire.services.Moderate`), about the user `whom` or with a number."""
 
     action: str
@@ -203,10 +203,10 @@ class Moderate(Request):
     amount: Index = 0
 
 
-def moderate(seat: Seat, asked: Moderate) -> Data:
-    if asked.action == "code":
-        return {"name_code": seat.chat.renew_code(asked.whom)}
-    told = seat.chat.moderate(asked.action, user=asked.whom, number=asked.amount)
+def moderate(tab: TabSession, request: ModerationRequest) -> JsonObject:
+    if request.action == "code":
+        return {"name_code": tab.chat.renew_code(request.whom)}
+    reply = tab.chat.moderate(request.action, user=request.whom, number=request.amount)
     return {"machine": ""} | {
-        key: told[key] for key in ("machine", "user", "name_muted", "affected", "admitted") if key in told
+        key: reply[key] for key in ("machine", "user", "name_muted", "affected", "admitted") if key in reply
     }

@@ -13,172 +13,172 @@ from coreto.client.chat import NetworkChat
 from coreto.client.errors import ClientError
 from coreto.launcher.admin.control_client import JournalClient
 from coreto.page.chat import commands, requests
-from coreto.page.chat.message_path import journey
-from coreto.page.chat.requests import Data, Index, Request
-from coreto.page.chat.shared_state import Lobby
-from coreto.page.chat.tab_connections import Lane, Seat, Seats
-from coreto.page.web.access_keys import Right
-from coreto.page.web.routes import Answer, Call, Part, Route, changes, line
+from coreto.page.chat.message_path import message_path
+from coreto.page.chat.requests import JsonObject, Index, ChatRequest
+from coreto.page.chat.shared_state import SharedState
+from coreto.page.chat.tab_connections import Lane, TabSession, TabSessions
+from coreto.page.web.access_keys import AccessLevel
+from coreto.page.web.routes import Answer, RouteCall, ServerPart, Route, lines_on_change, json_line
 from coreto.prompt.errors import ChatError
 from coreto.texts import speaking
 from coreto.wire.name_codes import new_code
 
-JOURNEY_SECONDS = 2.0
+PATH_CACHE_SECONDS = 2.0
 """A journey is read from the journal at most once in this many seconds; a server may get the entry later."""
-JOURNEYS_KEPT = 64
-Asked = TypeVar("Asked", bound=Request)
+PATH_CACHE_SIZE = 64
+RequestType = TypeVar("RequestType", bound=ChatRequest)
 
 
-class Typed(Request):
+class CommandRequest(ChatRequest):
     """A line that begins with a slash."""
 
     line: str
 
 
-class Journey(Request):
+class MessagePathRequest(ChatRequest):
     """A request for the journey of the message at a log index."""
 
     index: Index
 
 
-class ChatDesk(Part):
+class ChatRoutes(ServerPart):
     """Answers `/chat/…`. An answer is data, or `error` with the protocol's `code` and `rule`."""
 
     def __init__(self, connect: Callable[[str], NetworkChat], journal: JournalClient) -> None:
-        """`connect` creates a client for the browser on a computer (see `Call.machine`)."""
-        self._seats = Seats(connect)
-        self._lobby = Lobby(connect(""), self._seats)
+        """`connect` creates a client for the browser on a computer (see `RouteCall.machine`)."""
+        self._tabs = TabSessions(connect)
+        self._shared_state = SharedState(connect(""), self._tabs)
         self._journal_thread = ThreadPoolExecutor(1, "coreto-journeys")
         """One thread, because reading the journal takes time from the servers."""
-        self._journey_at = lru_cache(JOURNEYS_KEPT)(lambda index, _period: journey(journal.events(index=index), index))
+        self._cached_path = lru_cache(PATH_CACHE_SIZE)(lambda index, _period: message_path(journal.events(index=index), index))
 
     def routes(self) -> Iterator[Route]:
-        yield self._route("enter", "write", requests.Enter, self._enter)
-        yield self._route("claim", "write", requests.Claim, self._claim)
-        yield self._route("granted", "read", requests.Claim, requests.granted)
-        yield self._route("places", "read", requests.Places, requests.places)
-        yield self._route("history", "read", requests.History, requests.history)
-        yield self._route("names", "read", requests.Names, requests.names)
-        yield self._route("search", "read", requests.Search, requests.search)
-        yield self._route("send", "write", requests.Send, self._send)
-        yield self._route("mark", "write", requests.Mark, self._mark)
-        yield self._route("channel", "write", requests.Change, self._change)
-        yield self._route("moderate", "write", requests.Moderate, self._moderate, "teach")
+        yield self._route("enter", "write", requests.LoginRequest, self._log_in)
+        yield self._route("claim", "write", requests.ClaimRequest, self._claim)
+        yield self._route("granted", "read", requests.ClaimRequest, requests.check_claim)
+        yield self._route("places", "read", requests.ConversationsRequest, requests.list_conversations)
+        yield self._route("history", "read", requests.HistoryRequest, requests.read_history)
+        yield self._route("names", "read", requests.NamesRequest, requests.list_names)
+        yield self._route("search", "read", requests.SearchRequest, requests.search)
+        yield self._route("send", "write", requests.SendRequest, self._send)
+        yield self._route("mark", "write", requests.MarkRequest, self._mark)
+        yield self._route("channel", "write", requests.ChannelRequest, self._change_channel)
+        yield self._route("moderate", "write", requests.ModerationRequest, self._moderate, "teach")
         yield Route("POST", "/chat/code", "chat", _new_code)
-        yield Route("POST", "/chat/commands", "chat", _commands)
-        yield Route("POST", "/chat/read", "chat", _read)
-        yield Route("POST", "/chat/journey", "chat", self._journey)
+        yield Route("POST", "/chat/commands", "chat", _list_commands)
+        yield Route("POST", "/chat/read", "chat", _parse_command)
+        yield Route("POST", "/chat/journey", "chat", self._message_path)
 
-    def news(self, call: Call) -> Iterator[bytes]:
-        lobby = self._lobby
-        lobby.hurry()
-        state = changes("lobby", lambda: lobby.state)
-        texts = iter(()) if call.right == "chat" else changes("texts", lambda: lobby.texts)
-        asking = changes("name_requests", lambda: lobby.name_requests) if call.right == "teach" else iter(())
+    def stream_updates(self, call: RouteCall) -> Iterator[bytes]:
+        shared_state = self._shared_state
+        shared_state.poll_soon()
+        state_changes = lines_on_change("lobby", lambda: shared_state.state)
+        text_changes = iter(()) if call.access_level == "chat" else lines_on_change("texts", lambda: shared_state.texts)
+        name_request_changes = lines_on_change("name_requests", lambda: shared_state.name_requests) if call.access_level == "teach" else iter(())
         while True:
-            lobby.wanted = time.monotonic()
-            if call.right != "chat":
-                lobby.texts_wanted = lobby.wanted
-            seat = self._seats.find(call.tab, call.machine)
-            news = seat.take_news() if seat else []
-            yield next(state) + next(texts, b"") + next(asking, b"") + (line({"chat": news}) if news else b"")
+            shared_state.state_requested_at = time.monotonic()
+            if call.access_level != "chat":
+                shared_state.texts_requested_at = shared_state.state_requested_at
+            tab = self._tabs.find(call.tab, call.machine)
+            updates = tab.take_updates() if tab else []
+            yield next(state_changes) + next(text_changes, b"") + next(name_request_changes, b"") + (json_line({"chat": updates}) if updates else b"")
 
     def close(self) -> None:
-        self._lobby.close()
-        self._seats.sweep(0.0)
+        self._shared_state.close()
+        self._tabs.close_idle(0.0)
         self._journal_thread.shutdown(wait=False, cancel_futures=True)
 
     def _route(
-        self, name: str, lane: Lane, kind: type[Asked], answer: Callable[[Seat, Asked], Data], least: Right = "chat"
+        self, name: str, lane: Lane, request_type: type[RequestType], answer: Callable[[TabSession, RequestType], JsonObject], min_access_level: AccessLevel = "chat"
     ) -> Route:
-        def answer_with_code(seat: Seat, asked: Asked) -> Data:
-            seat.use_code(lane, asked.user, asked.name_code)
-            return answer(seat, asked)
+        def answer_with_code(tab: TabSession, request: RequestType) -> JsonObject:
+            tab.use_code(lane, request.user, request.name_code)
+            return answer(tab, request)
 
-        async def handle(call: Call) -> Answer:
-            asked = call.body(kind)
+        async def handle(call: RouteCall) -> Answer:
+            request = call.body(request_type)
             try:
-                with speaking(asked.lang):
-                    seat = self._seats.take(call.tab, call.machine)
-                    future = seat.submit(lane, partial(_attempt, asked, partial(answer_with_code, seat, asked)))
+                with speaking(request.lang):
+                    tab = self._tabs.find_or_create(call.tab, call.machine)
+                    future = tab.submit(lane, partial(_answer_or_error, request, partial(answer_with_code, tab, request)))
             except ClientError as error:
-                return _failure(error)
+                return _error_answer(error)
             # Without the shield, a broken connection would cancel a message that still waits for its turn.
             return await asyncio.shield(asyncio.wrap_future(future))
 
-        return Route("POST", f"/chat/{name}", least, handle)
+        return Route("POST", f"/chat/{name}", min_access_level, handle)
 
-    def _enter(self, seat: Seat, asked: requests.Enter) -> Data:
-        answer = requests.enter(seat, asked)
-        self._lobby.hurry()
+    def _log_in(self, tab: TabSession, request: requests.LoginRequest) -> JsonObject:
+        answer = requests.log_in(tab, request)
+        self._shared_state.poll_soon()
         return answer
 
-    def _claim(self, seat: Seat, asked: requests.Claim) -> Data:
-        answer = requests.claim(seat, asked)
-        self._lobby.hurry()
+    def _claim(self, tab: TabSession, request: requests.ClaimRequest) -> JsonObject:
+        answer = requests.claim_name(tab, request)
+        self._shared_state.poll_soon()
         return answer
 
-    def _send(self, seat: Seat, asked: requests.Send) -> Data:
-        answer = requests.send(seat, asked)
-        if asked.place.startswith("@"):  # the cluster publishes it only to the receiver
-            self._tell({"written": asked.place}, asked)
+    def _send(self, tab: TabSession, request: requests.SendRequest) -> JsonObject:
+        answer = requests.send_message(tab, request)
+        if request.place.startswith("@"):  # the cluster publishes it only to the receiver
+            self._notify_tabs({"written": request.place}, request)
         else:
-            self._lobby.hurry()
+            self._shared_state.poll_soon()
         return answer
 
-    def _mark(self, seat: Seat, asked: requests.Mark) -> Data:
-        answer = requests.mark(seat, asked)
-        self._tell({"moved": asked.place}, asked, but=seat)
+    def _mark(self, tab: TabSession, request: requests.MarkRequest) -> JsonObject:
+        answer = requests.mark_conversation(tab, request)
+        self._notify_tabs({"moved": request.place}, request, except_tab=tab)
         return answer
 
-    def _change(self, seat: Seat, asked: requests.Change) -> Data:
-        answer = requests.change(seat, asked)
-        self._lobby.hurry()
+    def _change_channel(self, tab: TabSession, request: requests.ChannelRequest) -> JsonObject:
+        answer = requests.change_channel(tab, request)
+        self._shared_state.poll_soon()
         return answer
 
-    def _moderate(self, seat: Seat, asked: requests.Moderate) -> Data:
-        answer = requests.moderate(seat, asked)
-        self._lobby.hurry()
-        if asked.action == "hide":
-            self._tell({"hidden": True})
-        if asked.action in ("code", "confirm", "admit"):  # a tab with the old code must notice
-            self._tell({"names": True})
+    def _moderate(self, tab: TabSession, request: requests.ModerationRequest) -> JsonObject:
+        answer = requests.moderate(tab, request)
+        self._shared_state.poll_soon()
+        if request.action == "hide":
+            self._notify_tabs({"hidden": True})
+        if request.action in ("code", "confirm", "admit"):  # a tab with the old code must notice
+            self._notify_tabs({"names": True})
         return answer
 
-    def _tell(self, news: Data, sender: Request | None = None, but: Seat | None = None) -> None:
+    def _notify_tabs(self, update: JsonObject, sender: ChatRequest | None = None, except_tab: TabSession | None = None) -> None:
         """Send news to the tabs of a request's sender, or to all tabs."""
-        for seat in self._seats.all():
-            if seat is not but and (sender is None or seat.is_of(sender.user, sender.name_code)):
-                seat.tell(news)
+        for tab in self._tabs.all():
+            if tab is not except_tab and (sender is None or tab.belongs_to(sender.user, sender.name_code)):
+                tab.notify(update)
 
-    async def _journey(self, call: Call) -> Answer:
-        asked = call.body(Journey)
-        read = partial(self._journey_at, asked.index, time.monotonic() // JOURNEY_SECONDS)
-        return await asyncio.wrap_future(self._journal_thread.submit(_attempt, asked, read))
+    async def _message_path(self, call: RouteCall) -> Answer:
+        request = call.body(MessagePathRequest)
+        read_path = partial(self._cached_path, request.index, time.monotonic() // PATH_CACHE_SECONDS)
+        return await asyncio.wrap_future(self._journal_thread.submit(_answer_or_error, request, read_path))
 
 
-async def _new_code(_call: Call) -> Answer:
+async def _new_code(_call: RouteCall) -> Answer:
     """The browser stores a code before it uses it, so a lost reply cannot lose a name."""
     return {"name_code": new_code()}
 
 
-async def _commands(call: Call) -> Answer:
-    return _attempt(call.body(Request), lambda: {"commands": commands.offered(call.right)})
+async def _list_commands(call: RouteCall) -> Answer:
+    return _answer_or_error(call.body(ChatRequest), lambda: {"commands": commands.available_commands(call.access_level)})
 
 
-async def _read(call: Call) -> Answer:
-    asked = call.body(Typed)
-    return _attempt(asked, lambda: commands.read(asked.line, call.right))
+async def _parse_command(call: RouteCall) -> Answer:
+    request = call.body(CommandRequest)
+    return _answer_or_error(request, lambda: commands.parse_command(request.line, call.access_level))
 
 
-def _attempt(asked: Request, work: Callable[[], Data]) -> Data:
-    with speaking(asked.lang):
+def _answer_or_error(request: ChatRequest, work: Callable[[], JsonObject]) -> JsonObject:
+    with speaking(request.lang):
         try:
             return work()
         except (ClientError, ChatError) as error:
-            return _failure(error)
+            return _error_answer(error)
 
 
-def _failure(error: ClientError | ChatError) -> Data:
+def _error_answer(error: ClientError | ChatError) -> JsonObject:
     codes = {"code": error.code, "rule": error.rule} if isinstance(error, ClientError) else {}
     return {"error": str(error), **codes}

@@ -11,11 +11,11 @@ from coreto.client.chat import NetworkChat
 from coreto.client.cluster_state import best_status
 from coreto.client.errors import ClientError
 from coreto.net.threads import ThreadGroup
-from coreto.page.chat.tab_connections import HERE_SECONDS, Seats
+from coreto.page.chat.tab_connections import ONLINE_SECONDS, TabSessions
 
-LOOK_SECONDS = 2.0
+POLL_SECONDS = 2.0
 """Seconds between two looks at the cluster, while a browser is connected."""
-PAUSE_SECONDS = 0.2
+POLL_SECONDS_MIN = 0.2
 """Minimum seconds between two looks."""
 CHANNELS_MAX = 250
 """Maximum channels that the browser lists. Others can be joined by name."""
@@ -23,87 +23,87 @@ USERS_MAX = 2_000
 """Maximum users that the browser lists. Others can be reached by name."""
 TEXT_CHANNELS_MAX, TEXTS_MAX = 8, 12
 """The lenses get the latest `TEXTS_MAX` messages of this many channels: as many as the Log lens shows."""
-HOME = "geral"
+HOME_CHANNEL = "geral"
 
 
-class Lobby:
+class SharedState:
     """A thread that looks at the cluster. `state` and `texts` are replaced as a whole."""
 
-    def __init__(self, chat: NetworkChat, seats: Seats) -> None:
+    def __init__(self, chat: NetworkChat, tabs: TabSessions) -> None:
         self._chat = chat
-        self._seats = seats
+        self._tabs = tabs
         self.state: dict[str, Any] = {"health": "unknown", "rules": {}, "topics": {}}
         self.state |= {"voters": [], "channels": [], "here": [], "protected": [], "teachers": []}
         self.state |= {"admitted": [], "authors": {}}
         self.name_requests: list[dict[str, Any]] = []
         """The open requests for protected names. They are for the teacher only."""
-        self._listed: set[str] | None = None
+        self._visible_users: set[str] | None = None
         """While the class is closed: the users who may be shown as being here."""
         self.texts: list[dict[str, Any]] = []
         """The latest messages of public channels. A journal has no texts."""
-        self.wanted = self.texts_wanted = float("-inf")
+        self.state_requested_at = self.texts_requested_at = float("-inf")
         """When a stream last asked for `state`, and for `texts`, in monotonic seconds."""
-        self._read_at: tuple[object, ...] = ()
+        self._last_log_position: tuple[object, ...] = ()
         """How far the log was when the channels were last read."""
-        self._due = threading.Event()
+        self._poll_requested = threading.Event()
         self._closed = threading.Event()
         self._thread = ThreadGroup()
         self._thread.start("lobby", self._run)
 
-    def hurry(self) -> None:
+    def poll_soon(self) -> None:
         """Look again soon, because something has changed."""
-        self._due.set()
+        self._poll_requested.set()
 
     def close(self) -> None:
         self._closed.set()
-        self._due.set()
+        self._poll_requested.set()
         self._chat.cancel_background()
         self._thread.close(None)
         self._chat.close()
 
     def _run(self) -> None:
-        while not self._closed.wait(PAUSE_SECONDS):
-            self._due.clear()
-            self._seats.sweep()
-            if time.monotonic() < self.wanted + HERE_SECONDS:
-                self._look()
-            self._due.wait(LOOK_SECONDS)
+        while not self._closed.wait(POLL_SECONDS_MIN):
+            self._poll_requested.clear()
+            self._tabs.close_idle()
+            if time.monotonic() < self.state_requested_at + ONLINE_SECONDS:
+                self._poll()
+            self._poll_requested.wait(POLL_SECONDS)
 
-    def _look(self) -> None:
+    def _poll(self) -> None:
         try:
             status = best_status(self._chat.background).data
         except ClientError:
-            self.state = self.state | {"health": "silent", "here": self._here()}
+            self.state = self.state | {"health": "silent", "here": self._online_users()}
             return
         rules = status.get("moderation") or {}
         # The names, but not the computers, of those who are muted.
-        authors = {"muted_authors": list(rules["muted_authors"])} if "muted_authors" in rules else {}
+        muted_authors = {"muted_authors": list(rules["muted_authors"])} if "muted_authors" in rules else {}
         rules = {"closed": rules.get("closed"), "slow": rules.get("slow"), "muted": list(rules.get("muted", ()))}
         self.name_requests = status.get("requests", [])
-        seen = {"health": _health(status), "voters": status.get("voters", []), "here": self._here()}
-        state = self.state = self.state | seen | {"rules": rules | authors}
-        has_viewers = time.monotonic() < self.texts_wanted + HERE_SECONDS
-        position = status.get("cluster"), status.get("applied"), has_viewers
-        if position != self._read_at:
+        cluster_state = {"health": _health(status), "voters": status.get("voters", []), "here": self._online_users()}
+        state = self.state = self.state | cluster_state | {"rules": rules | muted_authors}
+        has_viewers = time.monotonic() < self.texts_requested_at + ONLINE_SECONDS
+        log_position = status.get("cluster"), status.get("applied"), has_viewers
+        if log_position != self._last_log_position:
             with suppress(ClientError):  # the next look tries again
-                page = self._chat.background.ask("channels", limit=CHANNELS_MAX)
+                channel_page = self._chat.background.ask("channels", limit=CHANNELS_MAX)
                 users = self._chat.background.ask("users", limit=USERS_MAX if rules["closed"] else 1)
-                self._listed = set(users["users"]) if rules["closed"] else None
+                self._visible_users = set(users["users"]) if rules["closed"] else None
                 names = {key: users.get(key, []) for key in ("protected", "teachers", "admitted")}
-                topics = {key: page.get(key, {}) for key in ("topics", "authors")}
-                self.state = state | names | topics | {"channels": page["channels"], "here": self._here()}
+                topics = {key: channel_page.get(key, {}) for key in ("topics", "authors")}
+                self.state = state | names | topics | {"channels": channel_page["channels"], "here": self._online_users()}
                 if has_viewers:
-                    self._read_texts(page["channels"])
-                self._read_at = position
+                    self._read_texts(channel_page["channels"])
+                self._last_log_position = log_position
 
-    def _here(self) -> list[str]:
-        return [user for user in self._seats.here() if self._listed is None or user in self._listed]
+    def _online_users(self) -> list[str]:
+        return [user for user in self._tabs.online_users() if self._visible_users is None or user in self._visible_users]
 
     def _read_texts(self, channels: list[str]) -> None:
-        chosen = sorted(channels, key=lambda name: name != HOME)[:TEXT_CHANNELS_MAX]
+        first_channels = sorted(channels, key=lambda name: name != HOME_CHANNEL)[:TEXT_CHANNELS_MAX]
         self.texts = [
             {"index": row.index, "clock": row.clock, "user": row.user, "message": row.message}
-            for channel in chosen
+            for channel in first_channels
             for row in self._chat.background.history(channel=channel, limit=TEXTS_MAX)
         ]
 

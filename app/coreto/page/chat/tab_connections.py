@@ -20,28 +20,28 @@ from coreto.wire.name_codes import hash_of
 from coreto.wire.names import mentions
 from coreto.wire.publication import Publication
 
-SEATS_MAX = 200
+TABS_MAX = 200
 """Maximum browser tabs in the chat."""
-WAITING_MAX = 16
+PENDING_MAX = 16
 """Maximum unanswered requests of one tab in each lane."""
-HERE_SECONDS = 5.0
+ONLINE_SECONDS = 5.0
 """A tab counts as here for this many seconds after its stream has ended."""
-AWAY_SECONDS = 120.0
+IDLE_SECONDS = 120.0
 """The seat of a tab is closed this many seconds after its stream has ended."""
-EXTRA_MAX = 100
+NOTIFICATIONS_MAX = 100
 """Maximum news for a tab, besides subscribed messages, that wait for its stream."""
 
 Lane = Literal["write", "read"]
 """Writes keep their order, and may wait for a majority. Reads do not wait for them."""
-Outcome = TypeVar("Outcome")
+Result = TypeVar("Result")
 
 
 def message_data(message: Publication | Received, reader: str) -> dict[str, Any]:
     """Return a message as the browser of the user `reader` gets it."""
     is_own = message.user == reader
-    place = f"@{message.topic if is_own else message.user}" if message.direct else message.topic
+    conversation = f"@{message.topic if is_own else message.user}" if message.direct else message.topic
     return {
-        "place": place,
+        "place": conversation,
         "index": message.index,
         "seq": message.seq,
         "id": message.id,
@@ -55,70 +55,70 @@ def message_data(message: Publication | Received, reader: str) -> dict[str, Any]
     }
 
 
-class Seat:
+class TabSession:
     """One browser tab. The lane `write` uses `chat`, and the lane `read` uses `chat.background`."""
 
     def __init__(self, chat: NetworkChat) -> None:
         self.chat = chat
         chat.codes = Codes()  # each lane has its own; subscriptions use those of `aside`
-        self.seen = time.monotonic()
+        self.last_seen_at = time.monotonic()
         self.user = ""
         """The user whose messages this tab receives."""
         self._topics: set[str] = set()
         self._lock = threading.Lock()
-        self._extra: deque[dict[str, Any]] = deque(maxlen=EXTRA_MAX)
+        self._notifications: deque[dict[str, Any]] = deque(maxlen=NOTIFICATIONS_MAX)
         self._threads = {lane: ThreadPoolExecutor(1, f"seat-{lane}") for lane in ("write", "read")}
-        self._waiting: dict[str, list[Future[Any]]] = {"write": [], "read": []}
+        self._pending: dict[str, list[Future[Any]]] = {"write": [], "read": []}
 
-    def submit(self, lane: Lane, work: Callable[[], Outcome]) -> Future[Outcome]:
+    def submit(self, lane: Lane, work: Callable[[], Result]) -> Future[Result]:
         """Do some work after the earlier work of this lane."""
-        waiting = self._waiting[lane] = [future for future in self._waiting[lane] if not future.done()]
-        if len(waiting) >= WAITING_MAX:
+        pending = self._pending[lane] = [future for future in self._pending[lane] if not future.done()]
+        if len(pending) >= PENDING_MAX:
             raise RefusedError(_("Too many requests are waiting: try again in a moment."), "overloaded")
-        waiting.append(future := self._threads[lane].submit(work))
+        pending.append(future := self._threads[lane].submit(work))
         return future
 
     def use_code(self, lane: Lane, user: str, code: str) -> None:
         """Send this code, and no earlier one, with the next requests of a lane. Call it in that lane."""
         (self.chat if lane == "write" else self.chat.background).codes.keep_only(user, code)
 
-    def is_of(self, user: str, code: str) -> bool:
+    def belongs_to(self, user: str, code: str) -> bool:
         """Whether this is a tab of the person who has this name and code."""
         return self.user == user and hash_of(self.chat.background.codes.of(user)) == hash_of(code)
 
-    def follow(self, user: str, latest: Mapping[str, int]) -> None:
-        """Receive exactly these topics. `latest`: the number of the last message that the tab knows in each."""
+    def follow(self, user: str, last_seq_by_topic: Mapping[str, int]) -> None:
+        """Receive exactly these topics. `last_seq_by_topic`: the number of the last message that the tab knows in each."""
         with self._lock:
-            kept = self._topics & set(latest) if user == self.user else set()
-            for topic in self._topics - kept:
+            unchanged_topics = self._topics & set(last_seq_by_topic) if user == self.user else set()
+            for topic in self._topics - unchanged_topics:
                 self.chat.unfollow(topic)
             if user != self.user:
                 self.chat.arrivals()  # they were for the former user
-            for topic in set(latest) - kept:
-                self.chat.follow(topic, direct=topic == user, after=latest[topic])
-            self.user, self._topics = user, set(latest)
+            for topic in set(last_seq_by_topic) - unchanged_topics:
+                self.chat.follow(topic, direct=topic == user, after=last_seq_by_topic[topic])
+            self.user, self._topics = user, set(last_seq_by_topic)
 
-    def tell(self, news: dict[str, Any]) -> None:
-        self._extra.append(news)
+    def notify(self, update: dict[str, Any]) -> None:
+        self._notifications.append(update)
 
-    def take_news(self) -> list[dict[str, Any]]:
+    def take_updates(self) -> list[dict[str, Any]]:
         """Return what has arrived since the last call, in order."""
-        self.seen = time.monotonic()
-        news: list[dict[str, Any]] = []
-        for one in self.chat.arrivals():
-            if isinstance(one, ChannelChange):
-                news.append(msgspec.to_builtins(one))
-                self._note(one)
-            elif one.confirmed:
-                news.append({"message": message_data(one, self.user)})
-        return news + [self._extra.popleft() for _number in range(len(self._extra))]
+        self.last_seen_at = time.monotonic()
+        updates: list[dict[str, Any]] = []
+        for arrival in self.chat.arrivals():
+            if isinstance(arrival, ChannelChange):
+                updates.append(msgspec.to_builtins(arrival))
+                self._apply_channel_change(arrival)
+            elif arrival.confirmed:
+                updates.append({"message": message_data(arrival, self.user)})
+        return updates + [self._notifications.popleft() for _number in range(len(self._notifications))]
 
-    def _note(self, changed: ChannelChange) -> None:
+    def _apply_channel_change(self, channel_change: ChannelChange) -> None:
         with self._lock:
-            if changed.change != "topic":
-                self._topics.discard(changed.channel)
-            if changed.change == "rename":  # the inbox has moved the subscription
-                self._topics.add(changed.text)
+            if channel_change.change != "topic":
+                self._topics.discard(channel_change.channel)
+            if channel_change.change == "rename":  # the inbox has moved the subscription
+                self._topics.add(channel_change.text)
 
     def give_up(self) -> None:
         self.chat.cancel_background()
@@ -131,55 +131,55 @@ class Seat:
         self.chat.close()
 
 
-class Seats:
+class TabSessions:
     """The seats of all tabs; may be used from any thread."""
 
     def __init__(self, connect: Callable[[str], NetworkChat]) -> None:
         """`connect` creates a client for the browser on a computer (see `Call.machine`)."""
         self._connect = connect
-        self._seats: dict[tuple[str, str], Seat] = {}
-        self._left: list[Seat] = []
-        """Seats that `sweep` will close."""
+        self._sessions: dict[tuple[str, str], TabSession] = {}
+        self._evicted: list[TabSession] = []
+        """Seats that `close_idle` will close."""
         self._lock = threading.Lock()
 
-    def find(self, tab: str, machine: str) -> Seat | None:
-        return self._seats.get((tab, machine))
+    def find(self, tab: str, machine: str) -> TabSession | None:
+        return self._sessions.get((tab, machine))
 
-    def take(self, tab: str, machine: str) -> Seat:
+    def find_or_create(self, tab: str, machine: str) -> TabSession:
         """Return the seat of a tab. If all are taken, the tab that has been away longest loses its seat."""
         with self._lock:
-            seat = self._seats.get((tab, machine))
-            if seat is None:
-                self._make_room()
-                seat = self._seats[tab, machine] = Seat(self._connect(machine))
-            seat.seen = time.monotonic()
-            return seat
+            session = self._sessions.get((tab, machine))
+            if session is None:
+                self._evict_if_full()
+                session = self._sessions[tab, machine] = TabSession(self._connect(machine))
+            session.last_seen_at = time.monotonic()
+            return session
 
-    def all(self) -> list[Seat]:
+    def all(self) -> list[TabSession]:
         with self._lock:
-            return list(self._seats.values())
+            return list(self._sessions.values())
 
-    def here(self) -> list[str]:
+    def online_users(self) -> list[str]:
         """Return the users who have the chat open."""
-        since = time.monotonic() - HERE_SECONDS
-        return sorted({seat.user for seat in self.all() if seat.user and seat.seen > since})
+        cutoff = time.monotonic() - ONLINE_SECONDS
+        return sorted({session.user for session in self.all() if session.user and session.last_seen_at > cutoff})
 
-    def sweep(self, seconds: float = AWAY_SECONDS) -> None:
+    def close_idle(self, seconds: float = IDLE_SECONDS) -> None:
         """Close the seats of the tabs that have been away for this long."""
-        since = time.monotonic() - seconds
+        cutoff = time.monotonic() - seconds
         with self._lock:
-            left, self._left = self._left, []
-            left += [self._seats.pop(key) for key, seat in tuple(self._seats.items()) if seat.seen <= since]
-        for seat in left:
-            seat.give_up()
-        for seat in left:
-            seat.close()
+            idle_sessions, self._evicted = self._evicted, []
+            idle_sessions += [self._sessions.pop(key) for key, session in tuple(self._sessions.items()) if session.last_seen_at <= cutoff]
+        for session in idle_sessions:
+            session.give_up()
+        for session in idle_sessions:
+            session.close()
 
-    def _make_room(self) -> None:
-        if len(self._seats) < SEATS_MAX:
+    def _evict_if_full(self) -> None:
+        if len(self._sessions) < TABS_MAX:
             return
-        oldest = min(self._seats, key=lambda key: self._seats[key].seen)
-        if self._seats[oldest].seen > time.monotonic() - HERE_SECONDS:
-            sentence = _("{limit} people are here already: wait until somebody leaves.", limit=SEATS_MAX)
-            raise RefusedError(sentence, "full")
-        self._left.append(self._seats.pop(oldest))
+        oldest_key = min(self._sessions, key=lambda key: self._sessions[key].last_seen_at)
+        if self._sessions[oldest_key].last_seen_at > time.monotonic() - ONLINE_SECONDS:
+            error_text = _("{limit} people are here already: wait until somebody leaves.", limit=TABS_MAX)
+            raise RefusedError(error_text, "full")
+        self._evicted.append(self._sessions.pop(oldest_key))

@@ -16,10 +16,10 @@ from coreto.output.dates import with_zone
 from coreto.page.hosting.process_pipes import listen
 from coreto.page.timeline.diagrams import draw_chapters
 from coreto.page.timeline.frames import retimed
-from coreto.page.timeline.replay import RecordedFeed, Replay, messages_begin
-from coreto.page.tools.tapped_details import Details
+from coreto.page.timeline.replay import RecordedFeed, Replay, first_message_time
+from coreto.page.tools.tapped_details import TappedDetails
 from coreto.page.web.access_keys import Keys
-from coreto.page.web.bundle import joined
+from coreto.page.web.bundle import bundle
 from coreto.page.web.server import PageServer
 from coreto.page.web.static_files import text_of
 from coreto.texts import _
@@ -50,13 +50,13 @@ def page_parts(events: Sequence[Event], title: str = "") -> Iterator[str]:
     """
     details, events = _details(events), retimed(events)
     replay = Replay(events, title)
-    about = replay.about
+    recording = replay.recording
     hello = {"right": "watch", "live": False, "play": "", "show": 0}
-    first = [{"hello": hello}, {"drawings": draw_chapters(events, about.chapters)}, {"recording": about}]
-    script, style = joined("main.js"), joined("main.css")
+    first_lines = [{"hello": hello}, {"drawings": draw_chapters(events, recording.chapters)}, {"recording": recording}]
+    script, style = bundle("main.js"), bundle("main.css")
     head = standalone_head(script, style)
-    yield html_start(f"{about.title} · Coreto" if about.title else "Coreto", head, lang="en", translate=False)
-    yield f'<script type="application/json" id="recording">{as_script_data(msgspec.json.encode(first)[:-1])}\n'
+    yield html_start(f"{recording.title} · Coreto" if recording.title else "Coreto", head, lang="en", translate=False)
+    yield f'<script type="application/json" id="recording">{as_script_data(msgspec.json.encode(first_lines)[:-1])}\n'
     for block in replay.blocks():
         yield as_script_data(b"," + block[:-1].replace(b"\n", b",") + b"\n")
     for line in details.lines():
@@ -67,7 +67,7 @@ def page_parts(events: Sequence[Event], title: str = "") -> Iterator[str]:
 def standalone_head(script: str, style: str) -> str:
     """Return the head of an HTML file that needs no server, and may run only this script."""
     policy = (
-        f"default-src 'none'; script-src {_hash(script)}; style-src {_hash(style)}; "
+        f"default-src 'none'; script-src {_policy_hash(script)}; style-src {_policy_hash(style)}; "
         "img-src data:; base-uri 'none'; form-action 'none'"
     )
     return (
@@ -77,22 +77,22 @@ def standalone_head(script: str, style: str) -> str:
     )
 
 
-def say_what_is_missing(events: Sequence[Event], say: Callable[[str], None]) -> None:
+def warn_if_truncated(events: Sequence[Event], warn: Callable[[str], None]) -> None:
     """Report it if a journal is too long for the page."""
-    begin = messages_begin(events)
-    if begin > -math.inf:
-        say(
+    start_time = first_message_time(events)
+    if start_time > -math.inf:
+        warn(
             _(
                 "The page holds an hour of messages: those from {time} on. `coreto export page --to TIME` shows "
                 "an earlier hour.",
-                time=with_zone(begin),
+                time=with_zone(start_time),
             )
         )
 
 
-def _details(events: Sequence[Event]) -> Details:
+def _details(events: Sequence[Event]) -> TappedDetails:
     """Only a tapped system has details, and it takes long to read a large journal once more."""
-    return Details(() if isinstance(events, StoredEvents) and not is_tapped(events) else events)
+    return TappedDetails(() if isinstance(events, StoredEvents) and not is_tapped(events) else events)
 
 
 def as_script_data(json: bytes) -> str:
@@ -104,6 +104,6 @@ def _base64(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-def _hash(text: str) -> str:
+def _policy_hash(text: str) -> str:
     """Return the expression that allows exactly this script or style in the page's Content-Security-Policy."""
     return f"'sha256-{base64.b64encode(hashlib.sha256(text.encode()).digest()).decode()}'"

@@ -31,12 +31,12 @@ from coreto.launcher.supervision.spawn import STOP_SECONDS, ChildProcess
 from coreto.net.own_address import LOOPBACK
 from coreto.net.owner_secret import OwnerSecret
 from coreto.net.threads import ThreadError, ThreadGroup
-from coreto.page.hosting.process_pipes import STATE_EVENTS_MAX, EventQueue, Fetch, Setup, lend, listen
+from coreto.page.hosting.process_pipes import STATE_EVENTS_MAX, EventQueue, Fetch, Setup, share_socket, listen
 from coreto.page.web.access_keys import KEY_HEADER, Keys
 from coreto.page.web.open_browser import open_browser
 from coreto.texts import _, language
 
-SLICE_SECONDS = 0.25
+POLL_SECONDS = 0.25
 """Seconds between two checks whether to start the page's process, or to stop."""
 SHARE_SECONDS = 10.0
 """Maximum wait until the page accepts phones."""
@@ -45,17 +45,17 @@ SHARE_SECONDS = 10.0
 class LivePage:
     """Collects events from the moment it is created, and offers the page from `open` to `close`."""
 
-    def __init__(self, names: Sequence[str] = ()) -> None:
-        """`names`: other host names under which browsers may reach the page."""
-        self._names = tuple(names)
+    def __init__(self, host_names: Sequence[str] = ()) -> None:
+        """`host_names`: other host names under which browsers may reach the page."""
+        self._host_names = tuple(host_names)
         self._keys = Keys()
         self._queue = EventQueue()
-        self._sent: deque[Event] = deque(maxlen=STATE_EVENTS_MAX)
+        self._sent_state_events: deque[Event] = deque(maxlen=STATE_EVENTS_MAX)
         """The events that were sent to the page's process, except those about messages. If it crashes, the next one
         gets them."""
         self.record = self._queue.record
         self._closed = threading.Event()
-        self._is_wanted = threading.Event()
+        self._browser_expected = threading.Event()
         """Whether a browser will connect soon."""
         self._process: ChildProcess | None = None
         self._thread = ThreadGroup(self._thread_failed)
@@ -64,42 +64,42 @@ class LivePage:
         """With the key that allows everything; empty until `open`."""
 
     def open(
-        self, cluster: Cluster, addresses: Addresses, owner: OwnerSecret | None, say: Callable[[str], None]
+        self, cluster: Cluster, addresses: Addresses, owner: OwnerSecret | None, report_error: Callable[[str], None]
     ) -> str:
         """Start listening for browsers. Return the address for the user at this computer; its key allows everything.
 
-        If other computers can reach the cluster, they can also reach the page. `say` shows an error message to the
+        If other computers can reach the cluster, they can also reach the page. `report_error` shows an error message to the
         user.
         """
         host = addresses.host if addresses.is_open else LOOPBACK
         try:
-            self._listening = [listen(host, addresses.base_port + PAGE)]
+            self._listeners = [listen(host, addresses.base_port + PAGE)]
         except OSError:
-            self._listening = [listen(host, 0)]
-        port = self._listening[0].getsockname()[1]
+            self._listeners = [listen(host, 0)]
+        port = self._listeners[0].getsockname()[1]
         if addresses.with_loopback:
-            self._listening.append(listen(LOOPBACK, port))
+            self._listeners.append(listen(LOOPBACK, port))
         self._folder = str(cluster.folder.path)
-        self._say = say
+        self._report_error = report_error
         self._cluster = cluster
         self._setup = Setup(
             (),
             self._keys,
-            others=addresses.advertised_host if addresses.is_open else "",
-            near=cluster.endpoints(),
+            public_host=addresses.advertised_host if addresses.is_open else "",
+            endpoints=cluster.endpoints(),
             control=str(cluster.folder.control),
             owner=owner.secret if owner else b"",
-            names=self._names,
+            names=self._host_names,
         )
-        self._place = f"{addresses.local_host if addresses.is_open else LOOPBACK}:{port}"
+        self._host_and_port = f"{addresses.local_host if addresses.is_open else LOOPBACK}:{port}"
         self._thread.start("page", self._serve)
-        self.address = f"http://{self._place}/#k={self._keys.teach}"
+        self.address = f"http://{self._host_and_port}/#k={self._keys.teach}"
         return self.address
 
     def show(self, lesson: str = "") -> str:
         """Open the page in the browser on this computer, and return the address that was opened."""
         address = f"{self.address}&lesson={quote(lesson)}" if lesson else self.address
-        self._is_wanted.set()
+        self._browser_expected.set()
         open_browser(address)
         return address
 
@@ -115,14 +115,14 @@ class LivePage:
         self._close_ports()
 
     def _close_ports(self) -> None:
-        for listening in self._listening:
-            listening.close()
+        for listener in self._listeners:
+            listener.close()
 
     def offer(self, *, share: bool, lesson: str = "") -> dict[str, Any]:
         """Open the page in the browser on this computer. With `share`, make it available to other computers instead.
 
         Return the addresses of the page. With `share`, there are more: `phones` and the shorter `typed` allow only
-        chatting, and `screens` allows only watching. With `lesson`, the browser begins that lesson.
+        chatting, and `watch_address` allows only watching. With `lesson`, the browser begins that lesson.
         """
         if not self._thread.is_alive():
             raise RequestRefusedError("page_closed")
@@ -133,45 +133,45 @@ class LivePage:
             raise RequestRefusedError("no_network")
         if "error" in answer:
             raise RequestRefusedError("page_not_shared", host=answer["host"], reason=answer["error"])
-        screens = answer["phone"].partition("phone#")[0] + f"#k={self._keys.watch}"
-        return {"address": self.address, "phones": answer["phone"], "typed": answer["typed"], "screens": screens}
+        watch_address = answer["phone"].partition("phone#")[0] + f"#k={self._keys.watch}"
+        return {"address": self.address, "phones": answer["phone"], "typed": answer["typed"], "screens": watch_address}
 
     def _ask_to_share(self) -> dict[str, str]:
         """Ask the web server to make the page available to other computers."""
         import http.client  # only a class needs it
 
-        headers = {"Content-Type": "application/json", "Origin": f"http://{self._place}", KEY_HEADER: self._keys.teach}
+        headers = {"Content-Type": "application/json", "Origin": f"http://{self._host_and_port}", KEY_HEADER: self._keys.teach}
         try:
-            with closing(http.client.HTTPConnection(self._place, timeout=SHARE_SECONDS)) as connection:
+            with closing(http.client.HTTPConnection(self._host_and_port, timeout=SHARE_SECONDS)) as connection:
                 connection.request("POST", "/share", msgspec.json.encode({"room": self._cluster.room()}), headers)
                 return dict(json.loads(connection.getresponse().read()))
         except (OSError, http.client.HTTPException, ValueError) as error:
-            return {"error": str(error), "host": self._place}
+            return {"error": str(error), "host": self._host_and_port}
 
     # The thread.
 
     def _serve(self) -> None:
         """Start the page's process when a browser connects, and again after a crash."""
         while True:
-            while not self._is_wanted.is_set() and not _has_connection(self._listening):
+            while not self._browser_expected.is_set() and not _has_connection(self._listeners):
                 if self._closed.is_set():
                     return
-            self._is_wanted.clear()
+            self._browser_expected.clear()
             self._cluster.record_messages()
             try:
                 error = self._run_process()
-            except OSError as problem:  # it cannot be started
-                error = str(problem)
+            except OSError as start_error:  # it cannot be started
+                error = str(start_error)
             if self._closed.is_set():
                 return
             if not self._crashes.admit("page", time.monotonic()):
                 break
             if error:
-                self._say(_("The page is restarting after an error. Please report it: {error}", error=error))
+                self._report_error(_("The page is restarting after an error. Please report it: {error}", error=error))
         self._stay_closed()
 
     def _thread_failed(self, failure: ThreadError) -> None:
-        self._say(str(failure))
+        self._report_error(str(failure))
         if self._process is not None:
             self._process.close()
         if self._crashes.admit("page", time.monotonic()):
@@ -181,7 +181,7 @@ class LivePage:
 
     def _stay_closed(self) -> None:
         self._close_ports()
-        self._say(_(PAGE_CLOSED))
+        self._report_error(_(PAGE_CLOSED))
 
     def _run_process(self) -> str:
         """Run the page's process, and send it the events that it requests, until the process ends or the page is
@@ -189,33 +189,33 @@ class LivePage:
 
         Return how the process ended, or an empty string if it ended normally.
         """
-        inherited = () if sys.platform == "win32" else tuple(one.fileno() for one in self._listening)
+        descriptors = () if sys.platform == "win32" else tuple(listener.fileno() for listener in self._listeners)
         arguments = ["open", self._folder, "--steered", "--lang", language()]
-        process = self._process = ChildProcess(arguments, inherited=inherited)
+        process = self._process = ChildProcess(arguments, inherited=descriptors)
         with suppress(OSError, ValueError):  # it has crashed
             pid = int(process.receive())
-            listening = [lend(one, pid) for one in self._listening]
-            process.send(msgspec.structs.replace(self._setup, listening=listening))
-            earlier = list(self._sent)
+            shared_sockets = [share_socket(listener, pid) for listener in self._listeners]
+            process.send(msgspec.structs.replace(self._setup, listening=shared_sockets))
+            events_to_resend = list(self._sent_state_events)
             while not self._closed.is_set() and (line := process.receive()):
-                process.send([*earlier, *self._answer(msgspec.json.decode(line, type=Fetch))])
-                earlier = []
+                process.send([*events_to_resend, *self._answer_fetch(msgspec.json.decode(line, type=Fetch))])
+                events_to_resend = []
         self._queue.takes_messages = False
         process.close()
         return process.how_ended() if process.has_failed else ""
 
-    def _answer(self, fetch: Fetch) -> list[Event]:
-        for sentence in fetch.troubles:
-            self._say(sentence)
+    def _answer_fetch(self, fetch: Fetch) -> list[Event]:
+        for error_text in fetch.errors:
+            self._report_error(error_text)
         self._setup = msgspec.structs.replace(self._setup, is_shared=fetch.is_shared)
         state_events, messages = self._queue.take()
         self._queue.takes_messages = fetch.messages
         if fetch.messages:
             self._cluster.record_heartbeats()
-        self._sent.extend(state_events)
+        self._sent_state_events.extend(state_events)
         return [*state_events, *messages]
 
 
-def _has_connection(listening: list[socket.socket]) -> bool:
-    """Wait up to `SLICE_SECONDS` for a browser; return whether one is connecting."""
-    return bool(select.select(listening, [], [], SLICE_SECONDS)[0])
+def _has_connection(listeners: list[socket.socket]) -> bool:
+    """Wait up to `POLL_SECONDS` for a browser; return whether one is connecting."""
+    return bool(select.select(listeners, [], [], POLL_SECONDS)[0])

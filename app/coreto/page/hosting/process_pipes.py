@@ -33,12 +33,12 @@ STATE_EVENTS_MAX, MESSAGES_MAX = 10_000, 5_000
 class Setup(msgspec.Struct, frozen=True):
     """The data that the page's process needs when it starts."""
 
-    listening: Sequence[bytes]
-    """The sockets for browsers (see `borrow`)."""
+    socket_handles: Sequence[bytes]
+    """The sockets for browsers (see `open_shared_socket`)."""
     keys: Keys
-    others: str
+    public_host: str
     """The address at which other computers reach this one, or an empty string if they cannot reach the cluster."""
-    near: Endpoints
+    endpoints: Endpoints
     control: str
     """The file with the address of the cluster's control socket."""
     owner: bytes = b""
@@ -56,7 +56,7 @@ class Fetch(msgspec.Struct, frozen=True):
     """Whether to include events about messages."""
     is_shared: bool = False
     """Whether phones can reach the page."""
-    troubles: Sequence[str] = ()
+    errors: Sequence[str] = ()
     """Error messages for the user at the prompt."""
 
 
@@ -91,11 +91,11 @@ class EventQueue:
 
     def take(self) -> tuple[list[Event], list[Event]]:
         """Remove and return all events, in two lists: state events, and events about messages."""
-        missed = [self._snapshots.pop(subject) for subject in list(self._snapshots)]
-        return _emptied(self._state_events), missed + _emptied(self._messages)
+        snapshots = [self._snapshots.pop(subject) for subject in list(self._snapshots)]
+        return _drain(self._state_events), snapshots + _drain(self._messages)
 
 
-def _emptied(queue: deque[Event]) -> list[Event]:
+def _drain(queue: deque[Event]) -> list[Event]:
     return [queue.popleft() for _ in range(len(queue))]
 
 
@@ -104,16 +104,16 @@ def listen(host: str, port: int) -> socket.socket:
     return listening_socket(host, port, backlog=CONNECTIONS_MAX)
 
 
-def lend(listening: socket.socket, process: int) -> bytes:
+def share_socket(listener: socket.socket, pid: int) -> bytes:
     """Return a value that lets the process with this id use our socket too. On Unix, that process must have inherited
     the file descriptor."""
     if sys.platform == "win32":
-        return listening.share(process)
-    return str(listening.fileno()).encode()
+        return listener.share(pid)
+    return str(listener.fileno()).encode()
 
 
-def borrow(lent: bytes) -> socket.socket:
-    """Open the socket that another process shares through `lend`."""
+def open_shared_socket(handle: bytes) -> socket.socket:
+    """Open the socket that another process shares through `share_socket`."""
     if sys.platform == "win32":
-        return socket.fromshare(lent)
-    return socket.socket(fileno=int(lent))
+        return socket.fromshare(handle)
+    return socket.socket(fileno=int(handle))

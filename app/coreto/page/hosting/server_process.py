@@ -24,8 +24,8 @@ from coreto.launcher.supervision.spawn import write_line
 from coreto.net.owner_secret import OwnerSecret
 from coreto.net.sockets import Context, connected_socket, end_context, make_context, receive_all
 from coreto.net.threads import ThreadGroup
-from coreto.page.chat.routes import ChatDesk
-from coreto.page.hosting.process_pipes import Fetch, Setup, borrow, read_events
+from coreto.page.chat.routes import ChatRoutes
+from coreto.page.hosting.process_pipes import Fetch, Setup, open_shared_socket, read_events
 from coreto.page.teaching.classroom import Classroom
 from coreto.page.teaching.socket_sandbox import SocketSandbox
 from coreto.page.timeline.feed import Feed
@@ -40,11 +40,11 @@ BOT_RATE = 1.0
 """Messages per second from each bot."""
 BOTS_SECONDS = 600.0
 """The bots stop after this time, or earlier if a user logs in."""
-LOOK_SECONDS = 2.0
+LOGIN_POLL_SECONDS = 2.0
 """Seconds between two checks whether a user has logged in."""
 MESSAGES_MAX = 100
 """Maximum messages of the bots that are received at each check."""
-TROUBLES_MAX = 100
+ERRORS_MAX = 100
 """Maximum error messages that wait for the next frame."""
 CHECK_SECONDS = 1.0
 """Seconds between two checks whether the web server still runs."""
@@ -60,52 +60,52 @@ def serve_live(folder: Path, requests: IO[bytes], answers: IO[bytes]) -> None:
         return
     setup = msgspec.json.decode(line, type=Setup)
     context = make_context()
-    near = setup.near
+    endpoints = setup.endpoints
     inbox = InboxWorker(
-        context, near.proxy, near.broker, reference=near.reference, directory=Directory.of_servers(near.servers)
+        context, endpoints.proxy, endpoints.broker, reference=endpoints.reference, directory=Directory.of_servers(endpoints.servers)
     )
     inbox.start()
     feed = Feed()
     feed.keep_in(folder)
     connect, control = partial(_connect, setup, context, inbox), ControlClient(Path(setup.control))
-    bots = Bots(context, near.broker, near.proxy)
+    bots = Bots(context, endpoints.broker, endpoints.proxy)
     events = _EventSource(requests, answers, feed)
     server = PageServer(
         feed,
         setup.keys,
         TabPrompts(connect, control),
-        parts=[ChatDesk(connect, control), Classroom(folder), SocketSandbox()],
-        names=setup.names,
+        parts=[ChatRoutes(connect, control), Classroom(folder), SocketSandbox()],
+        host_names=setup.names,
         folder=folder,
         refresh=lambda: events.refresh(is_shared=bool(server.phone)),
-        on_first=lambda: bots.start(server),
-        trouble=events.troubles.append,
+        on_first_teacher=lambda: bots.start(server),
+        report_error=events.errors.append,
     )
-    first, *others = map(borrow, setup.listening)
+    main_listener, *other_listeners = map(open_shared_socket, setup.socket_handles)
     server.invitation.control = control
     server.invitation.is_wanted = setup.is_shared
-    server.start(first, setup.others, also=others)
+    server.start(main_listener, setup.public_host, other_listeners=other_listeners)
     # The cluster may be busy for a while, and this thread must notice at once when it ends.
-    follow_room = partial(_follow_room, server, control, inbox.directory, events.ended)
-    follower = ThreadGroup()
-    follower.start("room", follow_room)
+    follow_network_access = partial(_follow_network_access, server, control, inbox.directory, events.ended)
+    follower_thread = ThreadGroup()
+    follower_thread.start("room", follow_network_access)
     while server.is_running and not events.ended.wait(CHECK_SECONDS):
         pass
     server.stop()
     events.refresh(is_shared=bool(server.phone))  # to report the last errors
-    follower.close(0.0)
+    follower_thread.close(0.0)
     bots.stop()
     inbox.stop()
     inbox.join()
     end_context(context)
 
 
-def _follow_room(server: PageServer, control: ControlClient, directory: Directory, ended: threading.Event) -> None:
+def _follow_network_access(server: PageServer, control: ControlClient, directory: Directory, ended: threading.Event) -> None:
     while not ended.is_set():
         with suppress(ClientError):
-            room = control.open()
-            directory.successor = room.successor.copy
-            server.invitation.follow(room)
+            network_access = control.open()
+            directory.successor = network_access.successor.copy
+            server.invitation.follow(network_access)
         ended.wait(CHECK_SECONDS)
 
 
@@ -113,9 +113,9 @@ def _connect(setup: Setup, context: Context, inbox: InboxWorker, machine: str) -
     """Return a chat client for a browser. `machine` is the address of the browser's computer, or an empty string for
     the teacher's browser."""
     return NetworkChat(
-        broker=setup.near.broker,
-        proxy=setup.near.proxy,
-        reference=setup.near.reference,
+        broker=setup.endpoints.broker,
+        proxy=setup.endpoints.proxy,
+        reference=setup.endpoints.reference,
         context=context,
         key=ControlClient(Path(setup.control)).key,
         name=partial(OwnerSecret(setup.owner).new_routing_id, machine) if setup.owner else bytes,
@@ -132,16 +132,16 @@ class _EventSource:
         self._requests = requests
         self._answers = answers
         self._feed = feed
-        self.troubles: deque[str] = deque(maxlen=TROUBLES_MAX)
+        self.errors: deque[str] = deque(maxlen=ERRORS_MAX)
         """Error messages for the user at the prompt."""
         self.ended = threading.Event()
         """Set when the cluster's process has closed the pipes."""
 
     def refresh(self, *, is_shared: bool = False) -> None:
         """Pass the new events to the feed. `is_shared`: whether phones can reach the page."""
-        troubles = [self.troubles.popleft() for _ in range(len(self.troubles))]
+        errors = [self.errors.popleft() for _ in range(len(self.errors))]
         with suppress(OSError):
-            write_line(self._requests, Fetch(self._feed.is_read, is_shared, troubles))
+            write_line(self._requests, Fetch(self._feed.is_read, is_shared, errors))
         if not (line := self._answers.readline()):
             self.ended.set()
             return
@@ -163,7 +163,7 @@ class Bots:
 
     def start(self, server: PageServer) -> None:
         """Let the bots chat until a user logs in, but only in a cluster that has no channel yet."""
-        self._threads.start("bots", partial(self._enliven, server))
+        self._threads.start("bots", partial(self._run_until_login, server))
 
     def stop(self) -> None:
         self._closed.set()
@@ -173,7 +173,7 @@ class Bots:
             client.give_up(for_good=True)
         self._threads.close(STOP_SECONDS)
 
-    def _enliven(self, server: PageServer) -> None:
+    def _run_until_login(self, server: PageServer) -> None:
         with self._client() as client, suppress(ClientError):  # without a majority there is no chat
             if client.channels():
                 return
@@ -190,8 +190,8 @@ class Bots:
         ignored."""
         with connected_socket(self._context, zmq.SUB, self._proxy) as listener:
             listener.subscribe(BOTS_CHANNEL)
-            for _look in range(int(BOTS_SECONDS / LOOK_SECONDS)):
-                if self._closed.wait(LOOK_SECONDS) or set(client.users()) - set(BOTS):
+            for _poll in range(int(BOTS_SECONDS / LOGIN_POLL_SECONDS)):
+                if self._closed.wait(LOGIN_POLL_SECONDS) or set(client.users()) - set(BOTS):
                     return
                 receive_all(listener, MESSAGES_MAX)
 

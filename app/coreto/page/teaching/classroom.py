@@ -20,8 +20,8 @@ from msgspec.structs import asdict, replace
 
 from coreto.launcher.data.folder import PEOPLE
 from coreto.page.teaching.progress import FOLDER, ProgressFile, SolvedPuzzle
-from coreto.page.teaching.votes import Votes, table
-from coreto.page.web.routes import Answer, Call, Content, Language, Part, Route, StatusError, changes
+from coreto.page.teaching.votes import Votes, votes_csv
+from coreto.page.web.routes import Answer, RouteCall, Content, Language, ServerPart, Route, StatusError, lines_on_change
 from coreto.prompt.chat.saved_users import FileMemory
 from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE
 from coreto.texts import LANGUAGES, speaking
@@ -30,20 +30,19 @@ if TYPE_CHECKING:
     from coreto.page.teaching.own_lessons import OwnLessons
     from coreto.teaching.lesson_file import Card, Lesson, Plan
 
-"""The folder of the teacher's own lessons, in the data folder."""
 UPLOAD_BYTES_MAX = 200_000
 """Maximum size of a request that carries a lesson: a file just above its own limit, in Base64."""
 PRESENT_BYTES_MAX = 100_000
 """Maximum size of a request that names the servers of a large class several times."""
-Place = Annotated[int, msgspec.Meta(ge=0)]
+Index = Annotated[int, msgspec.Meta(ge=0)]
 
 
-class Outcome(msgspec.Struct, frozen=True):
+class MessageOutcome(msgspec.Struct, frozen=True):
     """What became of a message that a card sent. `code` is that of its error, or empty if it was stored."""
 
     text: str
     code: str = ""
-    index: Place = 0
+    index: Index = 0
     """Its place in the log, if it was stored."""
     user: str = ""
 
@@ -64,14 +63,14 @@ class Condition(msgspec.Struct, frozen=True):
     shift: float = 0.0
 
 
-class Present(msgspec.Struct, frozen=True):
+class CardState(msgspec.Struct, frozen=True):
     """A request to show a card. The sheet follows the last card. Without `lesson`, the lesson ends."""
 
     lesson: str = ""
-    card: Place = 0
+    card: Index = 0
     is_answered: bool = False
     """Whether the card's action was carried out, which closes the vote."""
-    outcomes: tuple[Outcome, ...] = ()
+    outcomes: tuple[MessageOutcome, ...] = ()
     """Without any, an answered card keeps those that it had."""
     is_one_each: bool = False
     """Whether only one vote from each address counts."""
@@ -90,7 +89,7 @@ class Present(msgspec.Struct, frozen=True):
     condition: Condition = msgspec.field(default_factory=Condition)
 
 
-class Fit(msgspec.Struct):
+class FitRequest(msgspec.Struct):
     """A request to check a lesson against the cluster, as the page sees it."""
 
     lesson: str
@@ -104,7 +103,7 @@ class Vote(msgspec.Struct):
 
     round: str
     voter: Annotated[str, msgspec.Meta(min_length=16, max_length=64)]
-    choice: Place
+    choice: Index
 
 
 class Upload(msgspec.Struct):
@@ -115,236 +114,236 @@ class Upload(msgspec.Struct):
     lang: Language
 
 
-class _Run:
+class _Presentation:
     """One presentation of a lesson. It keeps the lesson as it was at the start, even if its file changes."""
 
-    def __init__(self, texts: dict[str, Lesson]) -> None:
+    def __init__(self, lesson_by_language: dict[str, Lesson]) -> None:
         self.name = secrets.token_hex(4)
-        self.texts = texts
+        self.lesson_by_language = lesson_by_language
         """The lesson in each language."""
         self.votes: defaultdict[int, Votes] = defaultdict(Votes)
-        self.began = time.time()
-        self.shown: dict[int, Present] = {}
+        self.began_at = time.time()
+        self.card_states: dict[int, CardState] = {}
         """The latest state of each card."""
 
-    def take(self, asked: Present) -> Present:
+    def update_card(self, state: CardState) -> CardState:
         """Store and return the state of a card, with what a request leaves out taken from its earlier state."""
-        before = self.shown.get(asked.card, asked)
-        if asked.is_answered and not asked.cast:
-            asked = replace(
-                asked, outcomes=asked.outcomes or before.outcomes, surprises=before.surprises, acted=before.acted
+        previous_state = self.card_states.get(state.card, state)
+        if state.is_answered and not state.cast:
+            state = replace(
+                state, outcomes=state.outcomes or previous_state.outcomes, surprises=previous_state.surprises, acted=previous_state.acted
             )
-            asked = replace(asked, moment=before.moment, condition=before.condition)
-        if asked.acted > before.acted:  # the later cards were answered without this action
-            self.shown = {place: shown for place, shown in self.shown.items() if place < asked.card}
-        self.shown[asked.card] = replace(asked, cast=asked.cast or before.cast)
-        return self.shown[asked.card]
+            state = replace(state, moment=previous_state.moment, condition=previous_state.condition)
+        if state.acted > previous_state.acted:  # the later cards were answered without this action
+            self.card_states = {index: card_state for index, card_state in self.card_states.items() if index < state.card}
+        self.card_states[state.card] = replace(state, cast=state.cast or previous_state.cast)
+        return self.card_states[state.card]
 
-    def card(self, place: int, lang: str) -> Card:
+    def card(self, index: int, lang: str) -> Card:
         """Return a card with the names of the servers that it was shown with. After a surprise it has no answer."""
-        from coreto.page.teaching.lesson_fit import cast_card
+        from coreto.page.teaching.lesson_fit import card_with_names
 
-        lesson, shown = self.texts[lang], self.shown.get(place, Present())
-        card = lesson.cards[place]
+        lesson, state = self.lesson_by_language[lang], self.card_states.get(index, CardState())
+        card = lesson.cards[index]
         if lesson.format > 1:
             with speaking(lang):
-                card = cast_card(card, shown.cast or self.shown.get(0, shown).cast or DEFAULT_SERVERS_BY_ROLE)
-        return replace(card, answer=None) if shown.surprises else card
+                card = card_with_names(card, state.cast or self.card_states.get(0, state).cast or DEFAULT_SERVERS_BY_ROLE)
+        return replace(card, answer=None) if state.surprises else card
 
-    def challenge(self, place: int, lang: str) -> Card | None:
-        from coreto.page.teaching.lesson_fit import cast_card
+    def challenge(self, index: int, lang: str) -> Card | None:
+        from coreto.page.teaching.lesson_fit import card_with_names
 
-        card = self.texts[lang].challenge
+        card = self.lesson_by_language[lang].challenge
         with speaking(lang):
-            return card and cast_card(card, self.shown[place].cast or DEFAULT_SERVERS_BY_ROLE)
+            return card and card_with_names(card, self.card_states[index].cast or DEFAULT_SERVERS_BY_ROLE)
 
-    def vacant(self, place: int) -> list[str]:
+    def vacant_roles(self, index: int) -> list[str]:
         from coreto.page.teaching.lesson_fit import vacant_roles
 
-        lesson = self.texts["en"]
+        lesson = self.lesson_by_language["en"]
         return (
-            vacant_roles(lesson.cards[place], self.shown[place].cast or DEFAULT_SERVERS_BY_ROLE)
+            vacant_roles(lesson.cards[index], self.card_states[index].cast or DEFAULT_SERVERS_BY_ROLE)
             if lesson.format > 1
             else []
         )
 
 
-class Classroom(Part):
+class Classroom(ServerPart):
     """Used only in the event loop."""
 
-    def __init__(self, data: Path) -> None:
-        """`data` is the data folder of the cluster."""
-        self._folder = data / FOLDER
+    def __init__(self, data_folder: Path) -> None:
+        """`data_folder` is the data folder of the cluster."""
+        self._folder = data_folder / FOLDER
         self._progress = ProgressFile(self._folder)
-        self._present = Present()
-        self._runs: dict[str, _Run] = {}
+        self._current = CardState()
+        self._presentations: dict[str, _Presentation] = {}
         """The latest presentation of each lesson, for the table of its votes."""
-        self._screen: dict[str, Any] | None = None
+        self._projector_data: dict[str, Any] | None = None
         """What the projector gets."""
-        self._poll: dict[str, Any] | None = None
+        self._phone_poll: dict[str, Any] | None = None
         """What phones get: neither the votes of others, nor the answer before its time."""
 
     def routes(self) -> Iterator[Route]:
-        yield Route("GET", "/cards", "watch", self._list)
-        yield Route("POST", "/cards", "teach", self._add, UPLOAD_BYTES_MAX)
-        yield Route("POST", "/present", "teach", self._show, PRESENT_BYTES_MAX)
-        yield Route("POST", "/cards/fit", "teach", self._fit, PRESENT_BYTES_MAX)
-        yield Route("GET", "/cards/now", "watch", _now)
-        yield Route("GET", "/code", None, _code)
+        yield Route("GET", "/cards", "watch", self._list_lessons)
+        yield Route("POST", "/cards", "teach", self._upload_lesson, UPLOAD_BYTES_MAX)
+        yield Route("POST", "/present", "teach", self._show_card, PRESENT_BYTES_MAX)
+        yield Route("POST", "/cards/fit", "teach", self._check_fit, PRESENT_BYTES_MAX)
+        yield Route("GET", "/cards/now", "watch", _current_time)
+        yield Route("GET", "/code", None, _source_code)
         yield Route("POST", "/vote", "chat", self._vote)
-        yield Route("GET", "/votes", "teach", self._table)
-        yield Route("POST", "/solved", "teach", self._note_puzzle)
+        yield Route("GET", "/votes", "teach", self._votes_table)
+        yield Route("POST", "/solved", "teach", self._mark_puzzle_solved)
 
-    def news(self, call: Call) -> Iterator[bytes]:
-        if call.right == "chat":
-            return changes("poll", lambda: self._poll)
-        lesson = changes("lesson", lambda: run.texts if (run := self._runs.get(self._present.lesson)) else None)
-        return map(bytes.__add__, lesson, changes("card", lambda: self._screen))
+    def stream_updates(self, call: RouteCall) -> Iterator[bytes]:
+        if call.access_level == "chat":
+            return lines_on_change("poll", lambda: self._phone_poll)
+        lesson = lines_on_change("lesson", lambda: presentation.lesson_by_language if (presentation := self._presentations.get(self._current.lesson)) else None)
+        return map(bytes.__add__, lesson, lines_on_change("card", lambda: self._projector_data))
 
-    async def _list(self, call: Call) -> Answer:
+    async def _list_lessons(self, call: RouteCall) -> Answer:
         """Return the lessons in each language. Only the teacher gets the own ones, and what is wrong with them.
 
         Our cards name the servers of the usual cluster, unless the query has `roles`.
         """
         lang = call.names.get("lang", "")
-        ours = await asyncio.to_thread(_ours)
-        listed: dict[str, Any] = {lang: [plan.lesson for plan in named.values()] for lang, named in ours.items()}
+        built_in = await asyncio.to_thread(_built_in_plans)
+        answer: dict[str, Any] = {lang: [plan.lesson for plan in plan_by_name.values()] for lang, plan_by_name in built_in.items()}
         if "roles" not in call.names:
-            listed = {lang: [_with_usual_names(lesson, lang) for lesson in lessons] for lang, lessons in listed.items()}
-        if call.right != "teach":
-            return listed
-        own, problems = await asyncio.to_thread(self._read_own, lang if lang in LANGUAGES else "en")
-        voted = [name for name, run in self._runs.items() if any(cast.most_from_one for cast in run.votes.values())]
-        listed |= {"own": [plan.lesson for plan in own], "notes": {plan.lesson.name: plan.notes for plan in own}}
-        listed["progress"] = await asyncio.to_thread(self._progress.read)
-        listed["user"] = await asyncio.to_thread(FileMemory(self._folder.with_name(PEOPLE)).current)
-        return listed | {"problems": problems, "folder": str(self._folder), "voted": voted}
+            answer = {lang: [_with_usual_names(lesson, lang) for lesson in lessons] for lang, lessons in answer.items()}
+        if call.access_level != "teach":
+            return answer
+        own_plans, problems = await asyncio.to_thread(self._read_own, lang if lang in LANGUAGES else "en")
+        lessons_with_votes = [name for name, presentation in self._presentations.items() if any(votes.most_from_one for votes in presentation.votes.values())]
+        answer |= {"own": [plan.lesson for plan in own_plans], "notes": {plan.lesson.name: plan.notes for plan in own_plans}}
+        answer["progress"] = await asyncio.to_thread(self._progress.read)
+        answer["user"] = await asyncio.to_thread(FileMemory(self._folder.with_name(PEOPLE)).current)
+        return answer | {"problems": problems, "folder": str(self._folder), "voted": lessons_with_votes}
 
-    async def _note_puzzle(self, call: Call) -> Answer:
-        await asyncio.to_thread(self._progress.note_puzzle, call.body(SolvedPuzzle).puzzle)
+    async def _mark_puzzle_solved(self, call: RouteCall) -> Answer:
+        await asyncio.to_thread(self._progress.mark_puzzle_solved, call.body(SolvedPuzzle).puzzle)
         return {}
 
-    def _own(self) -> OwnLessons:
+    def _own_lessons(self) -> OwnLessons:
         from coreto.page.teaching.own_lessons import OwnLessons  # many files, which the page does not need to open
 
         return OwnLessons(self._folder)
 
     def _read_own(self, lang: str) -> tuple[list[Plan], list[str]]:
         with speaking(lang):
-            return self._own().read()
+            return self._own_lessons().read()
 
-    async def _add(self, call: Call) -> Answer:
-        return await asyncio.to_thread(self._keep, call.body(Upload))
+    async def _upload_lesson(self, call: RouteCall) -> Answer:
+        return await asyncio.to_thread(self._store_upload, call.body(Upload))
 
-    def _keep(self, asked: Upload) -> Answer:
+    def _store_upload(self, upload: Upload) -> Answer:
         from coreto.page.teaching.own_lessons import LessonError
 
-        with speaking(asked.lang):
+        with speaking(upload.lang):
             try:
-                return {"name": self._own().add(asked.name, asked.content)}
+                return {"name": self._own_lessons().add(upload.name, upload.content)}
             except LessonError as error:
                 return {"error": str(error)}
 
     def _plans(self, name: str) -> dict[str, Plan]:
         """Return a lesson in each language, or nothing if there is no such lesson."""
-        if name in _ours()["en"]:
-            return {lang: named[name] for lang, named in _ours().items()}
-        own = next((plan for plan in self._own().read()[0] if plan.lesson.name == name), None)
-        return {} if own is None else dict.fromkeys(LANGUAGES, own)
+        if name in _built_in_plans()["en"]:
+            return {lang: plan_by_name[name] for lang, plan_by_name in _built_in_plans().items()}
+        own_plan = next((plan for plan in self._own_lessons().read()[0] if plan.lesson.name == name), None)
+        return {} if own_plan is None else dict.fromkeys(LANGUAGES, own_plan)
 
-    def _begin(self, name: str) -> _Run | None:
+    def _start_presentation(self, name: str) -> _Presentation | None:
         plans = self._plans(name)
-        return _Run({lang: plan.lesson for lang, plan in plans.items()}) if plans else None
+        return _Presentation({lang: plan.lesson for lang, plan in plans.items()}) if plans else None
 
-    async def _fit(self, call: Call) -> Answer:
-        return {"obstacles": await asyncio.to_thread(self._obstacles, call.body(Fit))}
+    async def _check_fit(self, call: RouteCall) -> Answer:
+        return {"obstacles": await asyncio.to_thread(self._obstacles, call.body(FitRequest))}
 
-    def _obstacles(self, asked: Fit) -> list[str]:
+    def _obstacles(self, request: FitRequest) -> list[str]:
         from coreto.page.teaching.lesson_fit import obstacles
 
-        if not (plans := self._plans(asked.lesson)):
+        if not (plans := self._plans(request.lesson)):
             raise StatusError(400)
-        with speaking(asked.lang):
-            return obstacles(plans[asked.lang], asked.programs, asked.voters)
+        with speaking(request.lang):
+            return obstacles(plans[request.lang], request.programs, request.voters)
 
-    async def _show(self, call: Call) -> Answer:
-        asked = call.body(Present)
-        if asked.lesson:
-            is_running = asked.lesson == self._present.lesson
-            run = self._runs[asked.lesson] if is_running else await asyncio.to_thread(self._begin, asked.lesson)
-            if run is None or asked.card > len(run.texts["en"].cards):
+    async def _show_card(self, call: RouteCall) -> Answer:
+        state = call.body(CardState)
+        if state.lesson:
+            is_running = state.lesson == self._current.lesson
+            presentation = self._presentations[state.lesson] if is_running else await asyncio.to_thread(self._start_presentation, state.lesson)
+            if presentation is None or state.card > len(presentation.lesson_by_language["en"].cards):
                 raise StatusError(400)
-            self._runs[asked.lesson] = run
-            asked = run.take(asked)
-        self._present = asked
+            self._presentations[state.lesson] = presentation
+            state = presentation.update_card(state)
+        self._current = state
         self._publish()
-        screen = self._screen
-        if asked.lesson and asked.is_alone:
-            is_last = asked.card == len(self._runs[asked.lesson].texts["en"].cards)
-            note = partial(self._progress.note, is_finished=is_last, is_solved=asked.is_solved)
-            await asyncio.to_thread(note, asked.lesson, asked.card)
+        screen = self._projector_data
+        if state.lesson and state.is_alone:
+            is_last = state.card == len(self._presentations[state.lesson].lesson_by_language["en"].cards)
+            save_position = partial(self._progress.note, is_finished=is_last, is_solved=state.is_solved)
+            await asyncio.to_thread(save_position, state.lesson, state.card)
         return {"card": screen}
 
-    async def _vote(self, call: Call) -> Answer:
-        asked, poll = call.body(Vote), self._poll
-        if poll is None or poll["round"] != asked.round or self._present.is_answered:
+    async def _vote(self, call: RouteCall) -> Answer:
+        vote, poll = call.body(Vote), self._phone_poll
+        if poll is None or poll["round"] != vote.round or self._current.is_answered:
             return {"error": "closed"}
-        if asked.choice >= len(poll["texts"]["en"]["choices"]):
+        if vote.choice >= len(poll["texts"]["en"]["choices"]):
             raise StatusError(400)
-        if not self._runs[self._present.lesson].votes[self._present.card].cast(asked.voter, call.remote, asked.choice):
+        if not self._presentations[self._current.lesson].votes[self._current.card].cast(vote.voter, call.remote, vote.choice):
             return {"error": "full"}
         self._publish()
-        return {"choice": asked.choice}
+        return {"choice": vote.choice}
 
-    async def _table(self, call: Call) -> Answer:
-        run, lang = self._runs.get(call.names.get("lesson", "")), call.names.get("lang", "")
-        if run is None or lang not in LANGUAGES:
+    async def _votes_table(self, call: RouteCall) -> Answer:
+        presentation, lang = self._presentations.get(call.names.get("lesson", "")), call.names.get("lang", "")
+        if presentation is None or lang not in LANGUAGES:
             raise StatusError(400)
-        lesson = run.texts[lang]
-        shown = replace(lesson, cards=tuple(run.card(place, lang) for place in range(len(lesson.cards))))
+        lesson = presentation.lesson_by_language[lang]
+        presented_lesson = replace(lesson, cards=tuple(presentation.card(index, lang) for index in range(len(lesson.cards))))
         with speaking(lang):
-            return Content(table(shown, run.votes, lang).encode(), "text/csv")
+            return Content(votes_csv(presented_lesson, presentation.votes, lang).encode(), "text/csv")
 
     def _publish(self) -> None:
-        present, place = self._present, self._present.card
-        self._screen = self._poll = None
-        if not present.lesson:
+        current, index = self._current, self._current.card
+        self._projector_data = self._phone_poll = None
+        if not current.lesson:
             return
-        run = self._runs[present.lesson]
-        cards = {lang: run.card(place, lang) for lang, lesson in run.texts.items() if place < len(lesson.cards)}
-        card, votes = cards.get("en"), run.votes[place]
-        before = [run.shown[number] for number in range(place) if number in run.shown]
-        self._screen = {
-            **asdict(present),
+        presentation = self._presentations[current.lesson]
+        cards = {lang: presentation.card(index, lang) for lang, lesson in presentation.lesson_by_language.items() if index < len(lesson.cards)}
+        card, votes = cards.get("en"), presentation.votes[index]
+        earlier_states = [presentation.card_states[number] for number in range(index) if number in presentation.card_states]
+        self._projector_data = {
+            **asdict(current),
             "texts": cards,
-            "challenge": {} if card else {lang: run.challenge(place, lang) for lang in run.texts},
-            "vacant": run.vacant(place) if card else [],
-            "began": run.began,
-            "answered": [number for number, shown in run.shown.items() if shown.is_answered],
+            "challenge": {} if card else {lang: presentation.challenge(index, lang) for lang in presentation.lesson_by_language},
+            "vacant": presentation.vacant_roles(index) if card else [],
+            "began": presentation.began_at,
+            "answered": [number for number, state in presentation.card_states.items() if state.is_answered],
             "results": [
-                {"card": number, "moment": shown.moment, "condition": shown.condition}
-                for number, shown in sorted(run.shown.items())
-                if shown.is_answered
+                {"card": number, "moment": state.moment, "condition": state.condition}
+                for number, state in sorted(presentation.card_states.items())
+                if state.is_answered
             ],
-            "earlier": [one for shown in before for one in shown.outcomes if one.index],
-            "votes": votes.counts(len(card.choices) if card else 0, is_one_each=present.is_one_each),
+            "earlier": [outcome for state in earlier_states for outcome in state.outcomes if outcome.index],
+            "votes": votes.counts(len(card.choices) if card else 0, is_one_each=current.is_one_each),
             "most_from_one": votes.most_from_one,
         }
         if card and card.choices:
-            self._poll = {
-                "round": f"{run.name}.{place}",
-                "texts": {lang: {"question": one.sentence, "choices": one.choices} for lang, one in cards.items()},
-                "answer": card.answer if present.is_answered else None,
-                **({"is_void": True} if present.surprises else {}),
+            self._phone_poll = {
+                "round": f"{presentation.name}.{index}",
+                "texts": {lang: {"question": translation.sentence, "choices": translation.choices} for lang, translation in cards.items()},
+                "answer": card.answer if current.is_answered else None,
+                **({"is_void": True} if current.surprises else {}),
             }
 
 
-async def _now(_call: Call) -> Answer:
+async def _current_time(_call: RouteCall) -> Answer:
     """Return the time by which frames are stamped, so that a browser can tell whether it has them all."""
     return {"now": time.time()}
 
 
-async def _code(call: Call) -> Answer:
+async def _source_code(call: RouteCall) -> Answer:
     """Return the source file of a term, or only its `function`."""
     from coreto.teaching.manual import source_of, source_of_function
 
@@ -360,7 +359,7 @@ async def _code(call: Call) -> Answer:
 
 
 @cache
-def _ours() -> dict[str, dict[str, Plan]]:
+def _built_in_plans() -> dict[str, dict[str, Plan]]:
     """Return our lessons by language and name. They are read when first needed, so that the page opens faster."""
     from coreto.teaching.lesson_file import plans
     from coreto.teaching.manual import documents
@@ -370,12 +369,12 @@ def _ours() -> dict[str, dict[str, Plan]]:
 
 
 def _with_usual_names(lesson: Lesson, lang: str) -> Lesson:
-    from coreto.page.teaching.lesson_fit import cast_card
+    from coreto.page.teaching.lesson_fit import card_with_names
 
-    cast = {
+    servers_by_role = {
         **DEFAULT_SERVERS_BY_ROLE,
         "down": DEFAULT_SERVERS_BY_ROLE["critical"],
     }  # a card restarts the servers that earlier ones killed
     with speaking(lang):
-        cards = tuple(cast_card(card, cast) for card in lesson.cards)
-        return replace(lesson, cards=cards, challenge=lesson.challenge and cast_card(lesson.challenge, cast))
+        cards = tuple(card_with_names(card, servers_by_role) for card in lesson.cards)
+        return replace(lesson, cards=cards, challenge=lesson.challenge and card_with_names(lesson.challenge, servers_by_role))

@@ -8,7 +8,7 @@ from coreto.teaching.manual import chapters, documents, find_chapter
 from coreto.texts import _, speaking
 
 
-def listed(lang: str) -> list[dict[str, str]]:
+def list_chapters(lang: str) -> list[dict[str, str]]:
     """Return the name and the title of each chapter. Lessons and scenarios have their own places under Learn."""
     return [
         {"name": chapter.name, "title": chapter.title}
@@ -26,7 +26,7 @@ def exercises(lang: str) -> list[dict[str, str]]:
         ]
 
 
-def text(name: str, lang: str) -> str:
+def chapter_text(name: str, lang: str) -> str:
     """Return a chapter as text, or an empty string if no chapter has this name."""
     pages = documents()
     chapter = find_chapter(name, chapters(pages, lang))

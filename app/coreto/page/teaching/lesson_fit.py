@@ -30,40 +30,40 @@ COMMANDS_MAX = 256
 """Maximum commands that one line of an action becomes."""
 
 
-def cast_card(card: Card, cast: ServersByRole) -> Card:
+def card_with_names(card: Card, servers_by_role: ServersByRole) -> Card:
     """Return a card of format 2 or later with names instead of roles, in the active language."""
     return replace(
         card,
-        sentence=with_names(card.sentence, cast),
-        choices=tuple(with_names(choice, cast) for choice in card.choices),
-        result=with_names(card.result, cast),
-        explanation=tuple(with_names(text, cast) for text in card.explanation),
-        why=with_names(card.why, cast),
-        reasons=tuple(with_names(text, cast) for text in card.reasons),
-        steps=tuple(with_names(text, cast) for text in card.steps),
-        action=tuple(typed for line in card.action for typed in _typed(line, cast)),
-        facts=tuple(replace(fact, value=with_names(fact.value, cast, ",".join)) for fact in card.facts),
+        sentence=with_names(card.sentence, servers_by_role),
+        choices=tuple(with_names(choice, servers_by_role) for choice in card.choices),
+        result=with_names(card.result, servers_by_role),
+        explanation=tuple(with_names(text, servers_by_role) for text in card.explanation),
+        why=with_names(card.why, servers_by_role),
+        reasons=tuple(with_names(text, servers_by_role) for text in card.reasons),
+        steps=tuple(with_names(text, servers_by_role) for text in card.steps),
+        action=tuple(command for line in card.action for command in _expand_action(line, servers_by_role)),
+        facts=tuple(replace(fact, value=with_names(fact.value, servers_by_role, ",".join)) for fact in card.facts),
     )
 
 
-def vacant_roles(card: Card, cast: ServersByRole) -> list[str]:
+def vacant_roles(card: Card, servers_by_role: ServersByRole) -> list[str]:
     """Return the roles in a card's action that no server has. That no server is down is no obstacle."""
-    return [role for role in roles_in("\n".join(card.action)) if role != "down" and not cast.get(role)]
+    return [role for role in roles_in("\n".join(card.action)) if role != "down" and not servers_by_role.get(role)]
 
 
-def _typed(line: str, cast: ServersByRole) -> list[str]:
+def _expand_action(line: str, servers_by_role: ServersByRole) -> list[str]:
     """Return what is typed for one line of an action."""
     if not is_command(line):
-        return [with_names(line, cast)]
-    word, _space, rest = line.partition(" ")
-    command = command_named(word[1:])
+        return [with_names(line, servers_by_role)]
+    command_word, _space, rest = line.partition(" ")
+    command = command_named(command_word[1:])
     name = command.name if command else ""
     if name == "partition" and PLACEHOLDER.fullmatch(rest.strip()):
-        return [with_names(line, cast, " | ".join)]
+        return [with_names(line, servers_by_role, " | ".join)]
     if name in ("partition", "skew"):
-        return [with_names(line, cast, ",".join)]
+        return [with_names(line, servers_by_role, ",".join)]
     roles = roles_in(line)
-    combinations = islice(product(*(cast.get(role, ()) for role in roles)), COMMANDS_MAX)
+    combinations = islice(product(*(servers_by_role.get(role, ()) for role in roles)), COMMANDS_MAX)
     return [
         with_names(line, {role: (name,) for role, name in zip(roles, names, strict=True)})
         for names in combinations
@@ -74,13 +74,13 @@ def _typed(line: str, cast: ServersByRole) -> list[str]:
 def obstacles(plan: Plan, programs: Sequence[str], voters: int) -> list[str]:
     """Return a sentence for each reason why a lesson cannot run on a cluster with these programs."""
     has_roles = plan.lesson.format > 1
-    found = {number: _refusal(line, programs, has_roles=has_roles) for number, line in plan.actions if is_command(line)}
-    for number, fact in plan.facts:
+    reason_by_line = {line_number: _why_line_cannot_run(line, programs, has_roles=has_roles) for line_number, line in plan.actions if is_command(line)}
+    for line_number, fact in plan.facts:
         if fact.kind in FACTS_ABOUT_SERVERS:
             names = PLACEHOLDER.sub("", fact.value).replace(",", " ").split()
-            found[number] = _unknown(set(names) - {"none"}, programs)
-    sentences = [_("line {line}: {reason}", line=line, reason=why) for line, why in sorted(found.items()) if why]
-    roles = {role for _number, line in plan.actions for role in roles_in(line)}
+            reason_by_line[line_number] = _unknown_program_error(set(names) - {"none"}, programs)
+    sentences = [_("line {line}: {reason}", line=line, reason=reason) for line, reason in sorted(reason_by_line.items()) if reason]
+    roles = {role for _line_number, line in plan.actions for role in roles_in(line)}
     if has_roles and voters < VOTERS_MIN and roles - ROLES_OF_ANY_CLUSTER:
         sentence = _(
             "Some cards need at least {least} voters, and this cluster has {count}. Let more servers join, and "
@@ -92,26 +92,26 @@ def obstacles(plan: Plan, programs: Sequence[str], voters: int) -> list[str]:
     return sentences
 
 
-def _refusal(line: str, programs: Sequence[str], *, has_roles: bool) -> str:
+def _why_line_cannot_run(line: str, programs: Sequence[str], *, has_roles: bool) -> str:
     if not has_roles and roles_in(line):
         return _("a role in braces needs `<!-- lesson format 2 -->` in the first line of the file")
     # These names overlap as the roles do, and cannot be mistaken for names that the line itself has.
-    stand_ins = {role: [f"<{name}>" for name in names or ("down",)] for role, names in DEFAULT_SERVERS_BY_ROLE.items()}
+    placeholders = {role: [f"<{name}>" for name in names or ("down",)] for role, names in DEFAULT_SERVERS_BY_ROLE.items()}
     try:
-        named = {name for typed in _typed(line, stand_ins) for name in _named_in(typed)}
+        named_programs = {name for command in _expand_action(line, placeholders) for name in _programs_named_in(command)}
     except ChatError as error:
         return str(error)
-    return _unknown(named.difference(*stand_ins.values()), programs)
+    return _unknown_program_error(named_programs.difference(*placeholders.values()), programs)
 
 
-def _named_in(line: str) -> set[str]:
+def _programs_named_in(line: str) -> set[str]:
     """Return the programs that a command names. Raise `ChatError` if it cannot be read."""
     parsed = parse(line)
     match request_of(parsed.command.name, parsed.arguments):
         case Inject(faults):
-            return {end for fault in faults for end in (fault.source, fault.target)} - {"clients", *COORDINATOR}
-        case Heal(ways):
-            return {end for way in ways for end in way} - {"clients", *COORDINATOR}
+            return {endpoint for fault in faults for endpoint in (fault.source, fault.target)} - {"clients", *COORDINATOR}
+        case Heal(links):
+            return {endpoint for link in links for endpoint in link} - {"clients", *COORDINATOR}
         case RoleFault() as fault:
             return set() if fault.name in ALL else {part.name for part in fault.parts()} - set(COORDINATOR)
         case _:
@@ -119,7 +119,7 @@ def _named_in(line: str) -> set[str]:
             return {parsed.arguments[name] for name in servers if name in parsed.arguments}
 
 
-def _unknown(names: Iterable[str], programs: Sequence[str]) -> str:
+def _unknown_program_error(names: Iterable[str], programs: Sequence[str]) -> str:
     unknown = sorted(set(names) - set(programs))
     if not unknown:
         return ""

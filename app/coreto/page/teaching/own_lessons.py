@@ -40,16 +40,16 @@ class OwnLessons(NamedTuple):
             files = self._files()
         except OSError as error:
             return [], [f"{self.folder}: {reason_of(error)}"]
-        found, problems = list[Plan](), list[str]()
+        plans, problems = list[Plan](), list[str]()
         for file in files[:FILES_MAX]:
             try:
-                found.append(read_own(file))
-                problems += warnings_of(found[-1])
+                plans.append(read_own(file))
+                problems += warnings_of(plans[-1])
             except LessonError as error:
                 problems.append(str(error))
         if len(files) > FILES_MAX:
-            problems.append(self._full())
-        return found, problems
+            problems.append(self._folder_full_text())
+        return plans, problems
 
     def add(self, name: str, content: bytes) -> str:
         """Keep a lesson, instead of an earlier one with this name; return the name. If it has a mistake, raise
@@ -59,10 +59,10 @@ class OwnLessons(NamedTuple):
         target = self.folder / f"{stem}.md"
         try:
             with tempfile.TemporaryDirectory() as scratch:
-                (copy := Path(scratch) / target.name).write_bytes(content)
-                read_own(copy, shown=name)
+                (scratch_file := Path(scratch) / target.name).write_bytes(content)
+                read_own(scratch_file, display_name=name)
             if not target.exists() and len(self._files()) >= FILES_MAX:
-                raise LessonError(self._full())
+                raise LessonError(self._folder_full_text())
             make_folder(self.folder)
             write_whole(target, content)
         except OSError as error:
@@ -73,20 +73,20 @@ class OwnLessons(NamedTuple):
         entries = self.folder.iterdir() if self.folder.exists() else ()
         # Editors keep their own files beside the one that is open.
         files = [file for file in entries if file.suffix.lower() in SUFFIXES and not file.name.startswith((".", "~"))]
-        return sorted(filter(Path.is_file, files), key=lambda file: _in_order(file.name))
+        return sorted(filter(Path.is_file, files), key=lambda file: _natural_sort_key(file.name))
 
-    def _full(self) -> str:
+    def _folder_full_text(self) -> str:
         return _("The page lists {limit} lessons: remove some from {folder}.", limit=FILES_MAX, folder=self.folder)
 
 
-def read_own(file: Path, shown: str = "") -> Plan:
-    """Read a teacher's file, or raise `LessonError`. `shown` is its name in the error."""
+def read_own(file: Path, display_name: str = "") -> Plan:
+    """Read a teacher's file, or raise `LessonError`. `display_name` is its name in the error."""
     try:
-        return read_plan(_printable(file.name), read_file(file, BYTES_MAX, fallback_encoding=WINDOWS_ANSI), _check)
+        return read_plan(_printable(file.name), read_file(file, BYTES_MAX, fallback_encoding=WINDOWS_ANSI), _check_line)
     except OSError as error:
-        raise LessonError(f"{excerpt(shown or file.name)}: {reason_of(error)}") from None
+        raise LessonError(f"{excerpt(display_name or file.name)}: {reason_of(error)}") from None
     except UnreadableError as error:
-        raise LessonError(f"{excerpt(shown or file.name)}, {error}") from None
+        raise LessonError(f"{excerpt(display_name or file.name)}, {error}") from None
 
 
 def warnings_of(plan: Plan) -> list[str]:
@@ -98,12 +98,12 @@ def _printable(name: str) -> str:
     return excerpt(name, len(name))
 
 
-def _in_order(name: str) -> list[str]:
+def _natural_sort_key(name: str) -> list[str]:
     """Return a key by which `aula2` comes before `aula10`."""
     return [part.zfill(9) if part.isdigit() else part for part in re.split(r"(\d+)", name.lower())]
 
 
-def _check(kind: str, line: str) -> str:
+def _check_line(kind: str, line: str) -> str:
     if kind == "script":
         return _check_script(*line.split())
     try:

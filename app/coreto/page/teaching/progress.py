@@ -19,17 +19,17 @@ BYTES_MAX = 200_000
 """Maximum size of the file; a longer one counts as damaged."""
 LESSONS_MAX = 200
 """Maximum names in each list; the oldest are dropped."""
-PUZZLE = "puzzle/"
+PUZZLE_PREFIX = "puzzle/"
 """Stands before the name of a puzzle. A lesson is named after its file, so its name has no slash."""
 EXERCISE = "exercise/"
 """Stands before the name of an exercise."""
 
 
-class _Numbered(msgspec.Struct, frozen=True):
+class _Versioned(msgspec.Struct, frozen=True):
     format: int
 
 
-class Progress(_Numbered, frozen=True):
+class Progress(_Versioned, frozen=True):
     """Lessons are known by their names."""
 
     lesson: str = ""
@@ -56,45 +56,45 @@ class ProgressFile:
 
     def read(self) -> Progress:
         with self._lock:
-            return self._stored() or Progress(FORMAT)
+            return self._load() or Progress(FORMAT)
 
     def note(self, lesson: str, card: int, *, is_finished: bool, is_solved: bool) -> None:
         """Store the place."""
 
-        def changed(before: Progress) -> Progress:
-            finished = _with(before.finished, lesson) if is_finished else before.finished
+        def with_position(old_progress: Progress) -> Progress:
+            finished = _with_name(old_progress.finished, lesson) if is_finished else old_progress.finished
             return Progress(
-                FORMAT, lesson, card, finished, _with(before.solved, lesson) if is_solved else before.solved
+                FORMAT, lesson, card, finished, _with_name(old_progress.solved, lesson) if is_solved else old_progress.solved
             )
 
-        self._change(changed)
+        self._update(with_position)
 
-    def note_puzzle(self, name: str) -> None:
-        self._change(lambda before: msgspec.structs.replace(before, solved=_with(before.solved, PUZZLE + name)))
+    def mark_puzzle_solved(self, name: str) -> None:
+        self._update(lambda old_progress: msgspec.structs.replace(old_progress, solved=_with_name(old_progress.solved, PUZZLE_PREFIX + name)))
 
     def note_exercise(self, name: str) -> None:
-        self._change(lambda before: msgspec.structs.replace(before, solved=_with(before.solved, EXERCISE + name)))
+        self._update(lambda old: msgspec.structs.replace(old, solved=_with_name(old.solved, EXERCISE + name)))
 
-    def _change(self, changed: Callable[[Progress], Progress]) -> None:
+    def _update(self, change: Callable[[Progress], Progress]) -> None:
         """The file of a newer Coreto is left as it is."""
         with self._lock, suppress(OSError):
-            if (before := self._stored()) is None:
+            if (old_progress := self._load()) is None:
                 return
-            now = changed(before)
-            if now != before:
+            new_progress = change(old_progress)
+            if new_progress != old_progress:
                 make_folder(self._file.parent)
-                write_whole(self._file, msgspec.json.encode(now))
+                write_whole(self._file, msgspec.json.encode(new_progress))
 
-    def _stored(self) -> Progress | None:
+    def _load(self) -> Progress | None:
         """Return None if the file has a newer format."""
         try:
             with self._file.open("rb") as file:
                 content = file.read(BYTES_MAX)
-            is_newer = msgspec.json.decode(content, type=_Numbered).format > FORMAT
+            is_newer = msgspec.json.decode(content, type=_Versioned).format > FORMAT
             return None if is_newer else msgspec.json.decode(content, type=Progress)
         except (OSError, ValueError, RecursionError, msgspec.DecodeError):
             return Progress(FORMAT)
 
 
-def _with(names: tuple[str, ...], name: str) -> tuple[str, ...]:
+def _with_name(names: tuple[str, ...], name: str) -> tuple[str, ...]:
     return names if name in names else (*names, name)[-LESSONS_MAX:]

@@ -16,7 +16,7 @@ from typing import IO, TYPE_CHECKING, Any, Literal
 import msgspec
 
 from coreto.launcher.supervision.spawn import ChildProcess, write_line
-from coreto.page.timeline.frames import EVENT_SECONDS, Frame, Frames, with_own_times
+from coreto.page.timeline.frames import EVENT_SECONDS, Frame, FrameBuilder, with_own_times
 from coreto.texts import _, speaking
 from coreto.wire.codec import MALFORMED
 
@@ -31,11 +31,11 @@ START_SECONDS = 120.0
 MOVES_MAX = 1_000
 NEXT, END = "next", "end"
 """The moves that play the next step, and all steps that are left; any other move is a command of a script."""
-PRIORITY = 10
+NICENESS = 10
 """How much lower the child process's priority is than the cluster's (see nice(2))."""
 
 
-class Asked(msgspec.Struct, frozen=True):
+class ScriptRequest(msgspec.Struct, frozen=True):
     """A request from a browser."""
 
     lang: Literal["pt", "en"]
@@ -56,15 +56,15 @@ class ProtocolScripts:
         self._child: ChildProcess | None = None
         self._lock = threading.Lock()
 
-    def ask(self, asked: Asked) -> bytes:
+    def ask(self, request: ScriptRequest) -> bytes:
         """Return the answer to a request, as JSON (see `answer`)."""
         with self._lock:
-            child = self._running()
-            child.send(asked)
+            child = self._running_child()
+            child.send(request)
             if line := child.receive(ANSWER_SECONDS):
                 return line
             self._stop()
-        with speaking(asked.lang):
+        with speaking(request.lang):
             return msgspec.json.encode({"error": _("This step takes too long: go back, and try a different step.")})
 
     def close(self) -> None:
@@ -75,7 +75,7 @@ class ProtocolScripts:
         with self._lock:
             self._stop()
 
-    def _running(self) -> ChildProcess:
+    def _running_child(self) -> ChildProcess:
         if self._child is None or not self._child.is_alive():
             self._stop()
             self._child = ChildProcess(["play", "--steered"])
@@ -97,50 +97,50 @@ def serve(requests: IO[bytes], answers: IO[bytes]) -> None:
     from coreto.simulator.script_player import read_lessons
 
     if hasattr(os, "nice"):
-        os.nice(PRIORITY)
+        os.nice(NICENESS)
     lessons = {lesson.name: lesson for lesson in read_lessons() if lesson.is_lesson}
     games = PuzzleGames()
     write_line(answers, "ready")
-    for raw in requests:
-        write_line(answers, answer(lessons, raw, games))
+    for request_line in requests:
+        write_line(answers, answer(lessons, request_line, games))
 
 
-def answer(lessons: dict[str, ScriptPlayer], raw: bytes, games: PuzzleGames | None = None) -> dict[str, Any]:
+def answer(lessons: dict[str, ScriptPlayer], request_line: bytes, games: PuzzleGames | None = None) -> dict[str, Any]:
     """Return the list of lessons, the steps of the lesson that the request names, or the boards of its puzzle.
 
     `steps` has only the steps that the browser does not have yet. `place` is the number of steps played so far, and
     `count` the total number of steps. Each step has a `frame` for the lenses, and `story` is the text that is true
     now. If the request is invalid, return an `error`.
     """
-    from coreto.page.teaching.puzzle_games import PuzzleGames, listed
+    from coreto.page.teaching.puzzle_games import PuzzleGames, list_puzzles
     from coreto.simulator.script_player import Game, PlayError
 
     try:
-        asked = msgspec.json.decode(raw, type=Asked)
+        request = msgspec.json.decode(request_line, type=ScriptRequest)
     except MALFORMED as error:
         return {"error": str(error)}
-    with speaking(asked.lang):
-        if asked.puzzle:
-            return (games or PuzzleGames()).answer(asked.puzzle, asked.moves, asked.known)
-        if not asked.lesson:
-            return {"lessons": [_summary(one, asked.lang) for one in lessons.values()], "puzzles": listed(asked.lang)}
-        lesson = lessons.get(asked.lesson)
-        if lesson is None or len(asked.moves) > MOVES_MAX:
+    with speaking(request.lang):
+        if request.puzzle:
+            return (games or PuzzleGames()).answer(request.puzzle, request.moves, request.known)
+        if not request.lesson:
+            return {"lessons": [_summary(script, request.lang) for script in lessons.values()], "puzzles": list_puzzles(request.lang)}
+        lesson = lessons.get(request.lesson)
+        if lesson is None or len(request.moves) > MOVES_MAX:
             return {"error": _("There is no such script.")}
-        game = Game(lesson, lacks_rule=asked.lacks_rule)
+        game = Game(lesson, lacks_rule=request.lacks_rule)
         try:
-            for move in asked.moves:
+            for move in request.moves:
                 _play(game, move)
         except PlayError as error:
             return {"error": str(error.why)}
         steps = zip(game.steps, _frames(game), strict=True)
         return {
-            "steps": [{**_step(step, asked.lang), "frame": frame} for step, frame in steps][asked.known :],
+            "steps": [{**_step_data(step, request.lang), "frame": frame} for step, frame in steps][request.known :],
             "place": game.place,
             "count": len(lesson.parts),
             "is_over": game.is_over,
-            "chapters": chapters_of(lesson, asked.lang),
-            "story": _story(game, asked.lang),
+            "chapters": chapters_of(lesson, request.lang),
+            "story": _story(game, request.lang),
             "watched": lesson.parts[game.place - 1].watched if game.place else "",
         }
 
@@ -159,21 +159,21 @@ def _play(game: Game, move: str) -> None:
 
 
 def _frames(game: Game) -> list[Frame]:
-    frames, made, time = Frames(), list[Frame](), 0.0
+    frame_builder, step_frames, time = FrameBuilder(), list[Frame](), 0.0
     for step in game.steps:
         events = with_own_times(step.events, after=time)
         time = (events[-1].time if events else time) + EVENT_SECONDS
-        made.append(frames.frame(events, time))
-    return made
+        step_frames.append(frame_builder.frame(events, time))
+    return step_frames
 
 
 def chapters_of(lesson: ScriptPlayer, lang: str) -> list[dict[str, object]]:
     """Return the title of each chapter, and the number of steps at its end. Each text begins a chapter."""
-    begins = [place for place, part in enumerate(lesson.parts) if part.story.en or not place]
-    ends = [*begins[1:], len(lesson.parts)]
+    first_steps = [index for index, part in enumerate(lesson.parts) if part.story.en or not index]
+    last_steps = [*first_steps[1:], len(lesson.parts)]
     return [
         {"title": lesson.parts[begin].title.in_language(lang), "end": end}
-        for begin, end in zip(begins, ends, strict=True)
+        for begin, end in zip(first_steps, last_steps, strict=True)
     ]
 
 
@@ -181,31 +181,31 @@ def _story(game: Game, lang: str) -> str:
     """Return the text of the current chapter, and at the end the conclusion. Leave out what may be false now."""
     if not game.is_scripted:
         return ""
-    begin = max((place for place, step in enumerate(game.steps) if step.story.en), default=None)
-    is_true = begin is not None and (
-        not game.lacks_rule or bool(game.lesson.parts[begin].story_without.en) or _is_as_with_rule(game)
+    chapter_start = max((index for index, step in enumerate(game.steps) if step.story.en), default=None)
+    is_true = chapter_start is not None and (
+        not game.lacks_rule or bool(game.lesson.parts[chapter_start].story_without.en) or _is_as_with_rule(game)
     )
-    texts = [game.steps[begin].story] if begin is not None and is_true else []
-    return "\n".join(filter(None, (words.in_language(lang) for words in [*texts, game.ending])))
+    texts = [game.steps[chapter_start].story] if chapter_start is not None and is_true else []
+    return "\n".join(filter(None, (text.in_language(lang) for text in [*texts, game.ending])))
 
 
 def _is_as_with_rule(game: Game) -> bool:
     """Whether a game without its rule has reached the same state as it would with the rule."""
     from coreto.simulator.script_player import Game
 
-    ruled = Game(game.lesson)
-    for _done in game.steps:
-        ruled.next()
-    mine, theirs = game.steps[-1], ruled.steps[-1]
-    return (mine.servers, mine.messages, mine.broken) == (theirs.servers, theirs.messages, theirs.broken)
+    game_with_rule = Game(game.lesson)
+    for _step in game.steps:
+        game_with_rule.next()
+    step_without_rule, step_with_rule = game.steps[-1], game_with_rule.steps[-1]
+    return (step_without_rule.servers, step_without_rule.messages, step_without_rule.broken) == (step_with_rule.servers, step_with_rule.messages, step_with_rule.broken)
 
 
 def _summary(lesson: ScriptPlayer, lang: str) -> dict[str, str]:
     texts = {"title": lesson.title, "summary": lesson.summary, "rule": lesson.rule}
-    return {"name": lesson.name, **{key: words.in_language(lang) for key, words in texts.items()}}
+    return {"name": lesson.name, **{key: text.in_language(lang) for key, text in texts.items()}}
 
 
-def _step(step: Step, lang: str) -> dict[str, Any]:
+def _step_data(step: Step, lang: str) -> dict[str, Any]:
     return {
         "command": step.command,
         "story": step.story.in_language(lang),

@@ -14,21 +14,21 @@ from coreto.texts import _
 
 GAMES_MAX = 64
 """Maximum games that are kept; enough for a class."""
-TEXTS = ("title", "rule", "story", "goal", "why", "difference", "caption")
+TEXT_FIELDS = ("title", "rule", "story", "goal", "why", "difference", "caption")
 
 
-def listed(lang: str) -> list[dict[str, Any]]:
+def list_puzzles(lang: str) -> list[dict[str, Any]]:
     return [
         {
-            "name": one.name,
-            "lesson": one.lesson,
-            **{key: getattr(one, key).in_language(lang) for key in TEXTS},
-            "hints": [words.in_language(lang) for words in one.hints],
-            "coaching": [words.in_language(lang) for words in one.coaching],
-            "solution": one.solution,
+            "name": puzzle.name,
+            "lesson": puzzle.lesson,
+            **{key: getattr(puzzle, key).in_language(lang) for key in TEXT_FIELDS},
+            "hints": [text.in_language(lang) for text in puzzle.hints],
+            "coaching": [text.in_language(lang) for text in puzzle.coaching],
+            "solution": puzzle.solution,
             "moves_max": MOVES_MAX,
         }
-        for one in puzzles().values()
+        for puzzle in puzzles().values()
     ]
 
 
@@ -38,8 +38,8 @@ class PuzzleGames:
     def __init__(self) -> None:
         self._games: dict[tuple[str, ...], PuzzleGame] = {}
 
-    def answer(self, name: str, moves: tuple[str, ...], known: int) -> dict[str, Any]:
-        """Return the `boards` after the first `known`, or an `error`.
+    def answer(self, name: str, moves: tuple[str, ...], known_boards: int) -> dict[str, Any]:
+        """Return the `boards` after the first `known_boards`, or an `error`.
 
         After a win, `ruled` has the boards of the same moves with the rule on, and `code` the rule's lines.
         """
@@ -47,13 +47,13 @@ class PuzzleGames:
         if puzzle is None:
             return {"error": _("There is no such puzzle.")}
         try:
-            game = self._played(puzzle, moves)
+            game = self._game_after(puzzle, moves)
         except MoveError as error:
             return {"error": str(error)}
-        won = {"ruled": with_rule(puzzle, game), "code": code_of(puzzle)} if game.boards[-1].harm else {}
-        return {"boards": game.boards[max(0, known) :], **won}
+        win_data = {"ruled": with_rule(puzzle, game), "code": code_of(puzzle)} if game.boards[-1].harm else {}
+        return {"boards": game.boards[max(0, known_boards) :], **win_data}
 
-    def _played(self, puzzle: Puzzle, moves: tuple[str, ...]) -> PuzzleGame:
+    def _game_after(self, puzzle: Puzzle, moves: tuple[str, ...]) -> PuzzleGame:
         key = (puzzle.name, *moves)
         game = self._games.pop(key, None) or self._games.pop(key[:-1], None) or PuzzleGame(puzzle)
         for move in moves[len(game.moves) :]:

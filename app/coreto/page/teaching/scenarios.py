@@ -37,7 +37,7 @@ class ScenarioProcess:
         self._has_verdict = False
         command = [TOUR] if name == TOUR else ["scenario", "run", name]
         arguments = [*command, "--steered", "--lang", lang]
-        self._child = Child("play", arguments, self._hear, lambda name, number: None, self._ended)
+        self._child = Child("play", arguments, self._on_event, lambda name, number: None, self._on_exit)
 
     def stop(self) -> None:
         """Stop the scenario, and wait until its cluster has stopped."""
@@ -45,11 +45,11 @@ class ScenarioProcess:
         self._child.join()
         self.feed.close()
 
-    def _hear(self, event: Event) -> None:
+    def _on_event(self, event: Event) -> None:
         self._has_verdict |= isinstance(event, Explained) and bool(event.verdict)
         self.feed.record(event)
 
-    def _ended(self, _name: str) -> None:
+    def _on_exit(self, _name: str) -> None:
         if not self._has_verdict:
             with speaking(self._lang):
                 title = _("The scenario ended too early, so there is no verdict. Play it again.")
@@ -57,7 +57,7 @@ class ScenarioProcess:
 
 
 @cache
-def guide(lang: str) -> list[dict[str, Any]]:
+def list_scenarios(lang: str) -> list[dict[str, Any]]:
     """Return the tour and the built-in scenarios, with their texts in `lang`."""
     from coreto.teaching.scenarios.reading import built_in  # many files, which the page does not need to open
 

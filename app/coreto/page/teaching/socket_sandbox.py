@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import msgspec
 import zmq
 
-from coreto.page.web.routes import Answer, Call, Language, Part, Route
+from coreto.page.web.routes import Answer, RouteCall, Language, ServerPart, Route
 from coreto.texts import _, speaking
 from coreto.texts.user_text import UnreadableError
 
@@ -16,7 +16,7 @@ REQUEST_BYTES_MAX = 20_000
 """Maximum size of a request: twice the most moves, of the longest kind."""
 
 
-class Moves(msgspec.Struct, frozen=True):
+class ExperimentRequest(msgspec.Struct, frozen=True):
     """A request to run an experiment; see `run_moves`."""
 
     moves: tuple[str, ...]
@@ -24,33 +24,33 @@ class Moves(msgspec.Struct, frozen=True):
     lang: Language = "en"
 
 
-class SocketSandbox(Part):
+class SocketSandbox(ServerPart):
     """Runs one experiment at a time for the teacher, and one for those who watch, so that they cannot delay a card."""
 
     def __init__(self) -> None:
-        self._turns = {"teach": asyncio.Lock(), "watch": asyncio.Lock()}
-        self._watched: tuple[Moves, Answer] | None = None
+        self._locks = {"teach": asyncio.Lock(), "watch": asyncio.Lock()}
+        self._last_watched: tuple[ExperimentRequest, Answer] | None = None
         """The latest experiment for a watching screen. All of them ask for the same one."""
 
     def routes(self) -> Iterator[Route]:
         yield Route("POST", "/sockets", "watch", self._run, REQUEST_BYTES_MAX)
 
-    async def _run(self, call: Call) -> Answer:
-        asked = call.body(Moves)
-        async with self._turns[call.right]:
-            if call.right == "teach":
-                return await asyncio.to_thread(_answer, asked)
-            if self._watched is None or self._watched[0] != asked:
-                self._watched = asked, await asyncio.to_thread(_answer, asked)
-            return self._watched[1]
+    async def _run(self, call: RouteCall) -> Answer:
+        request = call.body(ExperimentRequest)
+        async with self._locks[call.access_level]:
+            if call.access_level == "teach":
+                return await asyncio.to_thread(_run_experiment, request)
+            if self._last_watched is None or self._last_watched[0] != request:
+                self._last_watched = request, await asyncio.to_thread(_run_experiment, request)
+            return self._last_watched[1]
 
 
-def _answer(asked: Moves) -> Answer:
+def _run_experiment(request: ExperimentRequest) -> Answer:
     from coreto.teaching.sockets.run import run_moves  # only two lessons need it
 
-    with speaking(asked.lang):
+    with speaking(request.lang):
         try:
-            return {"trace": run_moves(asked.moves, asked.later)}
+            return {"trace": run_moves(request.moves, request.later)}
         except UnreadableError as error:
             return {"error": error.reason}
         except zmq.ZMQError as error:

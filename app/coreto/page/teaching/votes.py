@@ -28,39 +28,39 @@ class Votes:
     """The votes on one card."""
 
     def __init__(self) -> None:
-        self._choices: dict[str, tuple[str, int]] = {}
+        self._votes: dict[str, tuple[str, int]] = {}
         """The address and the choice of each voter; the latest vote is last."""
 
     def cast(self, voter: str, address: str, choice: int) -> bool:
         """Count a vote, instead of the voter's earlier one. Return False if there is no room for it."""
-        if self._choices.pop(voter, None) is None:
-            counts = self._by_address()
+        if self._votes.pop(voter, None) is None:
+            counts = self._count_by_address()
             if counts[address] >= ADDRESS_VOTERS_MAX:
                 return False
-            if len(self._choices) >= VOTERS_MAX:
-                ((largest, most),) = counts.most_common(1)
-                if most <= counts[address] + 1:
+            if len(self._votes) >= VOTERS_MAX:
+                ((busiest_address, busiest_count),) = counts.most_common(1)
+                if busiest_count <= counts[address] + 1:
                     return False
-                del self._choices[next(one for one, cast in reversed(self._choices.items()) if cast[0] == largest)]
-        self._choices[voter] = address, choice
+                del self._votes[next(other_voter for other_voter, vote in reversed(self._votes.items()) if vote[0] == busiest_address)]
+        self._votes[voter] = address, choice
         return True
 
-    def counts(self, choices: int, *, is_one_each: bool) -> list[int]:
+    def counts(self, choice_count: int, *, is_one_each: bool) -> list[int]:
         """Return the votes for each choice. With `is_one_each`, only the latest vote from each address counts."""
-        cast = dict(self._choices.values()).items() if is_one_each else self._choices.values()
-        counts = Counter(choice for _address, choice in cast)
-        return [counts[choice] for choice in range(choices)]
+        counted_votes = dict(self._votes.values()).items() if is_one_each else self._votes.values()
+        counts = Counter(choice for _address, choice in counted_votes)
+        return [counts[choice] for choice in range(choice_count)]
 
     @property
     def most_from_one(self) -> int:
         """The largest number of votes from one address."""
-        return max(self._by_address().values(), default=0)
+        return max(self._count_by_address().values(), default=0)
 
-    def _by_address(self) -> Counter[str]:
-        return Counter(address for address, _choice in self._choices.values())
+    def _count_by_address(self) -> Counter[str]:
+        return Counter(address for address, _choice in self._votes.values())
 
 
-def table(lesson: Lesson, votes: Mapping[int, Votes], lang: str) -> str:
+def votes_csv(lesson: Lesson, votes: Mapping[int, Votes], lang: str) -> str:
     """Return a row for each choice of each card with a vote, as CSV for a spreadsheet in the active language."""
     text = table_csv(_rows(lesson, votes), excel=lang == "pt")
     return "\ufeff" + text.removeprefix("\ufeff")  # without this mark, Excel misreads accents
@@ -70,10 +70,10 @@ def _rows(lesson: Lesson, votes: Mapping[int, Votes]) -> Iterator[list[str | flo
     from coreto.teaching.lesson_file import LETTERS
 
     yield [_("lesson"), _("card"), _("question"), _("choice"), _("is right"), _("votes"), _("votes, one per address")]
-    for place, card in enumerate(lesson.cards):
-        cast = votes.get(place, Votes())
-        every, one_each = (cast.counts(len(card.choices), is_one_each=wanted) for wanted in (False, True))
-        for number, choice in enumerate(card.choices):
+    for card_index, card in enumerate(lesson.cards):
+        card_votes = votes.get(card_index, Votes())
+        all_counts, counts_per_address = (card_votes.counts(len(card.choices), is_one_each=wanted) for wanted in (False, True))
+        for choice_index, choice in enumerate(card.choices):
             # With its letter in front, a choice such as 1/2 or 10:00 does not become a date.
-            about = f"{LETTERS[number]}: {choice}", int(number == card.answer)
-            yield [lesson.title, place + 1, card.sentence, *about, every[number], one_each[number]]
+            choice_cells = f"{LETTERS[choice_index]}: {choice}", int(choice_index == card.answer)
+            yield [lesson.title, card_index + 1, card.sentence, *choice_cells, all_counts[choice_index], counts_per_address[choice_index]]

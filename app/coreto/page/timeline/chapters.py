@@ -12,7 +12,7 @@ from coreto.journal import events as ev
 from coreto.journal.event import Event
 from coreto.journal.events_on_disk import state_events, time_span
 from coreto.journal.tapped_events import is_tapped
-from coreto.page.timeline.frames import tell
+from coreto.page.timeline.frames import with_description
 from coreto.texts import LANGUAGES, _, speaking
 from coreto.views.tapped import changes_of_coordinator, findings_of, hosts_of
 
@@ -44,59 +44,59 @@ class Recording(msgspec.Struct, frozen=True):
     frames: int
 
 
-def describe(events: Sequence[Event], title: str, frames: int) -> Recording:
+def describe_recording(events: Sequence[Event], title: str, frame_count: int) -> Recording:
     """Describe a journal that has this number of frames."""
-    ordered = sorted(state_events(events), key=lambda event: event.time)
+    sorted_events = sorted(state_events(events), key=lambda event: event.time)
     if is_tapped(events):
-        return _describe_tapped(ordered, time_span(events)[1], title, frames)
-    violation = next((event for event in ordered if isinstance(event, ev.Violated)), None)
-    marks = _marks(ordered)[:CHAPTERS_MAX]
-    if violation is not None and violation not in marks:
-        marks[-1] = violation
-    opening = violation or next((event for event in marks if _is_fault(event)), None)
-    chapters = [Chapter(event.time, _words(event), _tab_for(event)) for event in marks]
-    if opening is None and events:
-        chapters.append(Chapter(time_span(events)[1], _the_end(), "overview"))
-    place = marks.index(opening) if opening is not None else len(chapters) - 1
-    return Recording(title[:TITLE_MAX], chapters, place, frames)
+        return _describe_tapped(sorted_events, time_span(events)[1], title, frame_count)
+    violation = next((event for event in sorted_events if isinstance(event, ev.Violated)), None)
+    chapter_events = _chapter_events(sorted_events)[:CHAPTERS_MAX]
+    if violation is not None and violation not in chapter_events:
+        chapter_events[-1] = violation
+    opening_event = violation or next((event for event in chapter_events if _is_fault(event)), None)
+    chapters = [Chapter(event.time, _titles(event), _tab_for(event)) for event in chapter_events]
+    if opening_event is None and events:
+        chapters.append(Chapter(time_span(events)[1], _end_titles(), "overview"))
+    opening_index = chapter_events.index(opening_event) if opening_event is not None else len(chapters) - 1
+    return Recording(title[:TITLE_MAX], chapters, opening_index, frame_count)
 
 
-def _describe_tapped(ordered: Sequence[Event], end: float, title: str, frames: int) -> Recording:
+def _describe_tapped(sorted_events: Sequence[Event], end: float, title: str, frame_count: int) -> Recording:
     """The page opens at the first fault, or else at the end. If there are too many chapters, faults come first."""
     # The end of the container follows, and is the chapter.
-    marks = _marks([event for event in ordered if not (isinstance(event, ev.FaultChanged) and event.fault == "kill")])
-    faults = [event for event in marks if _is_fault(event)]
-    servers = {host.name for host in hosts_of(ordered).values() if host.role == "server"}
+    chapter_events = _chapter_events([event for event in sorted_events if not (isinstance(event, ev.FaultChanged) and event.fault == "kill")])
+    faults = [event for event in chapter_events if _is_fault(event)]
+    servers = {host.name for host in hosts_of(sorted_events).values() if host.role == "server"}
     chapters = [
-        Chapter(event.time, _words(event), "election" if _hits(event, servers) else "overview") for event in faults
+        Chapter(event.time, _titles(event), "election" if _targets_any(event, servers) else "overview") for event in faults
     ]
-    first = chapters[:1]
-    elections = [Chapter(named.time, _words(named), "election") for named in changes_of_coordinator(ordered)]
+    first_fault = chapters[:1]
+    elections = [Chapter(change.time, _titles(change), "election") for change in changes_of_coordinator(sorted_events)]
     findings = [
-        Chapter(found.at or found.time, _beginning(found), FINDING_TABS.get(found.finding, "overview"))
-        for found in findings_of(ordered)
-        if found.finding != "exited"  # the end of its container is a chapter already
+        Chapter(finding.at or finding.time, _short_titles(finding), FINDING_TABS.get(finding.finding, "overview"))
+        for finding in findings_of(sorted_events)
+        if finding.finding != "exited"  # the end of its container is a chapter already
     ]
-    others = [one for pair in zip_longest(elections, findings) for one in pair if one]
-    chapters = sorted([*chapters, *others][: CHAPTERS_MAX - 1], key=lambda chapter: chapter.time)
-    chapters.append(Chapter(end, _the_end(), "overview"))
-    return Recording(title[:TITLE_MAX], chapters, chapters.index(first[0]) if first else len(chapters) - 1, frames)
+    other_chapters = [other_chapter for pair in zip_longest(elections, findings) for other_chapter in pair if other_chapter]
+    chapters = sorted([*chapters, *other_chapters][: CHAPTERS_MAX - 1], key=lambda chapter: chapter.time)
+    chapters.append(Chapter(end, _end_titles(), "overview"))
+    return Recording(title[:TITLE_MAX], chapters, chapters.index(first_fault[0]) if first_fault else len(chapters) - 1, frame_count)
 
 
-def _hits(fault: Event, servers: set[str]) -> bool:
+def _targets_any(fault: Event, servers: set[str]) -> bool:
     return (fault.target if isinstance(fault, ev.FaultChanged) else getattr(fault, "name", "")) in servers
 
 
-def _marks(events: Sequence[Event]) -> list[Event]:
+def _chapter_events(events: Sequence[Event]) -> list[Event]:
     """Return the events that begin a chapter."""
-    marks: list[Event] = []
+    chapter_events: list[Event] = []
     for event in events:
         if _is_fault(event):
-            if not (marks and _is_fault(marks[-1]) and event.time - marks[-1].time < ONE_COMMAND_SECONDS):
-                marks.append(event)
+            if not (chapter_events and _is_fault(chapter_events[-1]) and event.time - chapter_events[-1].time < ONE_COMMAND_SECONDS):
+                chapter_events.append(event)
         elif isinstance(event, ev.Violated | ev.Explained | ev.RoleStarted) or _is_new_coordinator(event):
-            marks.append(event)
-    return marks
+            chapter_events.append(event)
+    return chapter_events
 
 
 def _is_fault(event: Event) -> bool:
@@ -117,26 +117,26 @@ def _tab_for(event: Event) -> str:
     return "election" if _is_fault(event) or _is_new_coordinator(event) else "log"
 
 
-def _beginning(found: ev.Found) -> dict[str, str]:
+def _short_titles(finding: ev.Found) -> dict[str, str]:
     """The whole finding would be wider than the row of chapters."""
-    return {language: shorten(text, FINDING_TITLE_MAX, placeholder=" …") for language, text in _words(found).items()}
+    return {language: shorten(text, FINDING_TITLE_MAX, placeholder=" …") for language, text in _titles(finding).items()}
 
 
-def _words(event: Event) -> dict[str, str]:
+def _titles(event: Event) -> dict[str, str]:
     if isinstance(event, ev.Explained):
         return dict.fromkeys(LANGUAGES, event.title)
     if not isinstance(event, ev.RoleChanged):
-        return tell(event).words
-    words = {}
+        return with_description(event).words
+    titles = {}
     for language in LANGUAGES:
         with speaking(language):
-            words[language] = _("{who} coordinates epoch {epoch}", who=event.name, epoch=event.epoch)
-    return words
+            titles[language] = _("{who} coordinates epoch {epoch}", who=event.name, epoch=event.epoch)
+    return titles
 
 
-def _the_end() -> dict[str, str]:
-    words = {}
+def _end_titles() -> dict[str, str]:
+    titles = {}
     for language in LANGUAGES:
         with speaking(language):
-            words[language] = _("the end of the journal")
-    return words
+            titles[language] = _("the end of the journal")
+    return titles

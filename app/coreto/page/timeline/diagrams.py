@@ -11,8 +11,8 @@ from coreto.journal.tapped_events import is_tapped
 from coreto.page.timeline.chapters import Chapter
 from coreto.texts import LANGUAGES, speaking
 
-Kind = Literal["lanes", "plots"]
-KINDS: tuple[Kind, ...] = ("lanes", "plots")
+DrawingKind = Literal["lanes", "plots"]
+KINDS: tuple[DrawingKind, ...] = ("lanes", "plots")
 DIAGRAMS_MAX = 12
 """Maximum diagrams of chapters in an exported page."""
 TIME_MAX = 2.0**34
@@ -23,7 +23,7 @@ AFTER_EVENTS = 5_000
 """In a large journal it ends earlier, after about this many events: fifty times what a diagram shows."""
 
 
-def draw(events: Sequence[Event], kind: Kind, since: float, until: float, lang: str, last: int = 0) -> str:
+def draw(events: Sequence[Event], kind: DrawingKind, since: float, until: float, lang: str, last: int = 0) -> str:
     """Draw the events between two times (Unix seconds), and return an SVG document with its texts in `lang`. With
     `last`, a diagram has only that many of the latest events."""
     # Import the code that draws only when it is needed.
@@ -37,7 +37,7 @@ def draw(events: Sequence[Event], kind: Kind, since: float, until: float, lang: 
         return draw_svg(events, DiagramFilter(window=window))
 
 
-def draw_chapters(events: Sequence[Event], chapters: Sequence[Chapter]) -> dict[Kind, list[dict[str, object]]]:
+def draw_chapters(events: Sequence[Event], chapters: Sequence[Chapter]) -> dict[DrawingKind, list[dict[str, object]]]:
     """Draw the plots of a journal and a diagram for each chapter, because an exported page cannot draw them later.
 
     Each picture has its SVG document in both languages, and the time from which the page shows it.
@@ -53,17 +53,17 @@ def draw_chapters(events: Sequence[Event], chapters: Sequence[Chapter]) -> dict[
     from coreto.views.picture.series import Readings
 
     def diagram(time: float, window: Window) -> dict[str, object]:
-        chosen = select_events(events, DiagramFilter(window=Window(window.since, window.until, last=window.last)))
-        return _in_each_language(time, lambda: svg_of(chosen))
+        selection = select_events(events, DiagramFilter(window=Window(window.since, window.until, last=window.last)))
+        return _in_each_language(time, lambda: svg_of(selection))
 
     try:
         times = [chapter.time for chapter in chapters[:DIAGRAMS_MAX] if 0 <= chapter.time < TIME_MAX]
         windows = [(time, Window(time - BEFORE_SECONDS, _end_of_chapter(events, time))) for time in times]
-        lanes = [
+        diagrams = [
             diagram(*each) for each in (windows if windows and len(chapters) > 1 else [(0.0, default_window(events))])
         ]
         readings = None if is_tapped(events) else Readings(events)
-        return {"lanes": lanes, "plots": [_in_each_language(0.0, lambda: plot_svg(events, readings=readings))]}
+        return {"lanes": diagrams, "plots": [_in_each_language(0.0, lambda: plot_svg(events, readings=readings))]}
     except NothingToShowError:
         return {}
 
@@ -73,9 +73,9 @@ def _end_of_chapter(events: Sequence[Event], time: float) -> float:
     return min(end, events.time_after(time, AFTER_EVENTS)) if isinstance(events, StoredEvents) else end
 
 
-def _in_each_language(time: float, draw_one: Callable[[], str]) -> dict[str, object]:
+def _in_each_language(time: float, draw_picture: Callable[[], str]) -> dict[str, object]:
     picture: dict[str, object] = {"time": time}
     for lang in LANGUAGES:
         with speaking(lang):
-            picture[lang] = draw_one()
+            picture[lang] = draw_picture()
     return picture

@@ -12,7 +12,7 @@ EVENTS_MAX = 600
 """Maximum events that are kept since the election before the latest one."""
 FIRST_KEPT, LAST_KEPT = 15, 45
 """A story that is longer than these together loses its middle, but never its cause or its conclusion."""
-_CONCERNED = (
+_RELEVANT_EVENTS = (
     *ELECTION_EVENTS,
     ev.PromiseRefused,
     ev.Announced,
@@ -37,20 +37,20 @@ class ElectionExplanations:
 
     def __init__(self) -> None:
         self._events: list[Event] = []
-        self._stories: list[Story] = []
-        self._latest: Story | None = None
-        self._has_news = False
+        self._changed_stories: list[Story] = []
+        self._latest_story: Story | None = None
+        self._has_new_events = False
 
     def add(self, event: Event) -> None:
-        if not isinstance(event, _CONCERNED):
+        if not isinstance(event, _RELEVANT_EVENTS):
             return
-        if _begins_trouble(event):  # the story so far must be complete before the next one hides it
+        if _may_cause_election(event):  # the story so far must be complete before the next one hides it
             self._explain()
         self._events.append(event)
-        self._has_news = True
+        self._has_new_events = True
         if _is_established(event):
-            begins = [place for place, known in enumerate(self._events) if _is_established(known)]
-            del self._events[: begins[-2] if len(begins) > 2 else 0]
+            epoch_starts = [index for index, stored_event in enumerate(self._events) if _is_established(stored_event)]
+            del self._events[: epoch_starts[-2] if len(epoch_starts) > 2 else 0]
         if len(self._events) > EVENTS_MAX:
             middle = EVENTS_MAX // 2
             del self._events[middle + _is_established(self._events[middle])]
@@ -58,27 +58,27 @@ class ElectionExplanations:
     def take(self) -> list[Story]:
         """Return the stories that have changed since the previous call."""
         self._explain()
-        stories, self._stories = self._stories, []
+        stories, self._changed_stories = self._changed_stories, []
         return stories
 
     def _explain(self) -> None:
-        if not self._has_news:
+        if not self._has_new_events:
             return
-        self._has_news = False
+        self._has_new_events = False
         election = latest_election(sorted(self._events, key=lambda event: event.time))
         if election is None:
             return
         times = [event.time for event in election.chain]
         del times[FIRST_KEPT:-LAST_KEPT]
         story = Story(times, "" if election.is_vacant else election.last.name, election.last.epoch)
-        if story != self._latest:
-            self._latest = story
-            self._stories.append(story)
+        if story != self._latest_story:
+            self._latest_story = story
+            self._changed_stories.append(story)
 
 
 def _is_established(event: Event) -> bool:
     return isinstance(event, ev.RoleChanged) and event.state == "coordinator"
 
 
-def _begins_trouble(event: Event) -> bool:
+def _may_cause_election(event: Event) -> bool:
     return isinstance(event, ev.RoleEnded | ev.Halted | ev.FaultChanged | ev.Suspected)

@@ -25,14 +25,14 @@ import msgspec
 from coreto.journal import events as ev
 from coreto.journal.event import Event
 from coreto.page.hosting.process_pipes import EventQueue
-from coreto.page.timeline.frames import Frame, Frames, Told
+from coreto.page.timeline.frames import Frame, FrameBuilder, DescribedEvent
 from coreto.page.timeline.message_archive import MessageArchive
 
-RECENT = 600
+RECENT_FRAMES = 600
 """Number of complete frames that a new browser on another computer gets."""
-PAGE_FRAMES = 100
+BLOCK_FRAMES = 100
 """Number of older frames in one compressed block."""
-PAGES_MAX = 180
+BLOCKS_MAX = 180
 """Maximum blocks of compressed frames: half an hour of constant activity."""
 SEND_BYTES = 32 * 1024
 """Stored frames are sent in blocks of about this many bytes."""
@@ -46,7 +46,7 @@ STANDING_MAX = 1_000
 _encoder = msgspec.json.Encoder()
 
 
-class Kept(msgspec.Struct, frozen=True):
+class EncodedFrame(msgspec.Struct, frozen=True):
     """An encoded frame. If `is_summary` is true, the frame has no state events, so it need not be sent to a slow
     browser."""
 
@@ -55,25 +55,25 @@ class Kept(msgspec.Struct, frozen=True):
     is_summary: bool
 
 
-_decode_frames = msgspec.msgpack.Decoder(list[Kept]).decode
+_decode_frames = msgspec.msgpack.Decoder(list[EncodedFrame]).decode
 
 
 class _StateEvents(msgspec.Struct):
     """The state events of an encoded frame."""
 
-    told: list[Told]
+    told: list[DescribedEvent]
 
 
-_decode_told = msgspec.json.Decoder(_StateEvents).decode
+_decode_state_events = msgspec.json.Decoder(_StateEvents).decode
 
 
-class Page(msgspec.Struct, frozen=True):
+class CompressedBlock(msgspec.Struct, frozen=True):
     """A block of compressed frames. The frames with state events are compressed separately from the other frames."""
 
     last: int
     """The number of the last frame."""
     with_state_events: bytes
-    others: bytes
+    summaries: bytes
 
 
 class Feed:
@@ -85,13 +85,13 @@ class Feed:
         self._now = now
         self._queue = EventQueue()
         self.record = self._queue.record
-        self._frames = Frames(repeats=True)
-        self._pages: deque[Page] = deque(maxlen=PAGES_MAX)
-        self._kept: deque[Kept] = deque()
-        """The frames after those in `_pages`."""
+        self._frame_builder = FrameBuilder(repeats=True)
+        self._blocks: deque[CompressedBlock] = deque(maxlen=BLOCKS_MAX)
+        self._recent_frames: deque[EncodedFrame] = deque()
+        """The frames after those in `_blocks`."""
         self._past_state_events: deque[Event] = deque(maxlen=STATE_EVENTS_KEPT)
-        self._past = MessageArchive()
-        self._standing: dict[tuple[str, ...], Told] = {}
+        self._archive = MessageArchive()
+        self._standing: dict[tuple[str, ...], DescribedEvent] = {}
         self._readers = 0
 
     @property
@@ -101,112 +101,112 @@ class Feed:
 
     def collect(self) -> None:
         """Create a frame from the events since the last call, if there are any."""
-        state_events, traffic = (sorted(events, key=_time) for events in self._queue.take())
+        state_events, traffic = (sorted(events, key=_time_of) for events in self._queue.take())
         if state_events or traffic:
             self._past_state_events.extend(state_events)
-            self._past.add(traffic)
-            self.add(self._frames.frame(heapq.merge(state_events, traffic, key=_time), self._now()))
+            self._archive.add(traffic)
+            self.add(self._frame_builder.frame(heapq.merge(state_events, traffic, key=_time_of), self._now()))
 
     def add(self, frame: Frame) -> None:
-        self._kept.append(_kept(frame))
-        if len(self._kept) >= RECENT + PAGE_FRAMES:
-            if len(self._pages) == PAGES_MAX:
-                self._drop(self._pages.popleft())
-            self._pages.append(_page([self._kept.popleft() for _ in range(PAGE_FRAMES)]))
+        self._recent_frames.append(_encode(frame))
+        if len(self._recent_frames) >= RECENT_FRAMES + BLOCK_FRAMES:
+            if len(self._blocks) == BLOCKS_MAX:
+                self._drop(self._blocks.popleft())
+            self._blocks.append(_compress_block([self._recent_frames.popleft() for _ in range(BLOCK_FRAMES)]))
 
     def events(self, since: float, until: float) -> Sequence[Event]:
         """Return the messages between two times, and the latest state events, all ordered by time. May be called from
         any thread."""
-        return list(heapq.merge(sorted(self._past_state_events, key=_time), self._past.read(since, until), key=_time))
+        return list(heapq.merge(sorted(self._past_state_events, key=_time_of), self._archive.read(since, until), key=_time_of))
 
     def keep_in(self, folder: Path) -> None:
         """Keep messages in a folder, so that earlier events can still be drawn (see `MessageArchive`)."""
-        self._past = MessageArchive(folder)
+        self._archive = MessageArchive(folder)
 
-    def standing(self) -> list[Told]:
+    def standing(self) -> list[DescribedEvent]:
         """Return the latest dropped state event of each kind for each role and each fault, oldest first."""
-        return sorted(self._standing.values(), key=lambda told: float(told.event.get("time", 0.0)))
+        return sorted(self._standing.values(), key=lambda described_event: float(described_event.event.get("time", 0.0)))
 
     def read(self, *, has_all: bool = False) -> Iterator[bytes]:
         """Yield the frames that a browser has not received yet, in blocks. A block is empty if there is nothing new.
 
-        If `has_all` is false, frames before the latest `RECENT` ones are included only if they have state events.
+        If `has_all` is false, frames before the latest `RECENT_FRAMES` ones are included only if they have state events.
         """
         self._readers += 1
         self._queue.takes_messages = True
-        last = 0
+        last_sent = 0
         try:
             while True:
-                newest = self._kept[-1].number if self._kept else 0
-                needs_all = has_all and not last
-                whole = 0 if needs_all else newest - (BEHIND_MAX if last else RECENT)
-                part = bytearray()
-                for kept in self._since(last, needs_all=needs_all):
-                    last = kept.number
-                    if last > whole or not kept.is_summary:
-                        part += kept.line
-                    if len(part) >= SEND_BYTES:
-                        yield bytes(part)
-                        part.clear()
-                yield bytes(part)
+                newest_number = self._recent_frames[-1].number if self._recent_frames else 0
+                needs_all = has_all and not last_sent
+                last_skippable = 0 if needs_all else newest_number - (BEHIND_MAX if last_sent else RECENT_FRAMES)
+                chunk = bytearray()
+                for encoded_frame in self._frames_after(last_sent, needs_all=needs_all):
+                    last_sent = encoded_frame.number
+                    if last_sent > last_skippable or not encoded_frame.is_summary:
+                        chunk += encoded_frame.line
+                    if len(chunk) >= SEND_BYTES:
+                        yield bytes(chunk)
+                        chunk.clear()
+                yield bytes(chunk)
         finally:
             self._readers -= 1
             self._queue.takes_messages = self._readers > 0
 
     def close(self) -> None:
         """Delete the temporary files."""
-        self._past.close()
+        self._archive.close()
 
-    def _since(self, last: int, *, needs_all: bool) -> Iterator[Kept]:
-        """Yield the frames after frame `last`. If `needs_all` is false, compressed frames are included only if they
+    def _frames_after(self, last_sent: int, *, needs_all: bool) -> Iterator[EncodedFrame]:
+        """Yield the frames after frame `last_sent`. If `needs_all` is false, compressed frames are included only if they
         have state events."""
-        count = min(len(self._kept), self._kept[-1].number - last) if self._kept else 0
-        recent = [self._kept[place] for place in range(-count, 0)]
-        pages = tuple(self._pages) if count == len(self._kept) else ()
-        for page in pages:
-            if page.last > last:
-                frames = _unpacked(page.with_state_events) + (_unpacked(page.others) if needs_all else [])
-                yield from sorted((kept for kept in frames if kept.number > last), key=attrgetter("number"))
-        yield from recent
+        count = min(len(self._recent_frames), self._recent_frames[-1].number - last_sent) if self._recent_frames else 0
+        recent_frames = [self._recent_frames[index] for index in range(-count, 0)]
+        blocks = tuple(self._blocks) if count == len(self._recent_frames) else ()
+        for block in blocks:
+            if block.last > last_sent:
+                frames = _decompress(block.with_state_events) + (_decompress(block.summaries) if needs_all else [])
+                yield from sorted((encoded_frame for encoded_frame in frames if encoded_frame.number > last_sent), key=attrgetter("number"))
+        yield from recent_frames
 
-    def _drop(self, page: Page) -> None:
-        for kept in _unpacked(page.with_state_events):
-            for told in _decode_told(kept.line).told:
-                self._note(told)
+    def _drop(self, block: CompressedBlock) -> None:
+        for encoded_frame in _decompress(block.with_state_events):
+            for described_event in _decode_state_events(encoded_frame.line).told:
+                self._keep_standing(described_event)
 
-    def _note(self, told: Told) -> None:
-        key = _subject(told)
+    def _keep_standing(self, described_event: DescribedEvent) -> None:
+        key = _subject(described_event)
         self._standing.pop(key, None)
-        if told.event.get("on", True):
-            self._standing[key] = told
+        if described_event.event.get("on", True):
+            self._standing[key] = described_event
         if len(self._standing) > STANDING_MAX:
             del self._standing[next(iter(self._standing))]
 
 
-def _time(event: Event) -> float:
+def _time_of(event: Event) -> float:
     return event.time
 
 
-def _kept(frame: Frame) -> Kept:
-    return Kept(frame.number, _encoder.encode(frame) + b"\n", is_summary=not frame.told)
+def _encode(frame: Frame) -> EncodedFrame:
+    return EncodedFrame(frame.number, _encoder.encode(frame) + b"\n", is_summary=not frame.told)
 
 
-def _page(frames: Sequence[Kept]) -> Page:
-    with_state_events, others = ([kept for kept in frames if kept.is_summary is wanted] for wanted in (False, True))
-    return Page(frames[-1].number, _packed(with_state_events), _packed(others))
+def _compress_block(frames: Sequence[EncodedFrame]) -> CompressedBlock:
+    with_state_events, summaries = ([encoded_frame for encoded_frame in frames if encoded_frame.is_summary is is_summary] for is_summary in (False, True))
+    return CompressedBlock(frames[-1].number, _compress(with_state_events), _compress(summaries))
 
 
-def _packed(frames: list[Kept]) -> bytes:
+def _compress(frames: list[EncodedFrame]) -> bytes:
     return zlib.compress(msgspec.msgpack.encode(frames))
 
 
-def _unpacked(packed: bytes) -> list[Kept]:
+def _decompress(packed: bytes) -> list[EncodedFrame]:
     return _decode_frames(zlib.decompress(packed))
 
 
-def _subject(told: Told) -> tuple[str, ...]:
+def _subject(described_event: DescribedEvent) -> tuple[str, ...]:
     """Return the subject of a state event. Only the latest event about each subject is kept."""
-    event = told.event
+    event = described_event.event
     if event["event"] == ev.FaultChanged.__struct_config__.tag:
         return "fault", *(str(event.get(key, "")) for key in ("fault", "source", "target", "kind"))
     return str(event["event"]), str(event.get("name", event.get("lane", "")))

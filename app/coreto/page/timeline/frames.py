@@ -29,7 +29,7 @@ from coreto.journal.events_on_disk import StoredEvents, in_time_order
 from coreto.journal.traffic_events import STREAM, Applied, Message, Received, Sent, Snapshot, Traffic
 from coreto.page.timeline.election_explanations import ElectionExplanations, Story
 from coreto.page.timeline.server_states import ServerStates
-from coreto.page.tools.tapped_details import about_finding
+from coreto.page.tools.tapped_details import finding_details
 from coreto.texts import LANGUAGES, speaking
 from coreto.views.event_descriptions import describe_event
 
@@ -41,7 +41,7 @@ LOST_SECONDS = 1.0
 """A message that is not received within this many seconds counts as lost."""
 REPORT_SECONDS = 10.0
 """Maximum wait for the report that a received message was sent."""
-OPEN_MAX = 10_000
+IN_FLIGHT_MAX = 10_000
 """Maximum messages whose receipt is awaited; beyond that the oldest count as received."""
 EVENT_SECONDS = 1e-6
 """The time between two events that a journal gives the same time."""
@@ -53,7 +53,7 @@ WORK_MAX = 200
 """Maximum messages of the broker that are kept, to find the request that a server refuses."""
 BEAT, BEAT_ACK = "beat", "beat_ack"
 """The kinds that frames give an append without entries, and an ack that confirms nothing new."""
-PLUMBING = frozenset(
+ROUTINE_KINDS = frozenset(
     {BEAT, BEAT_ACK, "ready", "heartbeat", "answer", "list", "rank", "hello", "hello_answer", "join", "subscribe"}
     | {"clock_ask", "clock_tell", "clock_adjust"}
 )
@@ -61,7 +61,7 @@ PLUMBING = frozenset(
 
 CLIENTS = "clients"
 """The name that stands for all clients in events."""
-_SILENT = (CLIENTS, STREAM)
+_NON_REPORTING_SENDERS = (CLIENTS, STREAM)
 """The senders that report no events."""
 ROLES_THAT_REPORT = frozenset({"server", "broker", "reference"})
 """Kinds of roles that report received messages."""
@@ -78,7 +78,7 @@ class Sample(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """The first and the last log entry that the message contains or acknowledges, or 0 if there is none."""
 
 
-class Way(msgspec.Struct, array_like=True):
+class MessageFlow(msgspec.Struct, array_like=True):
     """The messages in one frame that have the same kind, sender and receiver."""
 
     source: str
@@ -102,7 +102,7 @@ class Delivery(msgspec.Struct, frozen=True, array_like=True, gc=False):
     stamp: int
 
 
-class Told(msgspec.Struct, frozen=True):
+class DescribedEvent(msgspec.Struct, frozen=True):
     """A state event, with a sentence about it in English and one in Portuguese."""
 
     event: dict[str, Any]
@@ -118,12 +118,12 @@ class Frame(msgspec.Struct, frozen=True, omit_defaults=True):
     """Increases by one with each frame. A gap means that the browser was too slow."""
     time: float
     """End of the frame in Unix seconds."""
-    ways: list[Way]
+    ways: list[MessageFlow]
     clocks: dict[str, int]
     """The newest Lamport value of each role that reported."""
     applied: dict[str, int]
     """The latest log entry that each server has applied."""
-    told: list[Told]
+    told: list[DescribedEvent]
     reports: list[Snapshot] = []
     """The servers' logs and timers."""
     heard: dict[str, float] = {}
@@ -136,28 +136,28 @@ class Frame(msgspec.Struct, frozen=True, omit_defaults=True):
     """When a chat message was last refused for lack of a majority, which leaves no trace in any log."""
 
 
-class _Sums:
+class _FrameTotals:
     """The contents of a frame that is being created."""
 
     def __init__(self) -> None:
-        self.ways: dict[tuple[str, str, str], Way] = {}
+        self.ways: dict[tuple[str, str, str], MessageFlow] = {}
         self.clocks: dict[str, int] = {}
         self.applied: dict[str, int] = {}
-        self.told: list[Told] = []
+        self.told: list[DescribedEvent] = []
         self.heard: dict[str, float] = {}
         self.deliveries: list[Delivery] = []
         self.refused = 0.0
-        self.latest: dict[str, Event] = {}
+        self.latest_events: dict[str, Event] = {}
         """The latest event of each lane."""
 
-    def way(self, source: str, target: str, kind: str) -> Way:
-        way = self.ways.get((source, target, kind))
-        if way is None:
-            way = self.ways[source, target, kind] = Way(source, target, kind)
-        return way
+    def flow(self, source: str, target: str, kind: str) -> MessageFlow:
+        flow = self.ways.get((source, target, kind))
+        if flow is None:
+            flow = self.ways[source, target, kind] = MessageFlow(source, target, kind)
+        return flow
 
 
-class Frames:
+class FrameBuilder:
     """Creates frames from events; used by only one thread."""
 
     def __init__(self, *, repeats: bool = False) -> None:
@@ -165,78 +165,78 @@ class Frames:
         self._number = 0
         self._reporting: set[str] = set()
         """Names of roles that report received messages."""
-        self._open: dict[str, tuple[Sent, str]] = {}
+        self._in_flight: dict[str, tuple[Sent, str]] = {}
         """Messages that have not been received yet, with the kinds that frames give them, by id."""
-        self._early: dict[str, float] = {}
+        self._early_receipts: dict[str, float] = {}
         """Times of receipt of messages whose sending has not been reported yet."""
         self._acknowledged: dict[str, tuple[int, int]] = {}
         """The epoch and the log index in each server's latest ack."""
-        self._authors: dict[str, Sent] = {}
+        self._originals: dict[str, Sent] = {}
         """The latest messages of a tapped system as their authors sent them, by the id of each hop."""
-        self._work: deque[Sent] = deque(maxlen=WORK_MAX)
+        self._recent_work: deque[Sent] = deque(maxlen=WORK_MAX)
         self._snapshots = ServerStates(repeats=repeats)
-        self._stories = ElectionExplanations()
+        self._elections = ElectionExplanations()
 
     def frame(self, events: Iterable[Event], until: float) -> Frame:
         """Return a frame with the events since the previous frame. `until`: the end of the new frame, in Unix
         seconds."""
         self._number += 1
-        made = _Sums()
-        self._add_all(events, made)
-        for known in (self._open, self._early, self._authors, self._acknowledged):
-            for key in list(islice(known, max(0, len(known) - OPEN_MAX))):
-                del known[key]
-        for sent, kind in self._lost(until):
-            made.way(sent.lane, sent.peer, kind).lost += 1
-        self._forget_early(until)
-        for way in made.ways.values():
-            way.delay = round(max(0.0, way.delay), 4)
-        ahead = {lane: round(event.app - event.time, 4) for lane, event in made.latest.items() if event.app}
+        totals = _FrameTotals()
+        self._add_all(events, totals)
+        for table in (self._in_flight, self._early_receipts, self._originals, self._acknowledged):
+            for key in list(islice(table, max(0, len(table) - IN_FLIGHT_MAX))):
+                del table[key]
+        for sent, kind in self._take_lost(until):
+            totals.flow(sent.lane, sent.peer, kind).lost += 1
+        self._expire_early_receipts(until)
+        for flow in totals.ways.values():
+            flow.delay = round(max(0.0, flow.delay), 4)
+        clock_offsets = {lane: round(event.app - event.time, 4) for lane, event in totals.latest_events.items() if event.app}
         return Frame(
-            self._number, until, list(made.ways.values()), made.clocks, made.applied, made.told,
-            self._snapshots.take(until), made.heard, ahead, made.deliveries, self._stories.take(), made.refused,
+            self._number, until, list(totals.ways.values()), totals.clocks, totals.applied, totals.told,
+            self._snapshots.take(until), totals.heard, clock_offsets, totals.deliveries, self._elections.take(), totals.refused,
         )  # fmt: skip
 
-    def _add_all(self, events: Iterable[Event], made: _Sums) -> None:
-        # A large journal spends most of its time here, and in `_sent` and `_received`: they make few calls.
-        clocks, latest, reporting = made.clocks, made.latest, self._reporting
+    def _add_all(self, events: Iterable[Event], totals: _FrameTotals) -> None:
+        # A large journal spends most of its time here, and in `_add_sent` and `_add_received`: they make few calls.
+        clocks, latest_events, reporting = totals.clocks, totals.latest_events, self._reporting
         for event in events:
             lane = event.lane
-            latest[lane] = event
+            latest_events[lane] = event
             if event.clock > clocks.get(lane, 0) and lane:
                 clocks[lane] = event.clock
             if lane not in reporting and event.role in ROLES_THAT_REPORT:
                 reporting.add(lane)
             if type(event) is Sent:
-                self._sent(event, made)
+                self._add_sent(event, totals)
             elif type(event) is Received:
-                self._received(event, made)
+                self._add_received(event, totals)
             else:
-                self._add_other(event, made)
+                self._add_other(event, totals)
 
-    def _add_other(self, event: Event, made: _Sums) -> None:
+    def _add_other(self, event: Event, totals: _FrameTotals) -> None:
         self._snapshots.add(event)
         if type(event) is Applied:
-            made.applied[event.name] = event.first + len(event.entries) - 1
+            totals.applied[event.name] = event.first + len(event.entries) - 1
         elif not isinstance(event, Traffic):
-            made.told.append(tell(event))
-            self._stories.add(event)
+            totals.told.append(with_description(event))
+            self._elections.add(event)
 
-    def _received(self, event: Received, made: _Sums) -> None:
+    def _add_received(self, event: Received, totals: _FrameTotals) -> None:
         if event.kind == "append" and not event.ignored:
-            made.heard[event.lane] = event.time
-        waiting = self._open.pop(event.message, None)
-        if waiting is not None:
-            self._arrived(waiting[0], waiting[1], event.time, made)
-        elif event.peer in _SILENT:
-            _count(event, made.way(event.peer, event.lane, event.kind))
+            totals.heard[event.lane] = event.time
+        in_flight = self._in_flight.pop(event.message, None)
+        if in_flight is not None:
+            self._add_delivery(in_flight[0], in_flight[1], event.time, totals)
+        elif event.peer in _NON_REPORTING_SENDERS:
+            _count_message(event, totals.flow(event.peer, event.lane, event.kind))
         elif event.message:
-            self._early[event.message] = event.time
+            self._early_receipts[event.message] = event.time
 
-    def _sent(self, event: Sent, made: _Sums) -> None:
+    def _add_sent(self, event: Sent, totals: _FrameTotals) -> None:
         kind, message = event.kind, event.message
         if event.pattern:
-            self._authors[message] = self._authors.get(event.cause, event) if event.forwarded else event
+            self._originals[message] = self._originals.get(event.cause, event) if event.forwarded else event
         elif kind == "append":
             kind = kind if event.last else BEAT
         elif kind == "ack":
@@ -244,58 +244,58 @@ class Frames:
             kind = BEAT_ACK if self._acknowledged.get(event.lane) == position else kind
             self._acknowledged[event.lane] = position
         elif kind == "work":
-            self._work.append(event)
+            self._recent_work.append(event)
         elif kind == "answers" and not event.last and self._refuses_message(event):
-            made.refused = event.time
-        _count(event, made.ways.get((event.lane, event.peer, kind)) or made.way(event.lane, event.peer, kind))
-        if message in self._early:
-            self._arrived(event, kind, self._early.pop(message), made)
+            totals.refused = event.time
+        _count_message(event, totals.ways.get((event.lane, event.peer, kind)) or totals.flow(event.lane, event.peer, kind))
+        if message in self._early_receipts:
+            self._add_delivery(event, kind, self._early_receipts.pop(message), totals)
         elif message and (event.peer in self._reporting or event.pattern):
-            self._open[message] = event, kind
+            self._in_flight[message] = event, kind
 
     def _refuses_message(self, answers: Sent) -> bool:
-        refused = {item.who for item in answers.items if item.service == "no_quorum"}
-        asked = (item for work in reversed(self._work) for item in work.items)
-        return bool(refused) and any(item.who in refused and item.service in ("publish", "message") for item in asked)
+        refused_clients = {item.who for item in answers.items if item.service == "no_quorum"}
+        requests = (item for work in reversed(self._recent_work) for item in work.items)
+        return bool(refused_clients) and any(item.who in refused_clients and item.service in ("publish", "message") for item in requests)
 
-    def _arrived(self, sent: Sent, kind: str, time: float, made: _Sums) -> None:
-        (made.ways.get((sent.lane, sent.peer, kind)) or made.way(sent.lane, sent.peer, kind)).delay = time - sent.time
-        if len(made.deliveries) < DELIVERIES_MAX and kind not in PLUMBING:
-            first = self._authors.get(sent.message, sent)
-            made.deliveries.append(Delivery(first.lane, sent.peer, kind, first.time, max(time, sent.time), sent.stamp))
+    def _add_delivery(self, sent: Sent, kind: str, time: float, totals: _FrameTotals) -> None:
+        (totals.ways.get((sent.lane, sent.peer, kind)) or totals.flow(sent.lane, sent.peer, kind)).delay = time - sent.time
+        if len(totals.deliveries) < DELIVERIES_MAX and kind not in ROUTINE_KINDS:
+            original = self._originals.get(sent.message, sent)
+            totals.deliveries.append(Delivery(original.lane, sent.peer, kind, original.time, max(time, sent.time), sent.stamp))
 
-    def _lost(self, now: float) -> list[tuple[Sent, str]]:
+    def _take_lost(self, now: float) -> list[tuple[Sent, str]]:
         """Return each lost message and its kind, oldest first."""
-        lost = list(takewhile(lambda message: now - self._open[message][0].time >= LOST_SECONDS, self._open))
-        return [self._open.pop(message) for message in lost]
+        lost_ids = list(takewhile(lambda message: now - self._in_flight[message][0].time >= LOST_SECONDS, self._in_flight))
+        return [self._in_flight.pop(message) for message in lost_ids]
 
-    def _forget_early(self, now: float) -> None:
-        for message in list(takewhile(lambda message: now - self._early[message] >= REPORT_SECONDS, self._early)):
-            del self._early[message]
-
-
-def _count(event: Sent | Received, way: Way) -> None:
-    listed = len(event.items)
-    way.count += listed if listed > event.count else event.count
-    if len(way.samples) < SAMPLES_MAX:
-        way.samples.append(Sample(event.time, event.stamp, event.first, event.last))
+    def _expire_early_receipts(self, now: float) -> None:
+        for message in list(takewhile(lambda message: now - self._early_receipts[message] >= REPORT_SECONDS, self._early_receipts)):
+            del self._early_receipts[message]
 
 
-def tell(event: Event) -> Told:
+def _count_message(event: Sent | Received, flow: MessageFlow) -> None:
+    item_count = len(event.items)
+    flow.count += item_count if item_count > event.count else event.count
+    if len(flow.samples) < SAMPLES_MAX:
+        flow.samples.append(Sample(event.time, event.stamp, event.first, event.last))
+
+
+def with_description(event: Event) -> DescribedEvent:
     """Return a state event with a sentence about it in English and one in Portuguese. If no sentence can be written,
     the kind of the event is shown instead."""
     fields = msgspec.to_builtins(event)
     try:
-        words = {}
+        sentences = {}
         for language in LANGUAGES:
             with speaking(language):
-                words[language] = describe_event(event)
-        cure = fault_of(event).undo_command_for(event) if isinstance(event, ev.FaultChanged) else ""
+                sentences[language] = describe_event(event)
+        undo_command = fault_of(event).undo_command_for(event) if isinstance(event, ev.FaultChanged) else ""
         if isinstance(event, ev.Found):
-            fields |= about_finding(event)
+            fields |= finding_details(event)
     except Exception:  # of any kind: a journal may come from another program, and the page must go on
-        return Told(fields, dict.fromkeys(LANGUAGES, str(fields["event"])))
-    return Told(fields, words, cure)
+        return DescribedEvent(fields, dict.fromkeys(LANGUAGES, str(fields["event"])))
+    return DescribedEvent(fields, sentences, undo_command)
 
 
 def with_own_times(events: Iterable[Event], after: float = 0.0) -> list[Event]:
@@ -304,14 +304,14 @@ def with_own_times(events: Iterable[Event], after: float = 0.0) -> list[Event]:
     The page finds and orders events by their times, but in the simulator many events share one. The messages of a
     tapped system keep theirs, because their payloads are looked up by them.
     """
-    ordered: list[Event] = []
+    retimed_events: list[Event] = []
     for event in sorted(events, key=lambda event: event.time):
         if isinstance(event, Message) and event.pattern:
-            ordered.append(event)
+            retimed_events.append(event)
         else:
             after = event.time if event.time > after else after + EVENT_SECONDS
-            ordered.append(event if event.time == after else msgspec.structs.replace(event, time=after))
-    return ordered
+            retimed_events.append(event if event.time == after else msgspec.structs.replace(event, time=after))
+    return retimed_events
 
 
 def retimed(events: Sequence[Event]) -> Sequence[Event]:
@@ -320,19 +320,19 @@ def retimed(events: Sequence[Event]) -> Sequence[Event]:
     return with_own_times(events) if is_short else events
 
 
-def recorded(events: Sequence[Event]) -> Iterator[Frame]:
+def frames_of_journal(events: Sequence[Event]) -> Iterator[Frame]:
     """Yield the frames of a journal in order; skip empty ones."""
     return frames_of(in_time_order(events))
 
 
-def frames_of(ordered: Iterable[Event]) -> Iterator[Frame]:
+def frames_of(sorted_events: Iterable[Event]) -> Iterator[Frame]:
     """Yield the frames of events that are in the order of time; skip empty ones."""
-    frames, end, gathered = Frames(), -math.inf, list[Event]()
-    for event in ordered:
-        if event.time >= end:
-            if gathered:
-                yield frames.frame(gathered, end)
-            end, gathered = event.time + FRAME_SECONDS, []
-        gathered.append(event)
-    if gathered:
-        yield frames.frame(gathered, end)
+    builder, frame_end, frame_events = FrameBuilder(), -math.inf, list[Event]()
+    for event in sorted_events:
+        if event.time >= frame_end:
+            if frame_events:
+                yield builder.frame(frame_events, frame_end)
+            frame_end, frame_events = event.time + FRAME_SECONDS, []
+        frame_events.append(event)
+    if frame_events:
+        yield builder.frame(frame_events, frame_end)

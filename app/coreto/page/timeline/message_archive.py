@@ -29,10 +29,10 @@ class Block(msgspec.Struct, frozen=True):
     """The events of several consecutive frames in a file."""
 
     file: IO[bytes]
-    first: float
-    last: float
+    first_time: float
+    last_time: float
     """The times of the first and the last event, in Unix seconds."""
-    place: int
+    offset: int
     size: int
 
 
@@ -43,10 +43,10 @@ class MessageArchive:
     deleted.
     """
 
-    def __init__(self, folder: Path | None = None, most: int = FILE_BYTES_MAX) -> None:
+    def __init__(self, folder: Path | None = None, file_bytes_max: int = FILE_BYTES_MAX) -> None:
         """`folder`: the folder for the files, or None for the system's temporary folder."""
         self._folder = folder
-        self._most = most
+        self._file_bytes_max = file_bytes_max
         self._files: deque[IO[bytes]] = deque()
         self._size = 0
         self._blocks: deque[Block] = deque()
@@ -55,27 +55,27 @@ class MessageArchive:
 
     def add(self, events: Iterable[Event]) -> None:
         """Write the events of a frame, ordered by time."""
-        block = list(events)
-        if not block:
+        frame_events = list(events)
+        if not frame_events:
             return
-        lines = _encoder.encode_lines(block)
+        lines = _encoder.encode_lines(frame_events)
         with self._lock:
             try:
-                file = self._file()
+                file = self._current_file()
                 file.seek(self._size)
                 file.write(lines)
                 file.flush()
             except OSError:
                 self._drop_all()
                 return
-            self._add_block(Block(file, block[0].time, block[-1].time, self._size, len(lines)))
+            self._add_block(Block(file, frame_events[0].time, frame_events[-1].time, self._size, len(lines)))
             self._size += len(lines)
 
     def read(self, since: float, until: float) -> Iterator[Event]:
         """Yield the events between two times, ordered by time."""
         with self._lock:
-            parts = [_read(block) for block in self._blocks if block.last >= since and block.first <= until]
-        for line in b"".join(parts).splitlines():
+            chunks = [_read(block) for block in self._blocks if block.last_time >= since and block.first_time <= until]
+        for line in b"".join(chunks).splitlines():
             event: Event = _decoder.decode(line)
             if since <= event.time <= until:
                 yield event
@@ -86,14 +86,14 @@ class MessageArchive:
             self._drop_all()
 
     def _add_block(self, block: Block) -> None:
-        last = self._blocks[-1] if self._blocks else None
-        if last is not None and last.file is block.file and last.size < BLOCK_BYTES:
-            self._blocks[-1] = Block(last.file, last.first, block.last, last.place, last.size + block.size)
+        previous = self._blocks[-1] if self._blocks else None
+        if previous is not None and previous.file is block.file and previous.size < BLOCK_BYTES:
+            self._blocks[-1] = Block(previous.file, previous.first_time, block.last_time, previous.offset, previous.size + block.size)
         else:
             self._blocks.append(block)
 
-    def _file(self) -> IO[bytes]:
-        if not self._files or self._size > self._most:
+    def _current_file(self) -> IO[bytes]:
+        if not self._files or self._size > self._file_bytes_max:
             self._files.append(tempfile.TemporaryFile(dir=self._folder, prefix="page-"))  # noqa: SIM115 -- closed later
             self._size = 0
             if len(self._files) > 2:
@@ -112,5 +112,5 @@ class MessageArchive:
 
 
 def _read(block: Block) -> bytes:
-    block.file.seek(block.place)
+    block.file.seek(block.offset)
     return block.file.read(block.size)

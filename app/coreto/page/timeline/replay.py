@@ -16,10 +16,10 @@ import msgspec
 
 from coreto.journal.event import Event
 from coreto.journal.events_on_disk import StoredEvents, between, in_time_order, state_events
-from coreto.page.timeline.chapters import Recording, describe
+from coreto.page.timeline.chapters import Recording, describe_recording
 from coreto.page.timeline.feed import SEND_BYTES, Feed
 from coreto.page.timeline.frames import FRAME_SECONDS, frames_of, retimed
-from coreto.page.web.routes import line
+from coreto.page.web.routes import json_line
 
 WHOLE_FRAMES_MAX = 36_000
 """Maximum frames with messages."""
@@ -27,7 +27,7 @@ BLOCK_BYTES = 8 * SEND_BYTES
 """Frames are compressed and sent in blocks of about this size."""
 
 
-def messages_begin(events: Sequence[Event]) -> float:
+def first_message_time(events: Sequence[Event]) -> float:
     """Return the time from which the page has the messages of a journal; minus infinity if it has all."""
     return events.begin_of_last(WHOLE_FRAMES_MAX, FRAME_SECONDS) if isinstance(events, StoredEvents) else -math.inf
 
@@ -38,30 +38,30 @@ class Replay:
     def __init__(self, events: Sequence[Event], title: str) -> None:
         self._blocks: list[bytes] = []
         encoder, block, count = msgspec.json.Encoder(), bytearray(), 0
-        for frame in frames_of(_shown(events)):
+        for frame in frames_of(_events_to_replay(events)):
             if len(block) >= BLOCK_BYTES:
                 self._blocks.append(zlib.compress(block, zlib.Z_BEST_SPEED))
                 block.clear()
             encoder.encode_into(frame, block, -1)
             block += b"\n"
             count += 1
-        self._last = bytes(block)
-        self.about: Recording = describe(events, title, count)
+        self._last_block = bytes(block)
+        self.recording: Recording = describe_recording(events, title, count)
 
     def blocks(self) -> Iterator[bytes]:
         """Yield the frames as JSON Lines, many at a time."""
         yield from map(zlib.decompress, self._blocks)
-        if self._last:
-            yield self._last
+        if self._last_block:
+            yield self._last_block
 
 
-def _shown(events: Sequence[Event]) -> Iterator[Event]:
-    begin = messages_begin(events)
+def _events_to_replay(events: Sequence[Event]) -> Iterator[Event]:
+    begin = first_message_time(events)
     if not isinstance(events, StoredEvents) or begin == -math.inf:
         return in_time_order(events)
-    earlier = between(events, -math.inf, math.nextafter(begin, -math.inf))
-    standing = sorted([*state_events(earlier), *events.snapshots_before(begin)], key=attrgetter("time"))
-    return chain(standing, in_time_order(between(events, begin, math.inf)))
+    earlier_events = between(events, -math.inf, math.nextafter(begin, -math.inf))
+    earlier_state = sorted([*state_events(earlier_events), *events.snapshots_before(begin)], key=attrgetter("time"))
+    return chain(earlier_state, in_time_order(between(events, begin, math.inf)))
 
 
 class RecordedFeed(Feed):
@@ -77,8 +77,8 @@ class RecordedFeed(Feed):
         return self._events
 
     def read(self, *, has_all: bool = False) -> Iterator[bytes]:
-        if self._replay.about.frames:
-            yield line({"recording": self._replay.about})
+        if self._replay.recording.frames:
+            yield json_line({"recording": self._replay.recording})
         yield from self._replay.blocks()
         while True:
             yield b""

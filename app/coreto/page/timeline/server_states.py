@@ -14,7 +14,7 @@ from coreto.journal import events as ev
 from coreto.journal.event import Event
 from coreto.journal.traffic_events import LogChanged, LoggedEntry, Snapshot, snapshot_subject
 
-DIRECT = "message"
+DIRECT_MESSAGE = "message"
 """The kind of the entry of a direct message."""
 REPEAT_SECONDS = 2.0
 SUBJECTS_MAX = 300
@@ -32,8 +32,8 @@ class ServerStates:
 
     def __init__(self, *, repeats: bool) -> None:
         self._next_repeat = 0.0 if repeats else math.inf
-        self._new: list[Snapshot] = []
-        self._latest: dict[object, Snapshot] = {}
+        self._new_snapshots: list[Snapshot] = []
+        self._latest_by_subject: dict[object, Snapshot] = {}
         self._has_logs = False
         self._applied: dict[str, list[ev.Applied]] = {}
         """What each server has applied in this frame, while no log has been reported."""
@@ -44,17 +44,17 @@ class ServerStates:
         match event:
             case Snapshot():
                 self._has_logs |= isinstance(event, LogChanged)
-                self._keep(event)
+                self._add_snapshot(event)
             case ev.RoleChanged(state="establishing" | "coordinator"):
                 self._epochs = [*self._epochs[-EPOCHS_MAX:], event]
             case ev.RoleEnded(name=name, reason="removed"):  # a repeated snapshot would draw the server again
-                self._new = [known for known in self._new if known.name != name]
-                self._latest = {subject: known for subject, known in self._latest.items() if known.name != name}
+                self._new_snapshots = [snapshot for snapshot in self._new_snapshots if snapshot.name != name]
+                self._latest_by_subject = {subject: snapshot for subject, snapshot in self._latest_by_subject.items() if snapshot.name != name}
             case ev.Applied() if not self._has_logs:
                 applied = self._applied.setdefault(event.name, [])
                 applied.append(event)
                 if len(applied) <= REBUILT_MAX:
-                    self._keep(self._rebuilt(event))
+                    self._add_snapshot(self._rebuild_log(event))
             case _:
                 pass
 
@@ -62,39 +62,39 @@ class ServerStates:
         """Return the snapshots for the frame that ends `now`, in Unix seconds."""
         for applied in self._applied.values():
             if len(applied) > REBUILT_MAX and not self._has_logs:
-                self._keep(self._rebuilt(_joined(applied[REBUILT_MAX:][-ENTRIES_MAX:])))
+                self._add_snapshot(self._rebuild_log(_joined(applied[REBUILT_MAX:][-ENTRIES_MAX:])))
         self._applied.clear()
-        snapshots, self._new = self._new, []
+        snapshots, self._new_snapshots = self._new_snapshots, []
         if now >= self._next_repeat:
             self._next_repeat = now + REPEAT_SECONDS
-            return [*(known for known in self._latest.values() if known not in snapshots), *snapshots]
+            return [*(snapshot for snapshot in self._latest_by_subject.values() if snapshot not in snapshots), *snapshots]
         return snapshots
 
-    def _keep(self, snapshot: Snapshot) -> None:
-        if isinstance(snapshot, LogChanged) and any(entry.kind == DIRECT for entry in snapshot.entries):
+    def _add_snapshot(self, snapshot: Snapshot) -> None:
+        if isinstance(snapshot, LogChanged) and any(entry.kind == DIRECT_MESSAGE for entry in snapshot.entries):
             snapshot = msgspec.structs.replace(snapshot, entries=tuple(map(_without_names, snapshot.entries)))
-        self._new.append(snapshot)
+        self._new_snapshots.append(snapshot)
         subject = snapshot_subject(snapshot)
-        self._latest.pop(subject, None)
-        self._latest[subject] = snapshot
-        if len(self._latest) > SUBJECTS_MAX:
-            del self._latest[next(iter(self._latest))]
+        self._latest_by_subject.pop(subject, None)
+        self._latest_by_subject[subject] = snapshot
+        if len(self._latest_by_subject) > SUBJECTS_MAX:
+            del self._latest_by_subject[next(iter(self._latest_by_subject))]
 
-    def _rebuilt(self, event: ev.Applied) -> LogChanged:
-        last = event.first + len(event.entries) - 1
-        latest = event.entries[-ENTRIES_MAX:]
-        first = last - len(latest) + 1
-        epochs = [self._epoch_at(first)] * len(latest)
-        if epochs and self._epoch_at(last) != epochs[0]:
-            epochs = list(map(self._epoch_at, range(first, last + 1)))
+    def _rebuild_log(self, event: ev.Applied) -> LogChanged:
+        last_index = event.first + len(event.entries) - 1
+        applied_entries = event.entries[-ENTRIES_MAX:]
+        first_index = last_index - len(applied_entries) + 1
+        epochs = [self._epoch_at(first_index)] * len(applied_entries)
+        if epochs and self._epoch_at(last_index) != epochs[0]:
+            epochs = list(map(self._epoch_at, range(first_index, last_index + 1)))
         entries = tuple(
             [
                 LoggedEntry(epoch, owner, entry.stamp, entry.kind, "", entry.topic)
-                for (epoch, owner), entry in zip(epochs, latest, strict=True)
+                for (epoch, owner), entry in zip(epochs, applied_entries, strict=True)
             ]
         )
         return LogChanged(
-            role=event.role, lane=event.lane, time=event.time, name=event.name, last=last, durable=last, commit=last,
+            role=event.role, lane=event.lane, time=event.time, name=event.name, last=last_index, durable=last_index, commit=last_index,
             entries=entries,
         )  # fmt: skip
 
@@ -105,7 +105,7 @@ class ServerStates:
 
 def _without_names(entry: LoggedEntry) -> LoggedEntry:
     """Who writes privately, and to whom, must not reach a projector."""
-    return msgspec.structs.replace(entry, user="", topic="") if entry.kind == DIRECT else entry
+    return msgspec.structs.replace(entry, user="", topic="") if entry.kind == DIRECT_MESSAGE else entry
 
 
 def _joined(applied: list[ev.Applied]) -> ev.Applied:

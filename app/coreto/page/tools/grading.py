@@ -16,9 +16,9 @@ from coreto.net.own_address import LOOPBACK
 from coreto.page.hosting.process_pipes import listen
 from coreto.page.tools import grading_views as views
 from coreto.page.web.access_keys import Keys
-from coreto.page.web.bundle import joined
-from coreto.page.web.request_filter import Gate, Handler
-from coreto.page.web.routes import Answer, Call, Content, Part, Route, StatusError
+from coreto.page.web.bundle import bundle
+from coreto.page.web.request_filter import RequestFilter, Handler
+from coreto.page.web.routes import Answer, RouteCall, Content, ServerPart, Route, StatusError
 from coreto.texts import _
 from coreto.tools.check.classes.decisions import REMARK_MAX, DecisionResult, DecisionsError
 from coreto.tools.check.reports.formats import FormatError
@@ -30,7 +30,7 @@ REQUEST_BYTES_MAX = 256 * 1024
 IDLE_SECONDS = 15.0
 
 
-class Decided(msgspec.Struct):
+class DecisionRequest(msgspec.Struct):
     """A click on the page."""
 
     group: str
@@ -39,7 +39,7 @@ class Decided(msgspec.Struct):
     """The rules that are decided, each with its remark."""
 
 
-class Corrected(msgspec.Struct):
+class CorrectionRequest(msgspec.Struct):
     """A click in the reading. Without a meaning, it takes the row's correction back."""
 
     group: str
@@ -47,57 +47,57 @@ class Corrected(msgspec.Struct):
     meaning: str | None = None
 
 
-class Grading(Part):
+class GradingRoutes(ServerPart):
     """The routes. They work in the event loop, so one decision is saved before the next is read."""
 
-    def __init__(self, book: Gradebook) -> None:
-        self._book = book
+    def __init__(self, gradebook: Gradebook) -> None:
+        self._gradebook = gradebook
 
     def routes(self) -> Iterable[Route]:
-        yield _file("/", "text/html", views.shell)
-        yield _file("/grading.js", "text/javascript", lambda: joined("grading.js"))
-        yield _file("/grading.css", "text/css", style_sheet)
+        yield _file_route("/", "text/html", views.empty_page)
+        yield _file_route("/grading.js", "text/javascript", lambda: bundle("grading.js"))
+        yield _file_route("/grading.css", "text/css", style_sheet)
         yield Route("GET", "/view", "teach", self._view)
         yield Route("GET", "/table.csv", "teach", self._table)
         yield Route("POST", "/decide", "teach", self._decide)
         yield Route("POST", "/correct", "teach", self._correct)
 
-    async def _view(self, call: Call) -> Answer:
-        notice = self._brought_up_to_date()
-        group = next((one for one in self._book.groups if one.name == call.names.get("group")), None)
-        html = views.group_view(self._book, group) if group else views.class_view(self._book)
+    async def _view(self, call: RouteCall) -> Answer:
+        notice = self._refresh_files()
+        group = next((candidate for candidate in self._gradebook.groups if candidate.name == call.names.get("group")), None)
+        html = views.group_view(self._gradebook, group) if group else views.class_view(self._gradebook)
         return {"html": html, "notice": notice}
 
-    async def _table(self, _call: Call) -> Answer:
-        self._brought_up_to_date()
-        return Content(self._book.csv().encode("utf-8", "replace"), "text/csv")
+    async def _table(self, _call: RouteCall) -> Answer:
+        self._refresh_files()
+        return Content(self._gradebook.csv().encode("utf-8", "replace"), "text/csv")
 
-    async def _decide(self, call: Call) -> Answer:
-        decided = call.body(Decided)
+    async def _decide(self, call: RouteCall) -> Answer:
+        decision = call.body(DecisionRequest)
         try:
-            self._book.decide(decided.group, decided.result, decided.remarks)
+            self._gradebook.decide(decision.group, decision.result, decision.remarks)
         except KeyError:
             raise StatusError(400) from None
         except DecisionsError as error:
             return {"parts": [], "notice": _("This decision was not saved. {reason}", reason=error)}
-        notice = self._brought_up_to_date()
-        return {"parts": views.changed_parts(self._book, decided.group, list(decided.remarks)), "notice": notice}
+        notice = self._refresh_files()
+        return {"parts": views.changed_parts(self._gradebook, decision.group, list(decision.remarks)), "notice": notice}
 
-    async def _correct(self, call: Call) -> Answer:
-        corrected, before = call.body(Corrected), self._book.groups
+    async def _correct(self, call: RouteCall) -> Answer:
+        correction, groups_before = call.body(CorrectionRequest), self._gradebook.groups
         try:
-            self._book.correct(corrected.group, corrected.row, corrected.meaning)
+            self._gradebook.correct(correction.group, correction.row, correction.meaning)
         except KeyError:
             raise StatusError(400) from None
         except DecisionsError as error:
             return {"notice": _("This decision was not saved. {reason}", reason=error)}
-        return {"notice": self._brought_up_to_date() or views.changes(before, self._book.groups)}
+        return {"notice": self._refresh_files() or views.describe_changes(groups_before, self._gradebook.groups)}
 
-    def _brought_up_to_date(self) -> str:
+    def _refresh_files(self) -> str:
         """Read the decisions, and write the tables and pages. Return why that failed, or an empty string."""
         try:
-            self._book.read()
-            self._book.write()
+            self._gradebook.read()
+            self._gradebook.write()
         except DecisionsError as error:
             return str(error)
         except FormatError as error:
@@ -105,33 +105,33 @@ class Grading(Part):
         return ""
 
 
-def _file(path: str, media_type: str, text: Callable[[], str]) -> Route:
-    async def answer(_call: Call) -> Answer:
+def _file_route(path: str, media_type: str, text: Callable[[], str]) -> Route:
+    async def answer(_call: RouteCall) -> Answer:
         return Content(text().encode(), media_type)
 
     return Route("GET", path, None, answer)
 
 
-def serve_grading(book: Gradebook, on_ready: Callable[[str], None], trouble: Callable[[str], None]) -> None:
+def serve_grading(gradebook: Gradebook, on_ready: Callable[[str], None], report_error: Callable[[str], None]) -> None:
     """Serve until Ctrl-C, and raise `KeyboardInterrupt`. `on_ready` gets the address with its key."""
     keys = Keys()
-    gate = Gate(keys, (), (), lambda error: trouble(_("The check failed: {reason}", reason=repr(error))))
+    gate = RequestFilter(keys, (), (), lambda error: report_error(_("The check failed: {reason}", reason=repr(error))))
 
     @web.middleware
     async def guard(request: web.Request, handler: Handler) -> web.StreamResponse:
         return await gate.guard(request, handler)
 
     app = web.Application(client_max_size=REQUEST_BYTES_MAX, middlewares=[guard])
-    for route in Grading(book).routes():
+    for route in GradingRoutes(gradebook).routes():
         app.router.add_route(route.method, route.path, gate.handler_of(route))
 
     async def serve() -> None:
         runner = web.AppRunner(app, access_log=None, shutdown_timeout=0.5, keepalive_timeout=IDLE_SECONDS)
         await runner.setup()
         try:
-            listening = listen(LOOPBACK, 0)
-            await web.SockSite(runner, listening).start()
-            on_ready(f"http://{LOOPBACK}:{listening.getsockname()[1]}/#k={keys.teach}")
+            listener = listen(LOOPBACK, 0)
+            await web.SockSite(runner, listener).start()
+            on_ready(f"http://{LOOPBACK}:{listener.getsockname()[1]}/#k={keys.teach}")
             while True:
                 await asyncio.sleep(1.0)
         finally:

@@ -20,56 +20,56 @@ from coreto.tools.check.rules.rule import MARKS, AnyVerdict
 from coreto.tools.check.system.report import ReadingRow
 
 
-def shell() -> str:
+def empty_page() -> str:
     """Return the page without any result; its script fetches them with the key."""
-    refused = _("Open the address that Coreto printed.")
-    gone = _("No answer from Coreto, so this was not saved. Run the command with --decide again.")
+    refused_text = _("Open the address that Coreto printed.")
+    no_answer_text = _("No answer from Coreto, so this was not saved. Run the command with --decide again.")
     body = (
-        f'<header><div data-part="head"></div><p class="notice" role="alert" hidden data-refused="{escape(refused)}" '
-        f'data-gone="{escape(gone)}"></p></header><main></main><script type="module" src="grading.js"></script>'
+        f'<header><div data-part="head"></div><p class="notice" role="alert" hidden data-refused="{escape(refused_text)}" '
+        f'data-gone="{escape(no_answer_text)}"></p></header><main></main><script type="module" src="grading.js"></script>'
     )
     head = '<link rel="stylesheet" href="grading.css"><link rel="icon" href="data:,">'
     return pages.document(_("The class"), body, head)
 
 
-def class_view(book: Gradebook) -> list[str]:
+def class_view(gradebook: Gradebook) -> list[str]:
     """Return the head, and the table with every question: what is open, and what the teacher has decided."""
-    parts = [_table(book), *(tag("p", line) for line in book.unused())]
-    for group in book.groups:
-        grade = group.grade(book.outputs.weights)
-        asked = [pair for pair in _verdicts(group) if pair[0].checked or (grade and pair[0].rule in grade.open)]
-        if asked or (group.system and any(row.basis in ("group", "teacher") for row in group.system.reading)):
-            parts += [_heading(book, group), _reading(group), pages.stops(group.system) if group.system else ""]
-            parts += [_card(book, group, verdict, report) for verdict, report in asked]
-    return [_head(book), "".join(parts) + pages.class_notes(book.groups)]
+    parts = [_table(gradebook), *(tag("p", line) for line in gradebook.unused())]
+    for group in gradebook.groups:
+        grade = group.grade(gradebook.outputs.weights)
+        questions = [pair for pair in _verdicts(group) if pair[0].checked or (grade and pair[0].rule in grade.open)]
+        if questions or (group.system and any(row.basis in ("group", "teacher") for row in group.system.reading)):
+            parts += [_heading(gradebook, group), _reading(group), pages.stops(group.system) if group.system else ""]
+            parts += [_card(gradebook, group, verdict, report) for verdict, report in questions]
+    return [_head(gradebook), "".join(parts) + pages.class_notes(gradebook.groups)]
 
 
-def group_view(book: Gradebook, group: GroupResults) -> list[str]:
+def group_view(gradebook: Gradebook, group: GroupResults) -> list[str]:
     """Return the head, and a group's whole report, in which any verdict can be overruled."""
-    body = pages.group_body(group, lambda verdict, report: _card(book, group, verdict, report), with_untried=True)
-    return [_head(book), f'<div class="chosen">{_heading(book, group)}{_reading(group)}{body}</div>']
+    body = pages.group_body(group, lambda verdict, report: _card(gradebook, group, verdict, report), with_untried=True)
+    return [_head(gradebook), f'<div class="chosen">{_heading(gradebook, group)}{_reading(group)}{body}</div>']
 
 
-def changed_parts(book: Gradebook, name: str, rules: Sequence[str]) -> list[str]:
-    group = next(group for group in book.groups if group.name == name)
-    cards = [_card(book, group, verdict, report) for verdict, report in _verdicts(group) if verdict.rule in rules]
-    return [_head(book), _table(book), _heading(book, group), *cards]
+def changed_parts(gradebook: Gradebook, name: str, rules: Sequence[str]) -> list[str]:
+    group = next(group for group in gradebook.groups if group.name == name)
+    cards = [_card(gradebook, group, verdict, report) for verdict, report in _verdicts(group) if verdict.rule in rules]
+    return [_head(gradebook), _table(gradebook), _heading(gradebook, group), *cards]
 
 
 def _verdicts(group: GroupResults) -> list[tuple[AnyVerdict, Report | None]]:
-    judged = [(verdict, report) for report in group.every_report() for verdict in report.verdicts]
-    return [*judged, *((verdict, None) for verdict in group.untried)]
+    reported = [(verdict, report) for report in group.every_report() for verdict in report.verdicts]
+    return [*reported, *((verdict, None) for verdict in group.untried)]
 
 
-def _head(book: Gradebook) -> str:
-    grades = [grade for group in book.groups if (grade := group.grade(book.outputs.weights))]
+def _head(gradebook: Gradebook) -> str:
+    grades = [grade for group in gradebook.groups if (grade := group.grade(gradebook.outputs.weights))]
     progress = _(
         "Groups without a question: {done} of {count}. Open questions: {open}.",
         done=sum(not grade.open for grade in grades),
-        count=len(book.groups),
+        count=len(gradebook.groups),
         open=sum(len(grade.open) for grade in grades),
     )
-    name = escape(book.outputs.files["csv"].name if "csv" in book.outputs.files else TABLE)
+    name = escape(gradebook.outputs.files["csv"].name if "csv" in gradebook.outputs.files else TABLE)
     title = escape(_("The class"))
     download = _button(_("Download the table (CSV)"), f'class="end" data-download="{name}"')
     return (
@@ -79,35 +79,35 @@ def _head(book: Gradebook) -> str:
     )
 
 
-def _table(book: Gradebook) -> str:
+def _table(gradebook: Gradebook) -> str:
     hint = tag("p", _("To overrule a verdict, click on it in the table."), "soft")
-    return f'<div data-part="table">{pages.class_table(book.groups, book.outputs.weights, _address)}{hint}</div>'
+    return f'<div data-part="table">{pages.class_table(gradebook.groups, gradebook.outputs.weights, _address)}{hint}</div>'
 
 
 def _address(group: GroupResults) -> str:
     return f"?group={quote(group.name, safe='')}"
 
 
-def _heading(book: Gradebook, group: GroupResults) -> str:
-    grade = group.grade(book.outputs.weights)
+def _heading(gradebook: Gradebook, group: GroupResults) -> str:
+    grade = group.grade(gradebook.outputs.weights)
     buttons = ""
     if grade and len(grade.open) > 1:
-        right = _("Give the points of all {count}", count=len(grade.open))
-        wrong = _("Withhold the points of all {count}", count=len(grade.open))
-        buttons = _button(right, 'class="ok end" value="ok"') + _button(wrong, 'class="wrong" value="wrong"')
+        give_all_label = _("Give the points of all {count}", count=len(grade.open))
+        withhold_all_label = _("Withhold the points of all {count}", count=len(grade.open))
+        buttons = _button(give_all_label, 'class="ok end" value="ok"') + _button(withhold_all_label, 'class="wrong" value="wrong"')
     return (
-        f'<div class="row heading" data-part="{escape(group.name)}/" {_about(group, grade.open if grade else ())}>'
+        f'<div class="row heading" data-part="{escape(group.name)}/" {_decision_attributes(group, grade.open if grade else ())}>'
         f'<h3><a href="{escape(_address(group))}">{escape(group.name)}</a></h3>'
         f"{tag('span', pages.grade_sentence(grade))}{buttons}</div>"
     )
 
 
-def _card(book: Gradebook, group: GroupResults, verdict: AnyVerdict, report: Report | None) -> str:
-    points = tables.number_text(book.outputs.weights.get(verdict.rule, 0.0))
+def _card(gradebook: Gradebook, group: GroupResults, verdict: AnyVerdict, report: Report | None) -> str:
+    points = tables.number_text(gradebook.outputs.weights.get(verdict.rule, 0.0))
     buttons = "".join(
         f'<button class="{result}" value="{result}" '
-        f'aria-pressed="{str(bool(verdict.checked) and verdict.result == result).lower()}">{escape(word)}</button>'
-        for result, word in (
+        f'aria-pressed="{str(bool(verdict.checked) and verdict.result == result).lower()}">{escape(button_label)}</button>'
+        for result, button_label in (
             ("ok", _("Give the points (+{points})", points=points)),
             ("wrong", _("Withhold the points")),
         )
@@ -117,7 +117,7 @@ def _card(book: Gradebook, group: GroupResults, verdict: AnyVerdict, report: Rep
     field = (
         f'<input maxlength="{REMARK_MAX}" aria-label="{label}" placeholder="{label}" value="{escape(verdict.remark)}">'
     )
-    form = f'<div class="row" {_about(group, [verdict.rule])}>{field}{buttons}</div>'
+    form = f'<div class="row" {_decision_attributes(group, [verdict.rule])}>{field}{buttons}</div>'
     form += "".join(tag("p", warning, "notice") for warning in group.warnings(verdict.rule))
     if group.system and (rows := [row for row in group.system.reading if row.key in verdict.rows]):
         form += tag("p", _("Or say what these messages are, and the check judges again:"))
@@ -138,19 +138,19 @@ def _reading(group: GroupResults) -> str:
 
 
 def _choices(group: GroupResults, row: ReadingRow) -> str:
-    about = f'data-group="{escape(group.name)}" data-row="{escape(row.key)}"'
+    row_attributes = f'data-group="{escape(group.name)}" data-row="{escape(row.key)}"'
     is_set = row.basis == "teacher"
     buttons = [
         _button(
             reading.meaning_text(row, choice),
-            f'{about} data-meaning="{escape(choice)}" aria-pressed="{str(is_set and choice == row.meaning).lower()}"',
+            f'{row_attributes} data-meaning="{escape(choice)}" aria-pressed="{str(is_set and choice == row.meaning).lower()}"',
         )
         for choice in row.choices
     ]
-    return "".join(buttons) + (_button(_("Take back"), about) if is_set else "")
+    return "".join(buttons) + (_button(_("Take back"), row_attributes) if is_set else "")
 
 
-def changes(before: Sequence[GroupResults], after: Sequence[GroupResults]) -> str:
+def describe_changes(before: Sequence[GroupResults], after: Sequence[GroupResults]) -> str:
     """Return what a correction has done to the verdicts."""
     changed = [
         f"{rule} {MARKS[old.results().get(rule, 'no verdict')]} → {MARKS[result]}"
@@ -165,12 +165,12 @@ def _button(text: str, attributes: str) -> str:
     return f"<button {attributes}>{escape(text)}</button>"
 
 
-def _about(group: GroupResults, rules: Sequence[str]) -> str:
+def _decision_attributes(group: GroupResults, rules: Sequence[str]) -> str:
     return f'data-group="{escape(group.name)}" data-rules="{" ".join(rules)}"'
 
 
 def _image(svg: str) -> str:
     """The page's policy allows no style sheet inside it, which a picture has."""
-    words = _("The messages at the moment of this verdict")
+    alt_text = _("The messages at the moment of this verdict")
     source = f"data:image/svg+xml;base64,{b64encode(svg.encode()).decode()}"
-    return f'<img src="{source}" alt="{escape(words)}">'
+    return f'<img src="{source}" alt="{escape(alt_text)}">'

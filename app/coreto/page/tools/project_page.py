@@ -12,21 +12,21 @@ from coreto.net.own_address import LOOPBACK
 from coreto.output.json_data import data_of, error_data
 from coreto.page.hosting.process_pipes import listen
 from coreto.page.timeline.feed import Feed
-from coreto.page.tools.tapped_details import Details
-from coreto.page.web.access_keys import Keys, Right
+from coreto.page.tools.tapped_details import TappedDetails
+from coreto.page.web.access_keys import Keys, AccessLevel
 from coreto.page.web.open_browser import open_browser
 from coreto.page.web.prompt_route import ANSWERS_KEPT, REFUSED
-from coreto.page.web.routes import Answer, Call, Content, Route
+from coreto.page.web.routes import Answer, RouteCall, Content, Route
 from coreto.page.web.server import PageServer
 from coreto.prompt.tap.project_commands import TappedProject
 from coreto.texts import ExplainedError, _, speaking
 
 
-class ProjectPage(Details):
+class ProjectPage(TappedDetails):
     """Serves the page on loopback from its creation to `stop`, and executes its fault keys."""
 
-    def __init__(self, project: TappedProject, export: Callable[[], str], trouble: Callable[[str], None]) -> None:
-        """`export` returns the run as one HTML file. `trouble` shows an error message to the user."""
+    def __init__(self, project: TappedProject, export: Callable[[], str], report_error: Callable[[str], None]) -> None:
+        """`export` returns the run as one HTML file. `report_error` shows an error message to the user."""
         super().__init__()
         self._export = export
         self._feed = Feed(project.run.now)
@@ -34,7 +34,7 @@ class ProjectPage(Details):
         self._reader = self._feed.read()
         next(self._reader)
         keys = Keys()
-        self._server = PageServer(self._feed, keys, _FaultKeys(project), parts=[self], trouble=trouble)
+        self._server = PageServer(self._feed, keys, _FaultKeys(project), parts=[self], report_error=report_error)
         self.address = f"http://{LOOPBACK}:{self._server.start(listen(LOOPBACK, 0))}/#k={keys.teach}"
 
     def record(self, event: Event) -> None:
@@ -53,7 +53,7 @@ class ProjectPage(Details):
     def stop(self) -> None:
         self._server.stop()
 
-    async def _send_export(self, _call: Call) -> Answer:
+    async def _send_export(self, _call: RouteCall) -> Answer:
         return Content((await asyncio.to_thread(self._export)).encode())
 
 
@@ -65,10 +65,10 @@ class _FaultKeys:
         self._answers: dict[tuple[str, str], asyncio.Future[dict[str, Any]]] = {}
         """The latest answers by tab and number: a line that is sent again is executed once."""
 
-    async def run(self, tab: str, right: Right, line: str, lang: str, number: str, machine: str) -> dict[str, Any]:
+    async def run(self, tab: str, access_level: AccessLevel, line: str, lang: str, number: str, machine: str) -> dict[str, Any]:
         if (tab, number) not in self._answers:
             loop = asyncio.get_running_loop()
-            self._answers[tab, number] = loop.run_in_executor(None, self._execute, right, line, lang)
+            self._answers[tab, number] = loop.run_in_executor(None, self._execute, access_level, line, lang)
             if len(self._answers) > ANSWERS_KEPT:
                 del self._answers[next(iter(self._answers))]
         return await asyncio.shield(self._answers[tab, number])
@@ -76,16 +76,16 @@ class _FaultKeys:
     def received(self, tab: str) -> list[dict[str, Any]]:
         return []
 
-    def attend(self) -> None:
+    def sync_tabs(self) -> None:
         pass
 
     def close(self) -> None:
         pass
 
-    def _execute(self, right: Right, line: str, lang: str) -> dict[str, Any]:
+    def _execute(self, access_level: AccessLevel, line: str, lang: str) -> dict[str, Any]:
         with speaking(lang):
             try:
-                if right != "teach":
+                if access_level != "teach":
                     raise ExplainedError(_("You can only watch on this page."))
                 return data_of(self._project.execute(line, only_faults=True))
             except ExplainedError as error:

@@ -15,7 +15,7 @@ import msgspec
 from coreto.journal.event import Event
 from coreto.journal.events import Found, Logged, Sent
 from coreto.journal.finding_sentences import describe_fix
-from coreto.page.web.routes import Call, Part, line
+from coreto.page.web.routes import RouteCall, ServerPart, json_line
 from coreto.texts import LANGUAGES, speaking
 
 BYTES_MAX = 32 << 20
@@ -24,26 +24,26 @@ BLOCK_BYTES = 64 << 10
 """The size from which a line of the stream is complete."""
 
 
-def about_finding(found: Found) -> dict[str, object]:
+def finding_details(finding: Found) -> dict[str, object]:
     """Return what to do about a finding, in each language, and its place in the order of causes."""
     from coreto.tools.capture.findings.listing import rank_of
 
     advice = {}
     for language in LANGUAGES:
         with speaking(language):
-            advice[language] = describe_fix(found)
-    return {"advice": advice, "order": rank_of(found)}
+            advice[language] = describe_fix(finding)
+    return {"advice": advice, "order": rank_of(finding)}
 
 
-class Details(Part):
+class TappedDetails(ServerPart):
     """Keeps the latest messages and lines, and sends them to every browser. `record` may be called from any thread."""
 
     def __init__(self, events: Iterable[Event] = ()) -> None:
         self._lock = threading.Lock()
         self._blocks: deque[dict[str, list[msgspec.Raw]]] = deque(maxlen=BYTES_MAX // BLOCK_BYTES)
-        self._count = 0
+        self._block_count = 0
         """The number of blocks that were ever begun."""
-        self._room = 0
+        self._free_bytes = 0
         """Bytes that the last block still takes."""
         for event in events:
             self.record(event)
@@ -64,29 +64,29 @@ class Details(Part):
             return
         raw = msgspec.json.encode(row)
         with self._lock:
-            if self._room <= 0:
+            if self._free_bytes <= 0:
                 self._blocks.append({"messages": [], "lines": []})
-                self._count, self._room = self._count + 1, BLOCK_BYTES
+                self._block_count, self._free_bytes = self._block_count + 1, BLOCK_BYTES
             self._blocks[-1][key].append(msgspec.Raw(raw))
-            self._room -= len(raw)
+            self._free_bytes -= len(raw)
 
     def lines(self) -> list[dict[str, object]]:
         """Return everything, as the lines of an exported file."""
         return [{"tapped": block} for block in self._blocks]
 
-    def news(self, call: Call) -> Iterator[bytes]:
-        if call.right == "chat":
+    def stream_updates(self, call: RouteCall) -> Iterator[bytes]:
+        if call.access_level == "chat":
             return
-        number, sent = 0, {"messages": 0, "lines": 0}
+        block_number, rows_sent = 0, {"messages": 0, "lines": 0}
         while True:
             with self._lock:
-                oldest = self._count - len(self._blocks)
-                if number < oldest:
-                    number, sent = oldest, dict.fromkeys(sent, 0)
-                block = self._blocks[number - oldest] if self._blocks else {}
-                new = {key: rows[sent[key] :] for key, rows in block.items()}
-                if number < self._count - 1:
-                    number, sent = number + 1, dict.fromkeys(sent, 0)
+                oldest_number = self._block_count - len(self._blocks)
+                if block_number < oldest_number:
+                    block_number, rows_sent = oldest_number, dict.fromkeys(rows_sent, 0)
+                block = self._blocks[block_number - oldest_number] if self._blocks else {}
+                new_rows = {key: rows[rows_sent[key] :] for key, rows in block.items()}
+                if block_number < self._block_count - 1:
+                    block_number, rows_sent = block_number + 1, dict.fromkeys(rows_sent, 0)
                 else:
-                    sent = {key: count + len(new.get(key, ())) for key, count in sent.items()}
-            yield line({"tapped": new}) if any(new.values()) else b""
+                    rows_sent = {key: count + len(new_rows.get(key, ())) for key, count in rows_sent.items()}
+            yield json_line({"tapped": new_rows}) if any(new_rows.values()) else b""

@@ -1,4 +1,4 @@
-"""The access levels of the page (`Right`), each with its own key.
+"""The access levels of the page (`AccessLevel`), each with its own key.
 
 New keys are created each time the page is started. The address of the page contains one key, after the #. Browsers do
 not send this part of an address, so the page sends the key in a header. Only the key for chatting should be shown on a
@@ -16,8 +16,8 @@ import msgspec
 from coreto.faults.links import LINK_FAULTS, Heal
 from coreto.faults.roles import ROLE_FAULTS
 
-Right = Literal["chat", "watch", "teach"]
-RIGHTS: tuple[Right, ...] = ("chat", "watch", "teach")
+AccessLevel = Literal["chat", "watch", "teach"]
+ACCESS_LEVELS: tuple[AccessLevel, ...] = ("chat", "watch", "teach")
 """The access levels; each one includes those before it."""
 KEY_BYTES = 16
 KEY_HEADER = "X-Coreto-Key"
@@ -26,7 +26,7 @@ CODE_CHARACTERS = 6
 CODE_LETTERS = "abcdefghjkmnpqrstuvwxyz23456789"
 """The characters of the short code: none that can be mistaken for another on a projector."""
 
-COMMANDS: dict[Right, frozenset[str]] = {
+COMMANDS: dict[AccessLevel, frozenset[str]] = {
     "chat": frozenset(
         [
             "login",
@@ -68,7 +68,7 @@ def _new_key() -> str:
 
 
 def _new_code() -> str:
-    return "".join(secrets.choice(CODE_LETTERS) for _place in range(CODE_CHARACTERS))
+    return "".join(secrets.choice(CODE_LETTERS) for _position in range(CODE_CHARACTERS))
 
 
 class Keys(msgspec.Struct, frozen=True):
@@ -80,17 +80,17 @@ class Keys(msgspec.Struct, frozen=True):
     code: str = msgspec.field(default_factory=_new_code)
     """The end of the address that people type. It is exchanged for the key for chatting (see `page.web.invitation`)."""
 
-    def is_code(self, typed: str) -> bool:
-        return hmac.compare_digest(self.code.encode(), typed.lower().encode())
+    def is_code(self, code: str) -> bool:
+        return hmac.compare_digest(self.code.encode(), code.lower().encode())
 
-    def key(self, right: Right) -> str:
-        return str(getattr(self, right))
+    def key(self, access_level: AccessLevel) -> str:
+        return str(getattr(self, access_level))
 
-    def right_of(self, key: str) -> Right | None:
+    def access_level_of(self, key: str) -> AccessLevel | None:
         """Return the access level that a key gives, or None for an unknown key."""
-        found = [right for right in RIGHTS if hmac.compare_digest(self.key(right).encode(), key.encode())]
-        return found[0] if found else None
+        matches = [access_level for access_level in ACCESS_LEVELS if hmac.compare_digest(self.key(access_level).encode(), key.encode())]
+        return matches[0] if matches else None
 
 
-def allows(right: Right, command: str) -> bool:
-    return any(command in COMMANDS[included] for included in RIGHTS[: RIGHTS.index(right) + 1])
+def allows(access_level: AccessLevel, command: str) -> bool:
+    return any(command in COMMANDS[level] for level in ACCESS_LEVELS[: ACCESS_LEVELS.index(access_level) + 1])

@@ -14,52 +14,52 @@ import re
 
 from coreto.page.web.static_files import resolve, text_of
 
-JOINED = ("main.js", "main.css", "phone.js", "phone.css")
+BUNDLED_FILES = ("main.js", "main.css", "phone.js", "phone.css")
 """The files that the two pages name."""
 _IMPORT = re.compile(r'^import (?:(\{[\w\s,]*\}) from )?"(\.\.?/[\w./-]+)";$', re.MULTILINE)
-_DECLARED = re.compile(r"^export ((?:const|class|(?:async )?function) (\w+))", re.MULTILINE)
-_LISTED = re.compile(r"\bexport ?\{([\w\s,$]*)\};")
-_OTHER = re.compile(r"^(?:import|export)\b.*", re.MULTILINE)
+_EXPORTED_DECLARATION = re.compile(r"^export ((?:const|class|(?:async )?function) (\w+))", re.MULTILINE)
+_EXPORT_LIST = re.compile(r"\bexport ?\{([\w\s,$]*)\};")
+_UNSUPPORTED_FORM = re.compile(r"^(?:import|export)\b.*", re.MULTILINE)
 _COMMENT = re.compile(r"^ *(?://.*|/\*\*(?:[^*]|\*(?!/))*\*/)\n", re.MULTILINE)
 """A comment with lines of its own. Without these, the script is a sixth smaller."""
-_SHEET = re.compile(r'^@import "(\./[\w./-]+)";$', re.MULTILINE)
+_CSS_IMPORT = re.compile(r'^@import "(\./[\w./-]+)";$', re.MULTILINE)
 
 
-def joined(name: str) -> str:
+def bundle(name: str) -> str:
     """Return a style sheet or a module, together with everything that it imports."""
     if name.endswith(".css"):
-        return _SHEET.sub(lambda found: text_of(resolve(name, found[1])), text_of(name))
-    functions: dict[str, str] = {}
-    _add(name, functions, ())
-    return "const modules = {};\n" + "".join(functions.values())
+        return _CSS_IMPORT.sub(lambda match: text_of(resolve(name, match[1])), text_of(name))
+    wrapped_modules: dict[str, str] = {}
+    _add_module(name, wrapped_modules, ())
+    return "const modules = {};\n" + "".join(wrapped_modules.values())
 
 
-def _add(name: str, functions: dict[str, str], importers: tuple[str, ...]) -> None:
+def _add_module(name: str, wrapped_modules: dict[str, str], importers: tuple[str, ...]) -> None:
     """Add a module after those that it imports."""
     if name in importers:
         raise ValueError(f"modules import each other: {' → '.join((*importers, name))}")
-    if name in functions:
+    if name in wrapped_modules:
         return
     exports: list[str] = []
 
-    def imported(found: re.Match[str]) -> str:
-        other = resolve(name, found[2])
-        _add(other, functions, (*importers, name))
-        return f'const {_as_pattern(found[1])} = modules["{other}"];' if found[1] else ""
+    def replace_import(match: re.Match[str]) -> str:
+        other = resolve(name, match[2])
+        _add_module(other, wrapped_modules, (*importers, name))
+        return f'const {_as_pattern(match[1])} = modules["{other}"];' if match[1] else ""
 
-    def declared(found: re.Match[str]) -> str:
-        exports.append(found[2])
-        return found[1]
+    def replace_declaration(match: re.Match[str]) -> str:
+        exports.append(match[2])
+        return match[1]
 
-    def listed(found: re.Match[str]) -> str:
-        exports.extend(":".join(reversed(one.split(" as "))) for one in found[1].split(",") if one.strip())
+    def replace_export_list(match: re.Match[str]) -> str:
+        exports.extend(":".join(reversed(export.split(" as "))) for export in match[1].split(",") if export.strip())
         return ""
 
     source = text_of(name) if name.endswith(".mjs") else _COMMENT.sub("", text_of(name))  # libraries keep their notices
-    body = _LISTED.sub(listed, _DECLARED.sub(declared, _IMPORT.sub(imported, source)))
-    if other := _OTHER.search(body):
+    body = _EXPORT_LIST.sub(replace_export_list, _EXPORTED_DECLARATION.sub(replace_declaration, _IMPORT.sub(replace_import, source)))
+    if other := _UNSUPPORTED_FORM.search(body):
         raise ValueError(f"{name} cannot be joined with the other modules: {other[0]}")
-    functions[name] = f'modules["{name}"] = (() => {{\n{body}\nreturn {{ {", ".join(exports)} }};\n}})();\n'
+    wrapped_modules[name] = f'modules["{name}"] = (() => {{\n{body}\nreturn {{ {", ".join(exports)} }};\n}})();\n'
 
 
 def _as_pattern(names: str) -> str:

@@ -13,14 +13,14 @@ if TYPE_CHECKING:
 
 HOST_CONNECTIONS_MAX = 100
 """Maximum connections from one address of another computer. A whole class may share one address."""
-RESERVED = 20
+LOCAL_CONNECTIONS_RESERVED = 20
 """Connections that only this computer may use."""
 HEAD_SECONDS = 10.0
 """A connection that has not sent a whole request head after this many seconds is closed."""
-FULL = b"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
+SERVICE_UNAVAILABLE = b"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
 
 
-class Connections:
+class ConnectionLimiter:
     """Accepts or closes new connections to an aiohttp server; used only in the server's event loop."""
 
     def __init__(self, server: web.Server) -> None:
@@ -28,44 +28,44 @@ class Connections:
         self._unused: set[asyncio.BaseProtocol] = set()
         """Connections that have not sent a request yet."""
 
-    def meet(self) -> asyncio.Protocol:
+    def create_protocol(self) -> asyncio.Protocol:
         """Create the asyncio protocol object for a new connection."""
-        return _Newcomer(self)
+        return _NewConnection(self)
 
-    def heard(self, connection: asyncio.BaseProtocol) -> None:
+    def mark_used(self, connection: asyncio.BaseProtocol) -> None:
         """Record that a connection has sent the headers of a request."""
         self._unused.discard(connection)
 
     def admit(self, transport: asyncio.Transport) -> None:
         """Pass a connection to the HTTP server, or close it if it exceeds the limits."""
-        if not self._has_room(transport):
-            transport.write(FULL)
+        if not self._is_within_limits(transport):
+            transport.write(SERVICE_UNAVAILABLE)
             transport.close()
             return
         handler = self._server()
         transport.set_protocol(handler)
         handler.connection_made(transport)
         self._unused.add(handler)
-        asyncio.get_running_loop().call_later(HEAD_SECONDS, self._check, handler, transport)
+        asyncio.get_running_loop().call_later(HEAD_SECONDS, self._abort_if_unused, handler, transport)
 
-    def _has_room(self, transport: asyncio.Transport) -> bool:
+    def _is_within_limits(self, transport: asyncio.Transport) -> bool:
         # Closed connections leave the server's list by themselves.
-        open_now = [handler.transport for handler in self._server.connections]
-        if len(open_now) >= CONNECTIONS_MAX:
+        open_transports = [handler.transport for handler in self._server.connections]
+        if len(open_transports) >= CONNECTIONS_MAX:
             return False
         if is_local(transport):
             return True
-        hosts = Counter(_host(other) for other in open_now if other is not None)
-        return len(open_now) < CONNECTIONS_MAX - RESERVED and hosts[_host(transport)] < HOST_CONNECTIONS_MAX
+        count_by_host = Counter(_host(other) for other in open_transports if other is not None)
+        return len(open_transports) < CONNECTIONS_MAX - LOCAL_CONNECTIONS_RESERVED and count_by_host[_host(transport)] < HOST_CONNECTIONS_MAX
 
-    def _check(self, handler: asyncio.BaseProtocol, transport: asyncio.Transport) -> None:
+    def _abort_if_unused(self, handler: asyncio.BaseProtocol, transport: asyncio.Transport) -> None:
         if handler in self._unused:
             self._unused.discard(handler)
             transport.abort()
 
 
-class _Newcomer(asyncio.Protocol):
-    def __init__(self, connections: Connections) -> None:
+class _NewConnection(asyncio.Protocol):
+    def __init__(self, connections: ConnectionLimiter) -> None:
         self._connections = connections
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:

@@ -17,7 +17,7 @@ from coreto.launcher.admin.requests import NetworkAccess
 from coreto.launcher.config.addresses import BASE_PORT, joining_command
 from coreto.net.own_address import is_address, is_loopback, own_addresses, room_host
 from coreto.page.web.access_keys import CODE_CHARACTERS, Keys
-from coreto.page.web.routes import Answer, Call, Content, Language, Part, Route, StatusError
+from coreto.page.web.routes import Answer, RouteCall, Content, Language, ServerPart, Route, StatusError
 from coreto.texts import _, speaking
 
 GUESSES_MAX, ALL_GUESSES_MAX = 30, 300
@@ -25,14 +25,14 @@ GUESSES_MAX, ALL_GUESSES_MAX = 30, 300
 GUESS_SECONDS = 60.0
 
 
-class Share(msgspec.Struct):
+class ShareRequest(msgspec.Struct):
     """A request to make the chat available to phones."""
 
     room: NetworkAccess | None = None
     """Only from the cluster itself, which cannot answer a question while it waits for the reply."""
 
 
-class Opening(msgspec.Struct):
+class OpenRequest(msgspec.Struct):
     """A request to choose an address, or to let terminals and servers in (see `launcher.admin.requests.Open`)."""
 
     lang: Language
@@ -40,7 +40,7 @@ class Opening(msgspec.Struct):
     terminals: bool = False
 
 
-class Invitation(Part):
+class Invitation(ServerPart):
     """Opens the page to other computers, and exchanges the short code for the key for chatting."""
 
     def __init__(self, keys: Keys, share: Callable[[str], object] | None) -> None:
@@ -49,82 +49,82 @@ class Invitation(Part):
         self._share = share
         self._guesses: deque[tuple[float, str]] = deque()
         """The time and the computer of each recent wrong code."""
-        self.place = ""
+        self.host_and_port = ""
         """Host and port for other computers; empty if they have no access."""
         self.control: ControlClient | None = None
         self.is_wanted = False
         """Whether the teacher has invited phones."""
-        self._room = NetworkAccess(is_open=False, host="", base_port=BASE_PORT, awaited=())
+        self._network_access = NetworkAccess(is_open=False, host="", base_port=BASE_PORT, awaited=())
         self._hosts: list[str] = []
         self._lock = threading.Lock()
 
-    def follow(self, room: NetworkAccess) -> dict[str, str]:
+    def follow(self, network_access: NetworkAccess) -> dict[str, str]:
         """Move the invitation to the address that this computer has now. Return it, or why there is none."""
         with self._lock:
-            self._room = room
-            if self._share is None or not (self.is_wanted or room.is_open):
+            self._network_access = network_access
+            if self._share is None or not (self.is_wanted or network_access.is_open):
                 return {}
             self._hosts = own_addresses()
-            shown = self.place.rpartition(":")[0]
-            host = room.host if room.is_open else room_host(room.host or shown)
-            if not room.is_open and host != shown and (is_loopback(host) or not is_address(host)):
-                self.place = ""
+            current_host = self.host_and_port.rpartition(":")[0]
+            host = network_access.host if network_access.is_open else room_host(network_access.host or current_host)
+            if not network_access.is_open and host != current_host and (is_loopback(host) or not is_address(host)):
+                self.host_and_port = ""
                 return {"error": "no_network"}
             try:
                 self._share(host)
             except OSError as error:
                 return {"error": error.strerror or str(error), "host": host}
-            return {"phone": self.phone, "typed": self.typed}
+            return {"phone": self.phone, "typed": self.short_address}
 
     def state(self) -> dict[str, Any]:
         """Return what the teacher's page shows about the room."""
-        room = self._room
-        state: dict[str, Any] = {"phone": self.phone, "typed": self.typed}
-        terminal = joining_command("chat", room.host, room.base_port) if room.is_open else ""
-        more = {"hosts": self._hosts, "terminal": terminal, "awaited": room.awaited}
-        return state | {key: value for key, value in more.items() if value}
+        network_access = self._network_access
+        state: dict[str, Any] = {"phone": self.phone, "typed": self.short_address}
+        terminal_command = joining_command("chat", network_access.host, network_access.base_port) if network_access.is_open else ""
+        optional_fields = {"hosts": self._hosts, "terminal": terminal_command, "awaited": network_access.awaited}
+        return state | {key: value for key, value in optional_fields.items() if value}
 
     @property
     def phone(self) -> str:
         """The address for phones, with the key for chatting; empty if other computers have no access."""
-        return self.place and f"http://{self.place}/phone#k={self._keys.chat}"
+        return self.host_and_port and f"http://{self.host_and_port}/phone#k={self._keys.chat}"
 
     @property
-    def typed(self) -> str:
+    def short_address(self) -> str:
         """The short address that leads to `phone`."""
-        return self.place and f"{self.place}/{self._keys.code}"
+        return self.host_and_port and f"{self.host_and_port}/{self._keys.code}"
 
     def routes(self) -> Iterator[Route]:
-        yield Route("POST", "/share", "teach", self._open)
+        yield Route("POST", "/share", "teach", self._invite_phones)
         yield Route("POST", "/open", "teach", self._open_cluster)
-        yield Route("GET", f"/{{code:[A-Za-z0-9]{{{CODE_CHARACTERS}}}}}", None, self._exchange)
+        yield Route("GET", f"/{{code:[A-Za-z0-9]{{{CODE_CHARACTERS}}}}}", None, self._exchange_code)
 
-    async def _open(self, call: Call) -> Answer:
-        asked = call.body(Share)
+    async def _invite_phones(self, call: RouteCall) -> Answer:
+        request = call.body(ShareRequest)
         if self._share is None:
             raise StatusError(400)
-        if self.control is None and self.place:
-            return {"phone": self.phone, "typed": self.typed}
+        if self.control is None and self.host_and_port:
+            return {"phone": self.phone, "typed": self.short_address}
         self.is_wanted = True
-        return self.follow(asked.room or self._room)  # in no other thread: all of them may be waiting for the cluster
+        return self.follow(request.room or self._network_access)  # in no other thread: all of them may be waiting for the cluster
 
-    async def _open_cluster(self, call: Call) -> Answer:
-        asked = call.body(Opening)
+    async def _open_cluster(self, call: RouteCall) -> Answer:
+        request = call.body(OpenRequest)
         if self.control is None:
             raise StatusError(400)
         try:
-            with speaking(asked.lang):
-                room = await asyncio.to_thread(self.control.open, asked.host, terminals=asked.terminals)
+            with speaking(request.lang):
+                network_access = await asyncio.to_thread(self.control.open, request.host, terminals=request.terminals)
         except ClientError as error:
             return {"error": str(error)}
-        return await asyncio.to_thread(self.follow, room)
+        return await asyncio.to_thread(self.follow, network_access)
 
-    async def _exchange(self, call: Call) -> Answer:
+    async def _exchange_code(self, call: RouteCall) -> Answer:
         now = time.monotonic()
         while self._guesses and self._guesses[0][0] < now - GUESS_SECONDS:
             self._guesses.popleft()
-        own = sum(machine == call.remote for _time, machine in self._guesses)
-        if own >= GUESSES_MAX or len(self._guesses) >= ALL_GUESSES_MAX:
+        own_guesses = sum(machine == call.remote for _time, machine in self._guesses)
+        if own_guesses >= GUESSES_MAX or len(self._guesses) >= ALL_GUESSES_MAX:
             return Content(_("Too many wrong addresses: wait a minute, or scan the QR code.").encode(), status=429)
         if self._share is None or not self._keys.is_code(call.names["code"]):
             self._guesses.append((now, call.remote))

@@ -11,14 +11,14 @@ from contextlib import suppress
 from coreto.launcher.program.unpacked import system_environment
 from coreto.net.threads import ThreadGroup
 
-SCREENS = ("DISPLAY", "WAYLAND_DISPLAY")
+DISPLAY_VARIABLES = ("DISPLAY", "WAYLAND_DISPLAY")
 """Environment variables of a Linux session with a screen."""
 OPENERS = ("xdg-open", "gio open", "x-www-browser", "firefox", "chromium", "chromium-browser", "google-chrome")
 
 
 def open_browser(address: str) -> None:
     """Open an address in the browser, in the background. Do nothing if the computer has no screen."""
-    if sys.platform in ("win32", "darwin") or any(os.environ.get(name) for name in SCREENS):
+    if sys.platform in ("win32", "darwin") or any(os.environ.get(name) for name in DISPLAY_VARIABLES):
         import webbrowser  # most starts open no browser
 
         is_packaged = sys.platform == "linux" and hasattr(sys, "_MEIPASS")
@@ -32,9 +32,9 @@ def _open_with_system_libraries(address: str) -> None:
     may not start with the packaged program's libraries."""
     for command in filter(str.strip, (*os.environ.get("BROWSER", "").split(os.pathsep), *OPENERS)):
         with suppress(OSError, ValueError, subprocess.CalledProcessError):
-            words = shlex.split(command if "%s" in command else f"{command} %s")
+            arguments = shlex.split(command if "%s" in command else f"{command} %s")
             subprocess.run(
-                [word.replace("%s", address) for word in words],
+                [argument.replace("%s", address) for argument in arguments],
                 env=system_environment(),
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,

@@ -21,7 +21,7 @@ from coreto.output.json_data import data_of, error_data, message_data
 from coreto.output.results import Drawing, Facts, Rows
 from coreto.output.tables import screen_reader_lines
 from coreto.page.chat.commands import table_of
-from coreto.page.web.access_keys import Right, allows
+from coreto.page.web.access_keys import AccessLevel, allows
 from coreto.prompt.errors import FAILURES
 from coreto.prompt.interfaces import ChatConnection
 from coreto.prompt.interpreter.execute import execute
@@ -30,24 +30,24 @@ from coreto.prompt.interpreter.parse import parse
 from coreto.prompt.session import ChatSession
 from coreto.texts import _, speaking
 
-PEOPLE_MAX = 200
+TABS_MAX = 200
 """Maximum browser tabs with a prompt."""
 ANSWERS_KEPT = 20
 """Replies that are kept for each browser tab, in case it sends a line again."""
-AWAY_SECONDS = 120.0
+IDLE_SECONDS = 120.0
 """The prompt of a browser tab is closed after this many seconds without a request."""
 REFUSED = 1
 """The exit status of a refused command."""
 
 
-class Person(msgspec.Struct, eq=False):
+class TabPrompt(msgspec.Struct, eq=False):
     """The chat session of one browser tab."""
 
     session: ChatSession
     lanes: Lanes
     answers: dict[str, Future[dict[str, Any]]]
     """The latest replies, by the number of the line."""
-    seen: float
+    last_seen_at: float
 
     def close(self) -> None:
         """Cancel the requests of this browser tab, and close its chat client."""
@@ -57,7 +57,7 @@ class Person(msgspec.Struct, eq=False):
         self.session.chat.close()
 
 
-class PlaceError(Exception):
+class TabPromptError(Exception):
     """Raised if a line typed in a browser tab cannot be executed."""
 
 
@@ -69,11 +69,11 @@ class TabPrompts:
         empty string for the teacher's browser."""
         self._connect = connect
         self._control = control
-        self._people: dict[str, Person] = {}
+        self._prompts: dict[str, TabPrompt] = {}
         self._lock = threading.Lock()
-        self._attending = threading.Lock()
+        self._sync_lock = threading.Lock()
 
-    async def run(self, tab: str, right: Right, line: str, lang: str, number: str, machine: str = "") -> dict[str, Any]:
+    async def run(self, tab: str, access_level: AccessLevel, line: str, lang: str, number: str, machine: str = "") -> dict[str, Any]:
         """Execute a line for a browser tab. Return the result or the error as data (`prompt.data`).
 
         `machine`: the address of the browser's computer, or an empty string for the teacher's browser. `number`: a line
@@ -81,81 +81,81 @@ class TabPrompts:
 
         A result also contains the user and the open conversation, and `confirm` if a yes would execute that line.
         """
-        person = self._people.get(tab)
-        if person is None:
+        prompt = self._prompts.get(tab)
+        if prompt is None:
             try:
                 with speaking(lang):
-                    person = await asyncio.to_thread(self._find, tab, machine)
-            except PlaceError as error:
+                    prompt = await asyncio.to_thread(self._find_or_create, tab, machine)
+            except TabPromptError as error:
                 return error_data(error, REFUSED)
-        person.seen = time.monotonic()
-        if number not in person.answers:
-            work = partial(self._execute, person.session, right, line, lang)
-            person.answers[number] = person.lanes.submit(line, work)
-            if len(person.answers) > ANSWERS_KEPT:
-                del person.answers[next(iter(person.answers))]
+        prompt.last_seen_at = time.monotonic()
+        if number not in prompt.answers:
+            work = partial(self._execute, prompt.session, access_level, line, lang)
+            prompt.answers[number] = prompt.lanes.submit(line, work)
+            if len(prompt.answers) > ANSWERS_KEPT:
+                del prompt.answers[next(iter(prompt.answers))]
         # Without the shield, a broken connection would cancel a line that still waits for its turn.
-        answer = await asyncio.shield(asyncio.wrap_future(person.answers[number]))
+        answer = await asyncio.shield(asyncio.wrap_future(prompt.answers[number]))
         if "messages" in answer:  # too large to keep; a command that only reads can be executed again
-            person.answers.pop(number, None)
+            prompt.answers.pop(number, None)
         return answer
 
-    def _execute(self, session: ChatSession, right: Right, line: str, lang: str) -> dict[str, Any]:
+    def _execute(self, session: ChatSession, access_level: AccessLevel, line: str, lang: str) -> dict[str, Any]:
         with speaking(lang):
             try:
                 command = parse(line).command.name
-                if command and not allows(right, command):
-                    raise PlaceError(_("You cannot use /{name} on this page.", name=command))
+                if command and not allows(access_level, command):
+                    raise TabPromptError(_("You cannot use /{name} on this page.", name=command))
                 result = execute(session, line)
                 answer = {**data_of(result), "user": session.user, "place": session.open_conversation}
                 if isinstance(result, Rows | Facts | Drawing):
                     answer |= {"sentences": screen_reader_lines(result), "table": table_of(result)}
                 return answer | ({"confirm": session.pending_command} if session.pending_command else {})
-            except PlaceError as error:
+            except TabPromptError as error:
                 return error_data(error, REFUSED)
             except FAILURES as error:
                 return error_data(error, error.status)
 
     def received(self, tab: str) -> list[dict[str, Any]]:
         """Return the messages that have arrived for a browser tab since the last call."""
-        person = self._people.get(tab)
-        if person is None:
+        prompt = self._prompts.get(tab)
+        if prompt is None:
             return []
-        person.seen = time.monotonic()
-        return [message_data(spoken) for spoken in person.session.take_received()]
+        prompt.last_seen_at = time.monotonic()
+        return [message_data(message) for message in prompt.session.take_received()]
 
-    def attend(self) -> None:
+    def sync_tabs(self) -> None:
         """Synchronize the read positions of all browser tabs with the servers, and close the prompts of inactive tabs.
 
         Call this every `SHARE_SECONDS`, from a separate thread.
         """
-        with self._attending:
-            for tab, person in tuple(self._people.items()):
+        with self._sync_lock:
+            for tab, prompt in tuple(self._prompts.items()):
                 with self._lock:
-                    is_away = time.monotonic() - person.seen > AWAY_SECONDS
-                    if is_away:
-                        del self._people[tab]
-                if is_away:
-                    person.close()
+                    is_idle = time.monotonic() - prompt.last_seen_at > IDLE_SECONDS
+                    if is_idle:
+                        del self._prompts[tab]
+                if is_idle:
+                    prompt.close()
                 else:
-                    person.session.sync_read_positions()
+                    prompt.session.sync_read_positions()
 
     def close(self) -> None:
-        people = tuple(self._people.values())
-        for person in people:
-            person.session.chat.cancel_background()
-        with self._attending, self._lock:
-            people, self._people = tuple(self._people.values()), {}
-        for person in people:
-            person.close()
+        prompts = tuple(self._prompts.values())
+        for prompt in prompts:
+            prompt.session.chat.cancel_background()
+        with self._sync_lock, self._lock:
+            prompts, self._prompts = tuple(self._prompts.values()), {}
+        for prompt in prompts:
+            prompt.close()
 
-    def _find(self, tab: str, machine: str) -> Person:
+    def _find_or_create(self, tab: str, machine: str) -> TabPrompt:
         with self._lock:
-            person = self._people.get(tab)
-            if person is None:
-                if len(self._people) >= PEOPLE_MAX:
-                    raise PlaceError(
-                        _("{limit} people are here already: wait until somebody leaves.", limit=PEOPLE_MAX)
+            prompt = self._prompts.get(tab)
+            if prompt is None:
+                if len(self._prompts) >= TABS_MAX:
+                    raise TabPromptError(
+                        _("{limit} people are here already: wait until somebody leaves.", limit=TABS_MAX)
                     )
                 session = ChatSession(self._connect(machine), interactive=True)
                 session.is_watched, session.start_channel = False, ""
@@ -163,5 +163,5 @@ class TabPrompts:
                     session.attach(self._control)
                 except ClientError:
                     session.control = self._control
-                person = self._people[tab] = Person(session, Lanes(), {}, time.monotonic())
-            return person
+                prompt = self._prompts[tab] = TabPrompt(session, Lanes(), {}, time.monotonic())
+            return prompt

@@ -20,9 +20,9 @@ import msgspec
 from aiohttp import web
 
 from coreto.net.own_address import LOOPBACK
-from coreto.page.web.access_keys import KEY_HEADER, RIGHTS, TAB_HEADER, Keys, Right
+from coreto.page.web.access_keys import KEY_HEADER, ACCESS_LEVELS, TAB_HEADER, Keys, AccessLevel
 from coreto.page.web.connection_limit import is_local
-from coreto.page.web.routes import Call, Content, Route, StatusError
+from coreto.page.web.routes import RouteCall, Content, Route, StatusError
 from coreto.texts import _
 
 BODY_SECONDS = 10.0
@@ -37,33 +37,33 @@ HEADERS = {
     "Referrer-Policy": "no-referrer",
     "Cache-Control": "no-store",
 }
-_PLACE = re.compile(r"(\[[0-9a-f:]+\]|[a-z0-9_.-]{1,253})(?::\d{1,5})?")
+_HOST_AND_PORT = re.compile(r"(\[[0-9a-f:]+\]|[a-z0-9_.-]{1,253})(?::\d{1,5})?")
 """A host name, perhaps with a port."""
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
-class Gate:
+class RequestFilter:
     """Applies the guards, and translates between HTTP and the routes."""
 
     def __init__(
-        self, keys: Keys, places: Collection[str], names: Collection[str], report: Callable[[Exception], None]
+        self, keys: Keys, own_addresses: Collection[str], allowed_names: Collection[str], report_error: Callable[[Exception], None]
     ) -> None:
-        """`places`: the addresses that the server listens on, with the port; more may be added later. `names`: the
-        names that the user has allowed, on any port. `report` is called with an unexpected error."""
+        """`own_addresses`: the addresses that the server listens on, with the port; more may be added later. `allowed_names`: the
+        names that the user has allowed, on any port. `report_error` is called with an unexpected error."""
         self._keys = keys
-        self._places = places
-        self._names = names
-        self._report = report
+        self._own_addresses = own_addresses
+        self._allowed_names = allowed_names
+        self._report_error = report_error
 
     async def guard(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         """Refuse a request from another site; give every answer our headers."""
         host = request.headers.get("Host", "").lower()
-        if not (host in self._places or name_in(host) in (*LOOPBACK_NAMES, *self._names)):
+        if not (host in self._own_addresses or host_name_in(host) in (*LOOPBACK_NAMES, *self._allowed_names)):
             return _refusal(421 if "Host" in request.headers else 400, host)  # RFC 9112 §3.2
         if request.method == "POST":
             scheme, _slashes, origin = request.headers.get("Origin", "").lower().partition("://")
             # A proxy may put our own address into `Host`, but leaves its name in `Origin`.
-            is_ours = origin == host or origin in self._places or name_in(origin) in self._names
+            is_ours = origin == host or origin in self._own_addresses or host_name_in(origin) in self._allowed_names
             if scheme not in ("http", "https") or not is_ours or request.content_type != "application/json":
                 return _refusal(403, origin)
         try:
@@ -76,7 +76,7 @@ class Gate:
         except ConnectionError:  # the browser gave up, perhaps while this computer slept; aiohttp would log a traceback
             return web.Response(status=400, headers=HEADERS)
         except Exception as error:  # of any kind: only this request fails, and the user learns why
-            self._report(error)
+            self._report_error(error)
             return web.Response(status=500, headers=HEADERS)
         if not response.prepared:
             response.headers.update(HEADERS)
@@ -86,7 +86,7 @@ class Gate:
         async def handle(request: web.Request) -> web.StreamResponse:
             if route.bytes_max:
                 request = request.clone(client_max_size=route.bytes_max)
-            answer = await route.handler(await self.admit(request, route.least))
+            answer = await route.handler(await self.admit(request, route.min_access_level))
             if not isinstance(answer, Content):
                 answer = Content(msgspec.json.encode(answer), "application/json")
             response = web.Response(
@@ -100,33 +100,33 @@ class Gate:
 
         return handle
 
-    async def admit(self, request: web.Request, least: Right | None) -> Call:
-        """Read a request. Refuse it if the access level of its key is below `least`.
+    async def admit(self, request: web.Request, min_access_level: AccessLevel | None) -> RouteCall:
+        """Read a request. Refuse it if the access level of its key is below `min_access_level`.
 
         Only browsers on this computer may inject faults.
         """
-        right = self._keys.right_of(request.headers.get(KEY_HEADER, "")) if least else "chat"
-        if right == "teach" and not is_local(request.transport):
-            right = "watch"
-        if right is None or RIGHTS.index(right) < RIGHTS.index(least or "chat"):
+        access_level = self._keys.access_level_of(request.headers.get(KEY_HEADER, "")) if min_access_level else "chat"
+        if access_level == "teach" and not is_local(request.transport):
+            access_level = "watch"
+        if access_level is None or ACCESS_LEVELS.index(access_level) < ACCESS_LEVELS.index(min_access_level or "chat"):
             raise StatusError(403)
         try:
             async with asyncio.timeout(BODY_SECONDS):
-                raw = await request.read() if request.method == "POST" else b""
+                body = await request.read() if request.method == "POST" else b""
         except TimeoutError:
             raise StatusError(400) from None
-        names = {**request.query, **request.match_info}
-        return Call(right, request.remote or "", names, raw, request.headers.get(TAB_HEADER, ""))
+        parameters = {**request.query, **request.match_info}
+        return RouteCall(access_level, request.remote or "", parameters, body, request.headers.get(TAB_HEADER, ""))
 
 
-def name_in(place: str) -> str:
+def host_name_in(address: str) -> str:
     """Return the host name in `name:port`, or an empty string if there is none."""
-    found = _PLACE.fullmatch(place)
-    return found[1] if found else ""
+    match = _HOST_AND_PORT.fullmatch(address)
+    return match[1] if match else ""
 
 
-def _refusal(status: int, place: str) -> web.Response:
-    name = name_in(place)
+def _refusal(status: int, address: str) -> web.Response:
+    name = host_name_in(address)
     text = _(
         "Open the address that Coreto printed. To reach the page through a proxy or under another name, start Coreto "
         "with --page-host {name}.",

@@ -7,7 +7,7 @@ from typing import Any, Literal, NamedTuple, TypeVar
 
 import msgspec
 
-from coreto.page.web.access_keys import Right
+from coreto.page.web.access_keys import AccessLevel
 from coreto.wire.codec import MALFORMED
 
 TAB_CHARACTERS = range(16, 65)
@@ -34,10 +34,10 @@ class Content(NamedTuple):
     """Where a redirection leads."""
 
 
-class Call(msgspec.Struct, frozen=True):
+class RouteCall(msgspec.Struct, frozen=True):
     """A request that has passed the guards."""
 
-    right: Right
+    access_level: AccessLevel
     """The access level of its key; `chat` on a route that needs no key."""
     remote: str
     """The address of the browser's computer."""
@@ -56,12 +56,12 @@ class Call(msgspec.Struct, frozen=True):
     @property
     def machine(self) -> str:
         """The computer for which requests are sent to the cluster; empty for the teacher's browser."""
-        return "" if self.right == "teach" else self.remote
+        return "" if self.access_level == "teach" else self.remote
 
-    def body(self, kind: type[Body]) -> Body:
+    def body(self, body_type: type[Body]) -> Body:
         """Return the JSON body as a value of this type. A malformed body is refused."""
         try:
-            return msgspec.json.decode(self.raw, type=kind)
+            return msgspec.json.decode(self.raw, type=body_type)
         except MALFORMED:
             raise StatusError(400) from None
 
@@ -74,21 +74,21 @@ class Route(NamedTuple):
 
     method: Literal["GET", "POST"]
     path: str
-    least: Right | None
+    min_access_level: AccessLevel | None
     """The lowest access level that may use the route; None if it needs no key."""
-    handler: Callable[[Call], Awaitable[Answer]]
+    handler: Callable[[RouteCall], Awaitable[Answer]]
     bytes_max: int = 0
     """Maximum size of the body, if it differs from that of all other requests."""
 
 
-class Part:
+class ServerPart:
     """A part of the server, such as the chat or the votes."""
 
     def routes(self) -> Iterable[Route]:
         return ()
 
-    def news(self, call: Call) -> Iterator[bytes]:
-        """Yield what one stream has not received yet: whole lines (see `line`), or `b""`.
+    def stream_updates(self, call: RouteCall) -> Iterator[bytes]:
+        """Yield what one stream has not received yet: whole lines (see `json_line`), or `b""`.
 
         The event loop asks before each frame, so nothing here may wait.
         """
@@ -98,15 +98,15 @@ class Part:
         """Release threads and sockets; called once, when the server stops."""
 
 
-def line(data: Mapping[str, Any]) -> bytes:
+def json_line(data: Mapping[str, Any]) -> bytes:
     """Return data as one line of a stream."""
     return msgspec.json.encode(data) + b"\n"
 
 
-def changes(name: str, current: Callable[[], object]) -> Iterator[bytes]:
+def lines_on_change(name: str, get_value: Callable[[], object]) -> Iterator[bytes]:
     """Yield the line `{name: current()}` at first and after each change of the value, and `b""` otherwise."""
-    sent: object = changes
+    sent_value: object = lines_on_change
     while True:
-        now = current()
-        yield b"" if now is sent or now == sent else line({name: now})
-        sent = now
+        value = get_value()
+        yield b"" if value is sent_value or value == sent_value else json_line({name: value})
+        sent_value = value

@@ -23,10 +23,10 @@ from coreto.net.threads import ThreadGroup
 from coreto.page.hosting.process_pipes import listen
 from coreto.page.timeline.feed import Feed
 from coreto.page.timeline.frames import FRAME_SECONDS
-from coreto.page.web.access_keys import Keys, Right
-from coreto.page.web.connection_limit import Connections
+from coreto.page.web.access_keys import Keys, AccessLevel
+from coreto.page.web.connection_limit import ConnectionLimiter
 from coreto.page.web.invitation import Invitation
-from coreto.page.web.routes import Answer, Call, Language, Part, Route, StatusError, changes, line
+from coreto.page.web.routes import Answer, RouteCall, Language, ServerPart, Route, StatusError, lines_on_change, json_line
 from coreto.page.web.streams import Stream
 from coreto.page.web.view_routes import ViewRoutes
 from coreto.prompt.chat.read_position_sync import SYNC_SECONDS
@@ -48,7 +48,7 @@ FAILURES_MAX = 5
 """After this many errors the web server stops."""
 
 
-class Line(msgspec.Struct):
+class RunRequest(msgspec.Struct):
     """A request to execute a line of the prompt."""
 
     line: str
@@ -60,11 +60,11 @@ class Line(msgspec.Struct):
 class Prompts(Protocol):
     """Executes the lines that browser tabs send to `/run` (see `people.People`)."""
 
-    async def run(self, tab: str, right: Right, line: str, lang: str, number: str, machine: str) -> dict[str, Any]: ...
+    async def run(self, tab: str, access_level: AccessLevel, line: str, lang: str, number: str, machine: str) -> dict[str, Any]: ...
 
     def received(self, tab: str) -> list[dict[str, Any]]: ...
 
-    def attend(self) -> None: ...
+    def sync_tabs(self) -> None: ...
 
     def close(self) -> None: ...
 
@@ -76,35 +76,35 @@ class PageServer:
         self,
         feed: Feed,
         keys: Keys,
-        people: Prompts | None,
+        prompts: Prompts | None,
         *,
-        parts: Iterable[Part] = (),
-        names: Iterable[str] = (),
+        parts: Iterable[ServerPart] = (),
+        host_names: Iterable[str] = (),
         folder: Path | None = None,
         refresh: Callable[[], None] = lambda: None,
-        on_first: Callable[[], None] = lambda: None,
-        trouble: Callable[[str], None] = lambda sentence: None,
+        on_first_teacher: Callable[[], None] = lambda: None,
+        report_error: Callable[[str], None] = lambda sentence: None,
     ) -> None:
-        """`parts` add routes and news. `names`: other host names under which browsers may reach the page. `folder` is
+        """`parts` add routes and news. `host_names`: other host names under which browsers may reach the page. `folder` is
         where the messages of scenarios are kept. `refresh` is called before each frame, in another thread, and passes
-        the new events to `feed`. `on_first` is called when a teacher's page is opened for the first time. `trouble`
+        the new events to `feed`. `on_first_teacher` is called when a teacher's page is opened for the first time. `report_error`
         shows an error message to the user."""
         self._feed = feed
         self._keys = keys
-        self._people = people
+        self._prompts = prompts
         self._refresh = refresh
-        self._on_first = on_first
-        self._trouble = trouble
-        self._shown = ViewRoutes(feed, folder, is_live=people is not None)
-        self.invitation = Invitation(keys, None if people is None else self.share)
-        self._parts = [self._shown, *parts, self.invitation]
-        self._names: set[str] = set()
-        self.allow(names)
-        self._places: set[str] = set()
+        self._on_first_teacher = on_first_teacher
+        self._report_error = report_error
+        self._view_routes = ViewRoutes(feed, folder, is_live=prompts is not None)
+        self.invitation = Invitation(keys, None if prompts is None else self.share)
+        self._parts = [self._view_routes, *parts, self.invitation]
+        self._host_names: set[str] = set()
+        self.allow(host_names)
+        self._own_addresses: set[str] = set()
         """The addresses that the server listens on, with the port."""
         self.bots = 0
         """The number of bots that chat; for the teacher's page."""
-        self._streams: dict[Stream, Right] = {}
+        self._streams: dict[Stream, AccessLevel] = {}
         self._stop = threading.Event()
         self._sockets: list[socket.socket] = []
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -113,29 +113,29 @@ class PageServer:
         self._refresher = ThreadPoolExecutor(1, "coreto-refresh")
         """A thread of its own, because all others may be waiting for the cluster."""
 
-    def start(self, listening: socket.socket, others: str = "", also: Iterable[socket.socket] = ()) -> int:
-        """Start serving on a socket, and `also` on others with the same port. Return that port.
+    def start(self, listener: socket.socket, public_host: str = "", other_listeners: Iterable[socket.socket] = ()) -> int:
+        """Start serving on a socket, and `other_listeners` on others with the same port. Return that port.
 
-        `others`: the address at which other computers reach this one, or an empty string if they have no access.
+        `public_host`: the address at which other computers reach this one, or an empty string if they have no access.
         """
-        self._sockets += [listening, *also]
-        host, port = listening.getsockname()[:2]
-        self._places |= {f"{name}:{port}" for name in (host, LOOPBACK, "localhost")}
-        if others:
-            self._open_for(others, port)
+        self._sockets += [listener, *other_listeners]
+        host, port = listener.getsockname()[:2]
+        self._own_addresses |= {f"{name}:{port}" for name in (host, LOOPBACK, "localhost")}
+        if public_host:
+            self._announce_address(public_host, port)
         self._thread.start("page", self._serve)
         return int(port)
 
-    def show(self, feed: Feed, parts: Iterable[Part]) -> None:
+    def show(self, feed: Feed, parts: Iterable[ServerPart]) -> None:
         """Replace a recording, and its parts without routes; browsers connect again. May be called from any thread."""
-        self._parts = [self._shown, *parts, self.invitation]
-        former, self._feed = self._feed, feed
-        self._shown.show(feed)
-        former.close()
+        self._parts = [self._view_routes, *parts, self.invitation]
+        old_feed, self._feed = self._feed, feed
+        self._view_routes.show(feed)
+        old_feed.close()
 
     def allow(self, names: Iterable[str]) -> None:
         """Answer browsers that reach the page under these host names too."""
-        self._names.update(name.lower() for name in names)
+        self._host_names.update(name.lower() for name in names)
 
     def share(self, host: str) -> str:
         """Also serve the page to other computers, on this local address; return the address for phones.
@@ -143,12 +143,12 @@ class PageServer:
         Raise `OSError` if the local address cannot be bound. May be called from any thread.
         """
         port = int(self._sockets[0].getsockname()[1])
-        bound = {listening.getsockname()[0] for listening in self._sockets}
-        if bound.isdisjoint({host, *EVERY_INTERFACE}) and is_address(host) and has_address(host):
+        bound_hosts = {listener.getsockname()[0] for listener in self._sockets}
+        if bound_hosts.isdisjoint({host, *EVERY_INTERFACE}) and is_address(host) and has_address(host):
             self._sockets.append(listen(host, port))
             if self._loop is not None:
                 asyncio.run_coroutine_threadsafe(self._listen(self._sockets[-1]), self._loop)
-        self._open_for(host, port)
+        self._announce_address(host, port)
         return self.phone
 
     @property
@@ -162,7 +162,7 @@ class PageServer:
         return self._thread.is_alive()
 
     @property
-    def streams(self) -> Counter[Right]:
+    def streams(self) -> Counter[AccessLevel]:
         """The number of open streams for each access level."""
         return Counter(self._streams.values())
 
@@ -170,15 +170,15 @@ class PageServer:
         self._stop.set()
         self._thread.close(STOP_SECONDS)
         self._refresher.shutdown(wait=False)
-        for listening in self._sockets:
-            listening.close()
+        for listener in self._sockets:
+            listener.close()
         for part in self._parts:
             part.close()
         self._feed.close()
 
-    def _open_for(self, others: str, port: int) -> None:
-        self.invitation.place = f"{others}:{port}"
-        self._places.add(self.invitation.place.lower())
+    def _announce_address(self, public_host: str, port: int) -> None:
+        self.invitation.host_and_port = f"{public_host}:{port}"
+        self._own_addresses.add(self.invitation.host_and_port.lower())
 
     # The thread.
 
@@ -188,38 +188,38 @@ class PageServer:
             try:
                 # On Windows, the default loop cannot use a socket that another process has used.
                 with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
-                    runner.run(self._live())
+                    runner.run(self._run_http_server())
             except Exception as error:  # any error: a display that stands still would be wrong
                 failures += 1
-                self._report(error)
+                self._report_crash(error)
 
-    def _report(self, error: Exception) -> None:
+    def _report_crash(self, error: Exception) -> None:
         while isinstance(error, ExceptionGroup):
             error = error.exceptions[0]
         sentence = _("The page is restarting after an error. Please report it: {error}", error=repr(error))
-        self._trouble(f"{sentence} {log_crash(error)}".rstrip())
+        self._report_error(f"{sentence} {log_crash(error)}".rstrip())
 
     def _application(self) -> web.Application:
         from aiohttp import web
 
-        from coreto.page.web.request_filter import Gate, Handler
+        from coreto.page.web.request_filter import RequestFilter, Handler
 
-        self._gate = Gate(self._keys, self._places, self._names, self._report)
+        self._request_filter = RequestFilter(self._keys, self._own_addresses, self._host_names, self._report_crash)
 
         @web.middleware
         async def guard(request: web.Request, handler: Handler) -> web.StreamResponse:
-            self._connections.heard(request.protocol)
-            return await self._gate.guard(request, handler)
+            self._connections.mark_used(request.protocol)
+            return await self._request_filter.guard(request, handler)
 
         app = web.Application(client_max_size=REQUEST_BYTES_MAX, middlewares=[guard])
         app.router.add_get("/live", self._stream)
-        own = Route("POST", "/run", "chat", self._run)
-        for route in (own, *(route for part in self._parts for route in part.routes())):
+        run_route = Route("POST", "/run", "chat", self._run_line)
+        for route in (run_route, *(route for part in self._parts for route in part.routes())):
             add = app.router.add_get if route.method == "GET" else app.router.add_post
-            add(route.path, self._gate.handler_of(route))
+            add(route.path, self._request_filter.handler_of(route))
         return app
 
-    async def _live(self) -> None:
+    async def _run_http_server(self) -> None:
         from aiohttp import web
 
         # With cancellation, the stream of a closed tab ends immediately, and takes no more of the tab's messages.
@@ -232,39 +232,39 @@ class PageServer:
         )
         await runner.setup()
         assert runner.server is not None
-        self._connections = Connections(runner.server)
-        self._listening: list[asyncio.Server] = []
+        self._connections = ConnectionLimiter(runner.server)
+        self._asyncio_servers: list[asyncio.Server] = []
         self._loop = asyncio.get_running_loop()
         try:
-            for listening in self._sockets:
-                await self._listen(listening)
+            for listener in self._sockets:
+                await self._listen(listener)
             async with asyncio.TaskGroup() as tasks:
-                attendance = tasks.create_task(self._attend())
-                await self._tick()
-                attendance.cancel()
+                sync_task = tasks.create_task(self._sync_tabs_regularly())
+                await self._send_frames()
+                sync_task.cancel()
         finally:
             self._loop = None
-            for server in self._listening:
+            for server in self._asyncio_servers:
                 server.close()
             await runner.cleanup()
-            if self._people is not None and self._stop.is_set():  # the loop waits for threads that wait for the cluster
-                await asyncio.to_thread(self._people.close)
+            if self._prompts is not None and self._stop.is_set():  # the loop waits for threads that wait for the cluster
+                await asyncio.to_thread(self._prompts.close)
 
-    async def _attend(self) -> None:
-        while self._people is not None:
+    async def _sync_tabs_regularly(self) -> None:
+        while self._prompts is not None:
             await asyncio.sleep(SYNC_SECONDS)
-            await asyncio.to_thread(self._people.attend)
+            await asyncio.to_thread(self._prompts.sync_tabs)
 
-    async def _listen(self, listening: socket.socket) -> None:
+    async def _listen(self, listener: socket.socket) -> None:
         """Accept connections on a socket. The socket stays open if the server stops after an error."""
         loop = asyncio.get_running_loop()
-        self._listening.append(await loop.create_server(self._connections.meet, sock=listening.dup()))
+        self._asyncio_servers.append(await loop.create_server(self._connections.create_protocol, sock=listener.dup()))
 
-    async def _tick(self) -> None:
+    async def _send_frames(self) -> None:
         while not self._stop.is_set():
             await asyncio.get_running_loop().run_in_executor(self._refresher, self._refresh)
             began = time.thread_time()
-            for feed in {self._feed, self._shown.feed}:
+            for feed in {self._feed, self._view_routes.feed}:
                 feed.collect()
             for stream in self._streams:
                 stream.push()
@@ -272,11 +272,11 @@ class PageServer:
 
     # The requests.
 
-    async def _run(self, call: Call) -> Answer:
-        tab, asked = call.tab, call.body(Line)
-        if self._people is None:
+    async def _run_line(self, call: RouteCall) -> Answer:
+        tab, request = call.tab, call.body(RunRequest)
+        if self._prompts is None:
             raise StatusError(400)
-        return await self._people.run(tab, call.right, asked.line, asked.lang, asked.number, call.machine)
+        return await self._prompts.run(tab, call.access_level, request.line, request.lang, request.number, call.machine)
 
     async def _stream(self, request: web.Request) -> web.StreamResponse:
         """Send the stream of a tab. It ends when the page switches to another cluster or scenario; the browser then
@@ -285,56 +285,56 @@ class PageServer:
 
         from coreto.page.web.request_filter import HEADERS
 
-        call = await self._gate.admit(request, "chat")
-        scenario, feed = self._shown.scenario, self._shown.feed
-        news = self._news(call, call.tab, feed)
+        call = await self._request_filter.admit(request, "chat")
+        scenario, feed = self._view_routes.scenario, self._view_routes.feed
+        updates = self._updates_for_tab(call, call.tab, feed)
         # The last header asks a proxy to pass each line on at once.
         response = web.StreamResponse(
             headers={**HEADERS, "Content-Type": "application/x-ndjson", "X-Accel-Buffering": "no"}
         )
         await response.prepare(request)
         hello = {
-            "right": call.right,
-            "live": self._people is not None,
+            "right": call.access_level,
+            "live": self._prompts is not None,
             "play": scenario.name if scenario else "",
             "show": id(feed),
         }
-        await response.write(line({"hello": hello}))
+        await response.write(json_line({"hello": hello}))
         if request.transport is None:
             raise ConnectionResetError
-        stream = Stream(request.transport, news, is_chunked=request.version >= (1, 1))
-        self._streams[stream] = call.right
-        if call.right == "teach":
-            on_first, self._on_first = self._on_first, lambda: None
-            on_first()
+        stream = Stream(request.transport, updates, is_chunked=request.version >= (1, 1))
+        self._streams[stream] = call.access_level
+        if call.access_level == "teach":
+            on_first_teacher, self._on_first_teacher = self._on_first_teacher, lambda: None
+            on_first_teacher()
         try:
             stream.push()
-            await stream.over
+            await stream.ended
         finally:
             del self._streams[stream]
-            news.close()
+            updates.close()
         return response
 
-    def _news(self, call: Call, tab: str, feed: Feed) -> Generator[bytes]:
+    def _updates_for_tab(self, call: RouteCall, tab: str, feed: Feed) -> Generator[bytes]:
         """Yield the data that a tab has not received yet, in parts, until the page switches to another cluster or
         scenario, or the server stops."""
         sources: list[Iterator[bytes]] = []
-        first = b""
-        if call.right != "chat":
-            first = line({"standing": feed.standing()})
-            sources.append(feed.read(has_all=call.right == "teach"))
-        if call.right == "teach":
-            sources.append(changes("here", self._here))
-        sources += [part.news(call) for part in self._parts]
-        while feed is self._shown.feed and not self._stop.is_set():
-            messages = self._people.received(tab) if self._people is not None else []
-            news = [next(source, b"") for source in sources]
-            yield b"".join([first, *news, line({"messages": messages}) if messages else b""])
-            first = b""
-        if feed is not self._shown.feed:
-            yield line({"again": True})
+        first_line = b""
+        if call.access_level != "chat":
+            first_line = json_line({"standing": feed.standing()})
+            sources.append(feed.read(has_all=call.access_level == "teach"))
+        if call.access_level == "teach":
+            sources.append(lines_on_change("here", self._audience))
+        sources += [part.stream_updates(call) for part in self._parts]
+        while feed is self._view_routes.feed and not self._stop.is_set():
+            messages = self._prompts.received(tab) if self._prompts is not None else []
+            updates = [next(source, b"") for source in sources]
+            yield b"".join([first_line, *updates, json_line({"messages": messages}) if messages else b""])
+            first_line = b""
+        if feed is not self._view_routes.feed:
+            yield json_line({"again": True})
 
-    def _here(self) -> dict[str, Any]:
+    def _audience(self) -> dict[str, Any]:
         streams = self.streams
         addresses = self.invitation.state()
         return {"phones": streams["chat"], "screens": streams["watch"], "bots": self.bots, **addresses}

@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 
 FILES = Path(__file__).parents[1] / "files"
-TYPES = {
+MEDIA_TYPES = {
     "html": "text/html",
     "js": "text/javascript",
     "mjs": "text/javascript",
@@ -22,10 +22,10 @@ _NAME = re.compile(r"(?:[a-z]+/)?[a-z][a-z0-9_-]*\.([a-z]+)")
 
 def read_file(name: str) -> tuple[bytes, str] | None:
     """Return the contents and the media type of a file such as `base/view.js`, or None if the page has no such file."""
-    found = _NAME.fullmatch(name)
-    if found is None or found[1] not in TYPES or not (FILES / name).is_file():
+    match = _NAME.fullmatch(name)
+    if match is None or match[1] not in MEDIA_TYPES or not (FILES / name).is_file():
         return None
-    return (FILES / name).read_bytes(), TYPES[found[1]]
+    return (FILES / name).read_bytes(), MEDIA_TYPES[match[1]]
 
 
 def text_of(name: str) -> str:
@@ -42,6 +42,6 @@ def loaded_by(name: str) -> list[str]:
     names = [name]
     for current in names:
         text = text_of(current)
-        named = _LINK.findall(text) + [resolve(current, path) for path in _IMPORT.findall(text)]
-        names.extend(other for other in dict.fromkeys(named) if other not in names)
+        dependencies = _LINK.findall(text) + [resolve(current, path) for path in _IMPORT.findall(text)]
+        names.extend(dependency for dependency in dict.fromkeys(dependencies) if dependency not in names)
     return names

@@ -21,33 +21,33 @@ class Stream:
     The server regularly calls `push` for all tabs. A task for each tab would take several times as much processor time.
     """
 
-    def __init__(self, transport: asyncio.Transport, news: Iterator[bytes], *, is_chunked: bool) -> None:
-        """`news` yields the data that the tab has not received yet, or `b""` if there is none. When `news` ends, the
+    def __init__(self, transport: asyncio.Transport, updates: Iterator[bytes], *, is_chunked: bool) -> None:
+        """`updates` yields the data that the tab has not received yet, or `b""` if there is none. When `updates` ends, the
         stream ends too. `is_chunked` is false for HTTP/1.0, which some proxies speak."""
         self._is_chunked = is_chunked
         self._transport = transport
-        self._news = news
-        self._read = time.monotonic()
+        self._updates = updates
+        self._drained_at = time.monotonic()
         """The last time at which the browser had read everything."""
-        self._written = self._read
-        self.over: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._written_at = self._drained_at
+        self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
     def push(self) -> None:
         """Send new data if the browser has received all earlier data."""
-        while not self.over.done() and not self._transport.get_write_buffer_size():
-            self._read = time.monotonic()
+        while not self.ended.done() and not self._transport.get_write_buffer_size():
+            self._drained_at = time.monotonic()
             try:
-                part = next(self._news)
+                chunk = next(self._updates)
             except StopIteration:
-                self.over.set_result(None)
+                self.ended.set_result(None)
                 return
             except Exception as error:  # of any kind: only this stream fails
-                self.over.set_exception(error)
+                self.ended.set_exception(error)
                 return
-            if part or self._read > self._written + QUIET_SECONDS:
-                part, self._written = part or ALIVE, self._read
-                self._transport.write(b"%x\r\n%b\r\n" % (len(part), part) if self._is_chunked else part)
-            if len(part) < SEND_BYTES:
+            if chunk or self._drained_at > self._written_at + QUIET_SECONDS:
+                chunk, self._written_at = chunk or ALIVE, self._drained_at
+                self._transport.write(b"%x\r\n%b\r\n" % (len(chunk), chunk) if self._is_chunked else chunk)
+            if len(chunk) < SEND_BYTES:
                 return
-        if time.monotonic() > self._read + WRITE_SECONDS:
+        if time.monotonic() > self._drained_at + WRITE_SECONDS:
             self._transport.abort()

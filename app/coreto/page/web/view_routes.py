@@ -11,16 +11,16 @@ from types import ModuleType
 import msgspec
 
 from coreto.page.teaching import scenarios
-from coreto.page.teaching.protocol_scripts import Asked, ProtocolScripts
+from coreto.page.teaching.protocol_scripts import ScriptRequest, ProtocolScripts
 from coreto.page.timeline.diagrams import KINDS, draw
 from coreto.page.timeline.feed import Feed
-from coreto.page.web.bundle import JOINED, joined
-from coreto.page.web.routes import Answer, Call, Content, Language, Part, Route, StatusError
+from coreto.page.web.bundle import BUNDLED_FILES, bundle
+from coreto.page.web.routes import Answer, RouteCall, Content, Language, ServerPart, Route, StatusError
 from coreto.page.web.static_files import read_file
 from coreto.texts import LANGUAGES
 
 
-class Start(msgspec.Struct):
+class PlayRequest(msgspec.Struct):
     """A request to run a scenario or the tour. An empty `name` stops the current scenario or tour, and shows the user's
     own cluster again."""
 
@@ -28,7 +28,7 @@ class Start(msgspec.Struct):
     lang: Language
 
 
-class ViewRoutes(Part):
+class ViewRoutes(ServerPart):
     """Knows whether the page shows the user's cluster or a scenario."""
 
     def __init__(self, feed: Feed, folder: Path | None, *, is_live: bool) -> None:
@@ -36,7 +36,7 @@ class ViewRoutes(Part):
         self._feed = feed
         self._folder = folder
         self._is_live = is_live
-        self._lessons = ProtocolScripts()
+        self._scripts = ProtocolScripts()
         self._stopping: set[asyncio.Future[None]] = set()
         self.scenario: scenarios.ScenarioProcess | None = None
 
@@ -61,9 +61,9 @@ class ViewRoutes(Part):
     def close(self) -> None:
         if self.scenario is not None:
             self.scenario.stop()
-        self._lessons.close()
+        self._scripts.close()
 
-    async def _drawing(self, call: Call) -> Answer:
+    async def _drawing(self, call: RouteCall) -> Answer:
         kind = next((kind for kind in KINDS if kind == call.names["kind"]), None)
         lang = call.names.get("lang", "")
         if kind is None or lang not in LANGUAGES:
@@ -78,50 +78,50 @@ class ViewRoutes(Part):
         svg = await asyncio.to_thread(lambda: draw(feed.events(since, until), kind, since, until, lang))
         return Content(svg.encode(), "image/svg+xml")
 
-    async def _guide(self, call: Call) -> Answer:
+    async def _guide(self, call: RouteCall) -> Answer:
         try:
-            asked = msgspec.convert({"lang": call.names.get("lang")}, Asked)
+            request = msgspec.convert({"lang": call.names.get("lang")}, ScriptRequest)
         except msgspec.ValidationError:
             raise StatusError(400) from None
-        listed = await asyncio.to_thread(scenarios.guide, asked.lang) if self._is_live else []
-        lessons = msgspec.json.decode(await asyncio.to_thread(self._lessons.ask, asked))
-        chapters = await asyncio.to_thread(_reading().listed, asked.lang)
-        return {"scenarios": listed, "chapters": chapters, "exercises": _reading().exercises(asked.lang), **lessons}
+        scenario_list = await asyncio.to_thread(scenarios.list_scenarios, request.lang) if self._is_live else []
+        scripts_and_puzzles = msgspec.json.decode(await asyncio.to_thread(self._scripts.ask, request))
+        chapters = await asyncio.to_thread(_guide_text_module().listed, request.lang)
+        return {"scenarios": scenario_list, "chapters": chapters, "exercises": _reading().exercises(asked.lang), **scripts_and_puzzles}
 
-    async def _lesson(self, call: Call) -> Answer:
-        return Content(await asyncio.to_thread(self._lessons.ask, call.body(Asked)), "application/json")
+    async def _lesson(self, call: RouteCall) -> Answer:
+        return Content(await asyncio.to_thread(self._scripts.ask, call.body(ScriptRequest)), "application/json")
 
-    async def _play(self, call: Call) -> Answer:
-        asked = call.body(Start)
-        known = {str(entry["name"]) for entry in await asyncio.to_thread(scenarios.guide, asked.lang)}
-        if not self._is_live or (asked.name and asked.name not in known):
+    async def _play(self, call: RouteCall) -> Answer:
+        request = call.body(PlayRequest)
+        known_names = {str(entry["name"]) for entry in await asyncio.to_thread(scenarios.list_scenarios, request.lang)}
+        if not self._is_live or (request.name and request.name not in known_names):
             raise StatusError(400)
-        former = self.scenario
-        self.scenario = scenarios.ScenarioProcess(asked.name, asked.lang, self._folder) if asked.name else None
-        if former is not None:
-            stopping = asyncio.get_running_loop().run_in_executor(None, former.stop)
+        old_scenario = self.scenario
+        self.scenario = scenarios.ScenarioProcess(request.name, request.lang, self._folder) if request.name else None
+        if old_scenario is not None:
+            stopping = asyncio.get_running_loop().run_in_executor(None, old_scenario.stop)
             self._stopping.add(stopping)
             stopping.add_done_callback(self._stopping.discard)
         return {}
 
 
 async def _file(name: str) -> Answer:
-    found = read_file(name)
-    if found is None:
+    file = read_file(name)
+    if file is None:
         raise StatusError(404)
-    body, media_type = found
-    return Content(joined(name).encode() if name in JOINED else body, media_type)
+    body, media_type = file
+    return Content(bundle(name).encode() if name in BUNDLED_FILES else body, media_type)
 
 
-async def _chapter(call: Call) -> Answer:
+async def _chapter(call: RouteCall) -> Answer:
     lang, name = call.names["lang"], call.names["name"]
-    text = await asyncio.to_thread(_reading().text, name, lang) if lang in LANGUAGES else ""
+    text = await asyncio.to_thread(_guide_text_module().text, name, lang) if lang in LANGUAGES else ""
     if not text:
         raise StatusError(404)
     return Content(text.encode())
 
 
-def _reading() -> ModuleType:
+def _guide_text_module() -> ModuleType:
     """Import the code for the guide only when it is needed, so that the page opens faster."""
     from coreto.page.teaching import guide_text as reading
 
