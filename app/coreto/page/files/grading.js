@@ -14,7 +14,7 @@ function showNotice(text = "") {
 }
 
 /** @param {string} path @param {object} [body] @returns {Promise<Response | null>} null after a notice */
-async function ask(path, body) {
+async function fetchWithKey(path, body) {
   const headers = { "X-Coreto-Key": key, "Content-Type": "application/json" };
   const request = body ? { method: "POST", headers, body: JSON.stringify(body) } : { headers };
   const response = await fetch(path, request).catch(() => null);
@@ -30,17 +30,17 @@ const partNamed = (name) => document.querySelector(`[data-part="${CSS.escape(nam
 function replacePart(html) {
   const template = document.createElement("template");
   template.innerHTML = html;
-  const fresh = /** @type {HTMLElement} */ (template.content.firstElementChild);
-  const old = partNamed(fresh.dataset.part ?? "");
-  if (!old) return;
-  const focused = old.contains(document.activeElement) ? document.activeElement : null;
+  const newPart = /** @type {HTMLElement} */ (template.content.firstElementChild);
+  const oldPart = partNamed(newPart.dataset.part ?? "");
+  if (!oldPart) return;
+  const focused = oldPart.contains(document.activeElement) ? document.activeElement : null;
   // The teacher may have gone on typing while the decision was on its way.
-  if (focused instanceof HTMLInputElement) fresh.querySelector("input")?.setAttribute("value", focused.value);
-  if (old instanceof HTMLDetailsElement && fresh instanceof HTMLDetailsElement) fresh.open = old.open;
-  old.replaceWith(fresh);
-  const same = focused instanceof HTMLButtonElement ? `button[value="${focused.value}"]` : "input";
-  const next = fresh.querySelector(same) ?? fresh.querySelector("input, a");
-  if (focused && next instanceof HTMLElement) next.focus({ preventScroll: true });
+  if (focused instanceof HTMLInputElement) newPart.querySelector("input")?.setAttribute("value", focused.value);
+  if (oldPart instanceof HTMLDetailsElement && newPart instanceof HTMLDetailsElement) newPart.open = oldPart.open;
+  oldPart.replaceWith(newPart);
+  const focusSelector = focused instanceof HTMLButtonElement ? `button[value="${focused.value}"]` : "input";
+  const nextFocus = newPart.querySelector(focusSelector) ?? newPart.querySelector("input, a");
+  if (focused && nextFocus instanceof HTMLElement) nextFocus.focus({ preventScroll: true });
 }
 
 /** @param {HTMLElement} row @param {string} result @param {boolean} isRedrawn */
@@ -50,7 +50,7 @@ function decide(row, result, isRedrawn) {
   const remarkOn = (rule) => partNamed(`${group}/${rule}`)?.querySelector("input")?.value ?? "";
   const remarks = Object.fromEntries((row.dataset.rules ?? "").split(" ").map((rule) => [rule, remarkOn(rule)]));
   sending = sending.then(async () => {
-    const answer = await (await ask("decide", { group, result, remarks }))?.json();
+    const answer = await (await fetchWithKey("decide", { group, result, remarks }))?.json();
     if (!answer) return;
     if (isRedrawn) answer.parts.forEach(replacePart);
     showNotice(answer.notice);
@@ -62,42 +62,42 @@ function correct(button) {
   const { group, row, meaning } = button.dataset;
   button.toggleAttribute("disabled", true);
   sending = sending.then(async () => {
-    const answer = await (await ask("correct", { group, row, meaning }))?.json();
+    const answer = await (await fetchWithKey("correct", { group, row, meaning }))?.json();
     button.toggleAttribute("disabled", false);
     if (!answer) return;
-    const before = [...document.querySelectorAll("details")];
-    await show();
-    before.forEach(restore);
+    const oldCards = [...document.querySelectorAll("details")];
+    await loadView();
+    oldCards.forEach(restore);
     partNamed(`${group}/reading`)?.querySelector("summary")?.focus({ preventScroll: true });
     showNotice(answer.notice);
   });
 }
 
-/** Keeps a card open or closed, and its remark that is not saved yet. @param {HTMLDetailsElement} old */
-function restore(old) {
-  const fresh = partNamed(old.dataset.part ?? "");
-  fresh?.toggleAttribute("open", old.open);
-  fresh?.querySelector("input")?.setAttribute("value", old.querySelector("input")?.value ?? "");
+/** Keeps a card open or closed, and its remark that is not saved yet. @param {HTMLDetailsElement} oldPart */
+function restore(oldPart) {
+  const newPart = partNamed(oldPart.dataset.part ?? "");
+  newPart?.toggleAttribute("open", oldPart.open);
+  newPart?.querySelector("input")?.setAttribute("value", oldPart.querySelector("input")?.value ?? "");
 }
 
 /** @param {string} name */
 async function download(name) {
   await sending;
-  const table = await (await ask("table.csv"))?.blob();
+  const table = await (await fetchWithKey("table.csv"))?.blob();
   if (table) Object.assign(document.createElement("a"), { href: URL.createObjectURL(table), download: name }).click();
 }
 
-async function show() {
-  const answer = await (await ask(`view${location.search}`))?.json();
+async function loadView() {
+  const answer = await (await fetchWithKey(`view${location.search}`))?.json();
   if (!answer) return;
   replacePart(answer.html[0]);
   /** @type {HTMLElement} */ (document.querySelector("main")).innerHTML = answer.html[1];
   showNotice(answer.notice);
-  const wanted = document.querySelector(`[data-rule="${CSS.escape(location.hash.slice(1))}"]`);
-  if (wanted instanceof HTMLDetailsElement) {
-    wanted.open = true;
+  const linkedCard = document.querySelector(`[data-rule="${CSS.escape(location.hash.slice(1))}"]`);
+  if (linkedCard instanceof HTMLDetailsElement) {
+    linkedCard.open = true;
     await Promise.allSettled([...document.images].map((image) => image.decode()));
-    wanted.scrollIntoView();
+    linkedCard.scrollIntoView();
   }
 }
 
@@ -119,5 +119,5 @@ document.addEventListener("change", (event) => {
   if (row && pressed instanceof HTMLButtonElement) decide(row, pressed.value, false);
 });
 // The browser may bring back a page from before a decision.
-addEventListener("pageshow", (event) => event.persisted && void show());
-void show();
+addEventListener("pageshow", (event) => event.persisted && void loadView());
+void loadView();

@@ -24,10 +24,10 @@ import { language } from "./texts/catalogue.js";
 const PLAY_MS = 100; // between two pictures while the past plays
 
 /** When the next picture is drawn; "" if nothing has changed. @type {"" | "after event" | "next frame"} */
-let due = "";
+let nextDraw = "";
 
 function drawNow() {
-  due = "";
+  nextDraw = "";
   page.state = app.player.state;
   document.documentElement.lang = language();
   render(html`<${Layout} />`, document.body);
@@ -36,17 +36,17 @@ function drawNow() {
 /** Draw once, after everything that the current event changes, and before the next key or click meets the old picture. */
 app.draw = () => {
   page.state = app.player.state;
-  if (due !== "after event") queueMicrotask(drawNow);
-  due = "after event";
+  if (nextDraw !== "after event") queueMicrotask(drawNow);
+  nextDraw = "after event";
 };
 
 /** @param {any} line */
 function onLine(line) {
   takeLine(line);
   // A browser that is catching up gets many lines at once: it draws at the pace of the screen.
-  if (due) return;
-  due = "next frame";
-  requestAnimationFrame(() => due && drawNow());
+  if (nextDraw) return;
+  nextDraw = "next frame";
+  requestAnimationFrame(() => nextDraw && drawNow());
 }
 
 function play() {

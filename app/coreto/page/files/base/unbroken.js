@@ -9,6 +9,6 @@ const LETTERS_MAX = 24; // a longer word may not fit on a phone
 export const unbroken = (text) =>
   text
     .split(HYPHENATED)
-    .map((part, place) =>
-      place % 2 && part.length <= LETTERS_MAX ? html`<span class="unbroken">${part}</span>` : part,
+    .map((part, index) =>
+      index % 2 && part.length <= LETTERS_MAX ? html`<span class="unbroken">${part}</span>` : part,
     );

@@ -23,15 +23,15 @@ import { afterCommand, catchUp, clusterNow, isElectionOver, until } from "./wait
 /** @typedef {import("./types.js").Presented} Presented */
 
 /** Whether the clocks were compared since one of them was turned. */
-const hasRound = () => roundAt(clusterHistory(), clusterHistory().last) !== undefined;
+const hasClockRound = () => roundAt(clusterHistory(), clusterHistory().last) !== undefined;
 
 /**
  * Without a majority, a message is refused only if every server has noticed that. A coordinator would still take it, and
  * a follower would forward it across a cut; then nobody could say whether it was stored.
  */
-function isSettled() {
+function isOutcomeCertain() {
   const state = clusterNow();
-  const isForwarding = servers(state).some((one) => isPresent(one) && isCut(state, one.name, one.follows));
+  const isForwarding = servers(state).some((server) => isPresent(server) && isCut(state, server.name, server.follows));
   return quorum(state).enough || (!claimants(state).length && !isForwarding && talk.lobby.health === "no_majority");
 }
 
@@ -52,16 +52,16 @@ export async function logIn() {
 }
 
 /** @param {string} line @returns {Promise<Outcome>} */
-export async function write(line, place = HOME) {
+export async function write(line, channel = HOME) {
   const text = line.replace(/^\/\//, "/");
-  await until(isSettled);
-  const { error, code, index = 0 } = await talk.write(place, text);
+  await until(isOutcomeCertain);
+  const { error, code, index = 0 } = await talk.write(channel, text);
   if (index) await until(() => isReported(clusterNow(), index));
   return { text, code: error ? code || "unknown" : "", index, user: talk.user };
 }
 
 /** Type one command, and return why it was refused, or "". @param {string} command @param {string} line @param {Card} card @returns {Promise<string>} */
-async function type(command, line, card) {
+async function runCardCommand(command, line, card) {
   if (command === "kill" && isGone(line.split(/\s+/)[1])) return ""; // a student has done it by hand
   if (command === "show") {
     await runLine(talk, HOME, line);
@@ -70,43 +70,43 @@ async function type(command, line, card) {
   const { error } = await runCommand(line);
   if (error) return error;
   if (command === "partition") await afterCommand(isElectionOver);
-  if (command === "skew" && card.lens === "clocks") await afterCommand(hasRound);
+  if (command === "skew" && card.lens === "clocks") await afterCommand(hasClockRound);
   return "";
 }
 
 /** Type the lines of a card, up to one that is refused. @param {Card} card */
-async function typeAll(card) {
-  const [outcomes, typed] = [/** @type {Outcome[]} */ ([]), /** @type {{ command: string, line: string }[]} */ ([])];
+async function runCardLines(card) {
+  const [outcomes, commands] = [/** @type {Outcome[]} */ ([]), /** @type {{ command: string, line: string }[]} */ ([])];
   let error = card.action.every(isCommand) ? "" : await logIn();
   for (const line of card.action) {
     if (error) break;
     if (isCommand(line)) {
       const { command } = await talk.ask("read", { line }); // a lesson may use any name of a command
-      typed.push({ command, line });
-      error = await type(command, line, card);
+      commands.push({ command, line });
+      error = await runCardCommand(command, line, card);
     } else outcomes.push(await write(line));
   }
   if (error) change({ notice: "" }); // the card shows it
-  return { outcomes, typed, error };
+  return { outcomes, typed: commands, error };
 }
 
 /**
  * Carry out a card's action, and wait until the cluster has done what the card claims.
  * @param {Card} card
  * @param {Presented} shown
- * @param {import("../model/condition.js").Condition} before
+ * @param {import("../model/condition.js").Condition} previousCondition
  * @returns {Promise<Partial<Presented>>}
  */
-export async function perform(card, { vacant, earlier, began }, before) {
+export async function perform(card, { vacant, earlier, began }, previousCondition) {
   const history = clusterHistory();
-  const untouched = { acted: history.last, moment: history.last, condition: before };
-  if (vacant.length) return { ...untouched, surprises: [{ kind: "vacant", names: vacant }] };
-  if (card.lens.startsWith("sockets")) return { ...untouched, surprises: await socketSurprises(card) };
-  const { outcomes, typed, error } = await typeAll(card);
+  const unchangedState = { acted: history.last, moment: history.last, condition: previousCondition };
+  if (vacant.length) return { ...unchangedState, surprises: [{ kind: "vacant", names: vacant }] };
+  if (card.lens.startsWith("sockets")) return { ...unchangedState, surprises: await socketSurprises(card) };
+  const { outcomes, typed, error } = await runCardLines(card);
   const message = [...earlier, ...outcomes].at(-1);
-  const surprises = () => (error ? [{ kind: "error", text: error }] : surprisesOf(card, { history, began, message }));
+  const currentSurprises = () => (error ? [{ kind: "error", text: error }] : surprisesOf(card, { history, began, message }));
   if (card.action.length + card.facts.length) await catchUp();
-  if (!error) await until(() => !surprises().length || surprises().some(isFinal));
-  const condition = conditionAfter(before, typed, history, clockShifts());
-  return { ...untouched, outcomes, surprises: surprises(), moment: history.last, condition };
+  if (!error) await until(() => !currentSurprises().length || currentSurprises().some(isFinal));
+  const condition = conditionAfter(previousCondition, typed, history, clockShifts());
+  return { ...unchangedState, outcomes, surprises: currentSurprises(), moment: history.last, condition };
 }

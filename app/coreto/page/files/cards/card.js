@@ -32,24 +32,24 @@ import { showPlain } from "./scene.js";
 /** @typedef {import("./types.js").Card} Card */
 /** @typedef {import("./types.js").Presented} Presented */
 
-const NEIGHBOURS_MAX = 3; // more votes from one address are pointed out
+const UNREMARKED_VOTES_MAX = 3; // more votes from one address are pointed out
 
 /** @param {number[]} votes */
-const total = (votes) => votes.reduce((sum, count) => sum + count, 0);
+const totalVotes = (votes) => votes.reduce((sum, count) => sum + count, 0);
 
 /** @param {{ keyName: string }} props */
 function Advance({ keyName }) {
-  const words = lessonTexts();
+  const texts = lessonTexts();
   const card = cardNow();
   if (!card || !mayPresent()) return null;
-  const next = (presenter.shown?.card ?? 0) + 1 === lessonNow()?.cards.length ? words.toSheet : words.next;
-  const act = !card.action.length ? words.showAnswer : card.choices.length ? words.letAnswer : words.doIt;
-  const opened = presenter.isWorking && card.action.length + card.facts.length ? words.working : act;
-  const label = isOpen() ? opened : isSurprised() ? words.again : next;
+  const nextLabel = (presenter.shown?.card ?? 0) + 1 === lessonNow()?.cards.length ? texts.toSheet : texts.next;
+  const actionLabel = !card.action.length ? texts.showAnswer : card.choices.length ? texts.letAnswer : texts.doIt;
+  const openLabel = presenter.isWorking && card.action.length + card.facts.length ? texts.working : actionLabel;
+  const label = isOpen() ? openLabel : isSurprised() ? texts.again : nextLabel;
   return html`<div class="lesson-buttons">
     <button class="primary lesson-advance" disabled=${mustWait() || presenter.isWorking} aria-busy=${presenter.isWorking} onClick=${advance}>
       <kbd>${keyName}</kbd>${label}</button>
-    ${(isOpen() || isSurprised()) && html`<button class="lesson-skip" onClick=${skip}>${words.skip}</button>`}</div>`;
+    ${(isOpen() || isSurprised()) && html`<button class="lesson-skip" onClick=${skip}>${texts.skip}</button>`}</div>`;
 }
 
 /** Shows or hides the parts of a lens that the card is not about. */
@@ -59,14 +59,14 @@ export function DetailsButton() {
     if (!learner.hasDetails && isAlone() && cardNow()) showCard();
     app.draw();
   };
-  const words = lessonTexts();
-  return html`<button class="lesson-details" onClick=${toggle}>${learner.hasDetails ? words.fewerDetails : words.details}</button>`;
+  const texts = lessonTexts();
+  return html`<button class="lesson-details" onClick=${toggle}>${learner.hasDetails ? texts.fewerDetails : texts.details}</button>`;
 }
 
 /** @param {{ card: Card, label?: string }} props */
 export function Action({ card, label = lessonTexts().really }) {
-  const words = lessonTexts();
-  if (mustWait()) return html`<p class="warn">${words.notReady}</p>`;
+  const texts = lessonTexts();
+  if (mustWait()) return html`<p class="warn">${texts.notReady}</p>`;
   const lines = card.action.map((line) =>
     line.startsWith("/") ? html`<code>${unbroken(line)}</code>` : html`<q>${line}</q>`,
   );
@@ -100,44 +100,44 @@ export function Result({ card: { answer, choices, result, facts }, shown }) {
 
 /** The votes as upright bars, for the band. @param {{ card: Card, votes: number[] }} props */
 function Tally({ card, votes }) {
-  const most = Math.max(1, ...votes);
-  /** @param {number} count @param {number} number */
-  const bar = (count, number) =>
-    html`<li class=${number === card.answer ? "right" : ""} title=${card.choices[number]}>
-      <span>${letterOf(number)}${number === card.answer && " ✓"}</span><i style=${{ "--share": count / most }} /><b>${count}</b></li>`;
+  const mostVotes = Math.max(1, ...votes);
+  /** @param {number} count @param {number} choiceIndex */
+  const bar = (count, choiceIndex) =>
+    html`<li class=${choiceIndex === card.answer ? "right" : ""} title=${card.choices[choiceIndex]}>
+      <span>${letterOf(choiceIndex)}${choiceIndex === card.answer && " ✓"}</span><i style=${{ "--share": count / mostVotes }} /><b>${count}</b></li>`;
   return html`<ol class="lesson-tally" aria-label=${lessonTexts().votes}>${votes.map(bar)}</ol>`;
 }
 
 /** The bars come with the answer, so that nobody votes with the crowd. @param {{ card: Card, shown: Presented }} props */
 function Choices({ card, shown: { votes, is_answered: isAnswered } }) {
-  const most = Math.max(1, ...votes);
-  /** @param {string} text @param {number} number */
-  const choice = (text, number) => {
-    const isRight = isAnswered && number === card.answer;
-    const bar = html`<span class="row lesson-bar"><i style=${{ width: `${(80 * votes[number]) / most}%` }} /><b>${votes[number]}</b></span>`;
-    return html`<li class=${isRight ? "right" : ""}><span class="num">${letterOf(number)}</span>
+  const mostVotes = Math.max(1, ...votes);
+  /** @param {string} text @param {number} choiceIndex */
+  const choice = (text, choiceIndex) => {
+    const isRight = isAnswered && choiceIndex === card.answer;
+    const bar = html`<span class="row lesson-bar"><i style=${{ width: `${(80 * votes[choiceIndex]) / mostVotes}%` }} /><b>${votes[choiceIndex]}</b></span>`;
+    return html`<li class=${isRight ? "right" : ""}><span class="num">${letterOf(choiceIndex)}</span>
       <span>${marked(text)} ${isRight && html`<${Icon} name="ok" />`}</span>${isAnswered && bar}</li>`;
   };
   return html`<ol class="lesson-bars ${isAnswered ? "" : "open"}">${card.choices.map(choice)}</ol>`;
 }
 
 /** One computer can invent voters, but a whole class may also share an address. @param {{ shown: Presented }} props */
-function Addresses({ shown: { most_from_one: most, is_one_each: isOneEach } }) {
-  const words = lessonTexts();
-  if (most <= NEIGHBOURS_MAX && !isOneEach) return null;
+function AddressWarning({ shown: { most_from_one: most, is_one_each: isOneEach } }) {
+  const texts = lessonTexts();
+  if (most <= UNREMARKED_VOTES_MAX && !isOneEach) return null;
   return html`<label class="row lesson-addresses soft">
     ${mayPresent() && html`<input type="checkbox" role="switch" checked=${isOneEach} disabled=${presenter.isWorking} onChange=${() => send("toggleOneEach")} />`}
-    <span>${words.fromOne(most)} ${isOneEach ? words.countsOne : mayPresent() && words.countOne}</span></label>`;
+    <span>${texts.fromOne(most)} ${isOneEach ? texts.countsOne : mayPresent() && texts.countOne}</span></label>`;
 }
 
 /** @param {{ lesson: import("./types.js").Lesson }} props */
 export function Sheet({ lesson }) {
-  const [opened, setOpened] = useState(/** @type {number[]} */ ([]));
-  /** @param {[string, string]} item @param {number} number */
-  const question = ([text, answer], number) => {
-    const button = html`<button onClick=${() => setOpened([...opened, number])}>${lessonTexts().showAnswer}</button>`;
-    return html`<li><span class="num">${number + 1}</span><div><b>${marked(text)}</b>${" "}
-      ${opened.includes(number) ? html`<p>${marked(answer)}</p>` : answer && mayPresent() && button}</div></li>`;
+  const [revealed, setRevealed] = useState(/** @type {number[]} */ ([]));
+  /** @param {[string, string]} item @param {number} questionIndex */
+  const question = ([text, answer], questionIndex) => {
+    const button = html`<button onClick=${() => setRevealed([...revealed, questionIndex])}>${lessonTexts().showAnswer}</button>`;
+    return html`<li><span class="num">${questionIndex + 1}</span><div><b>${marked(text)}</b>${" "}
+      ${revealed.includes(questionIndex) ? html`<p>${marked(answer)}</p>` : answer && mayPresent() && button}</div></li>`;
   };
   return html`<ol class="lesson-sheet">${lesson.sheet.map(question)}</ol>`;
 }
@@ -152,53 +152,53 @@ export function Terms({ lesson: { terms } }) {
 }
 
 /** @param {{ lesson: import("./types.js").Lesson, shown: Presented }} props */
-function Top({ lesson, shown }) {
-  const words = lessonTexts();
+function CardHeader({ lesson, shown }) {
+  const texts = lessonTexts();
   const card = cardNow();
   const hasVotes = lesson.cards.some(({ choices }) => choices.length);
   const buttons = html`<span class="end row">
-    ${card && card.lens !== "learn" && !isOpen() && html`<button onClick=${showCard}>${words.toLens}</button>`}
-    ${!card && hasVotes && html`<button onClick=${() => saveVotes(lesson.name)}>${words.saveVotes}</button>`}
-    <button disabled=${!shown.card || presenter.isWorking} onClick=${back}>${words.back}</button>
-    <button onClick=${leave}>${words.end}</button></span>`;
-  return html`<p class="row lesson-top"><span class="soft">${marked(lesson.title)}${card && ` · ${words.card(shown.card + 1, lesson.cards.length)}`}</span>
+    ${card && card.lens !== "learn" && !isOpen() && html`<button onClick=${showCard}>${texts.toLens}</button>`}
+    ${!card && hasVotes && html`<button onClick=${() => saveVotes(lesson.name)}>${texts.saveVotes}</button>`}
+    <button disabled=${!shown.card || presenter.isWorking} onClick=${back}>${texts.back}</button>
+    <button onClick=${leave}>${texts.end}</button></span>`;
+  return html`<p class="row lesson-top"><span class="soft">${marked(lesson.title)}${card && ` · ${texts.card(shown.card + 1, lesson.cards.length)}`}</span>
     ${mayPresent() && buttons}</p>`;
 }
 
 export function LargeCard() {
-  const words = lessonTexts();
+  const texts = lessonTexts();
   const [lesson, card, { shown }] = [lessonNow(), cardNow(), presenter];
   if (!lesson || !shown) return null;
-  const [count, phones] = [total(shown.votes), page.here.phones ?? 0];
+  const [count, phones] = [totalVotes(shown.votes), page.here.phones ?? 0];
   const isVote = Boolean(card?.choices.length);
   const invitation = html`<div class="lesson-invitation ${isVote ? "" : "alone"}">${mayPresent() && html`<${CardInvitation} />`}
-    ${isVote && html`<p role="status"><b>${words.voted(count, Math.max(count, phones))}</b></p>`}</div>`;
-  return html`<section class="lesson-card" data-card=${shown.card}><${Top} lesson=${lesson} shown=${shown} />
-    <div class="lesson-middle"><div class="lesson-main"><h1>${card ? marked(card.sentence) : lesson.sheet.length ? words.sheet : words.over}</h1>
+    ${isVote && html`<p role="status"><b>${texts.voted(count, Math.max(count, phones))}</b></p>`}</div>`;
+  return html`<section class="lesson-card" data-card=${shown.card}><${CardHeader} lesson=${lesson} shown=${shown} />
+    <div class="lesson-middle"><div class="lesson-main"><h1>${card ? marked(card.sentence) : lesson.sheet.length ? texts.sheet : texts.over}</h1>
         ${card?.shown && html`<pre tabindex="0"><code>${card.shown}</code></pre>`}
         ${card ? isVote && html`<${Choices} card=${card} shown=${shown} />` : html`<${Sheet} lesson=${lesson} />`}
         ${card && !isOpen() && html`<${Result} card=${card} shown=${shown} />`}</div>
       ${isInviting() && invitation}
-      ${!card && lesson.terms.length > 0 && html`<div class="lesson-glossary"><h2>${words.terms}</h2><${Terms} lesson=${lesson} /></div>`}</div>
+      ${!card && lesson.terms.length > 0 && html`<div class="lesson-glossary"><h2>${texts.terms}</h2><${Terms} lesson=${lesson} /></div>`}</div>
     ${
       card &&
-      html`<div class="row lesson-bottom"><${Advance} keyName=${words.space} />${isOpen() && html`<${Action} card=${card} />`}
-        ${isVote && html`<${Addresses} shown=${shown} />`}</div>`
+      html`<div class="row lesson-bottom"><${Advance} keyName=${texts.space} />${isOpen() && html`<${Action} card=${card} />`}
+        ${isVote && html`<${AddressWarning} shown=${shown} />`}</div>`
     }
   </section>`;
 }
 
 export function Band() {
-  const words = lessonTexts();
+  const texts = lessonTexts();
   const [lesson, card, { shown }] = [lessonNow(), cardNow(), presenter];
   if (!lesson || !shown) return null;
-  const rest = card && (isOpen() ? html`<${Action} card=${card} />` : html`<${Result} card=${card} shown=${shown} />`);
+  const actionOrResult = card && (isOpen() ? html`<${Action} card=${card} />` : html`<${Result} card=${card} shown=${shown} />`);
   const hasVerdict = !isOpen() && (isSurprised() || Boolean(card?.choices.length));
   return html`<section class="lesson-band row ${isSurprised() ? "surprised" : ""} ${learner.hasDetails ? "" : "lesson-focus"}" aria-label=${lesson.title} data-card=${shown.card}>
-    <div class="lesson-buttons"><button title=${words.toCard} onClick=${() => showPlain("learn")}><span class="unseen">${words.toCard} </span>${card ? `${shown.card + 1}/${lesson.cards.length}` : words.sheet}</button>
+    <div class="lesson-buttons"><button title=${texts.toCard} onClick=${() => showPlain("learn")}><span class="unseen">${texts.toCard} </span>${card ? `${shown.card + 1}/${lesson.cards.length}` : texts.sheet}</button>
       <${DetailsButton} /></div>
-    <div class="lesson-words"><p class=${hasVerdict ? "lesson-asked" : "lesson-sentence"}>${marked(card?.sentence ?? lesson.title)}</p>${rest}</div>
-    ${card && hasVerdict && total(shown.votes) > 0 && html`<${Tally} card=${card} votes=${shown.votes} />`}
+    <div class="lesson-words"><p class=${hasVerdict ? "lesson-asked" : "lesson-sentence"}>${marked(card?.sentence ?? lesson.title)}</p>${actionOrResult}</div>
+    ${card && hasVerdict && totalVotes(shown.votes) > 0 && html`<${Tally} card=${card} votes=${shown.votes} />`}
     <${Advance} keyName="N" />
   </section>`;
 }

@@ -12,33 +12,33 @@ import { language } from "../texts/catalogue.js";
 import { logIn, write } from "./action.js";
 import { afterCommand, catchUp, isElectionOver, until } from "./waiting.js";
 
-const PATIENCE_MS = 10_000; // maximum wait until the goal is reached; an election or a round of clocks may be under way
+const GOAL_TIMEOUT_MS = 10_000; // maximum wait until the goal is reached; an election or a round of clocks may be under way
 const STEADY_MS = 1500; // a goal must hold this long: any election leaves the cluster without a coordinator for a moment
 const ELECTION_MS = 5000; // maximum wait after a command; under some faults no election ends
 const REPLY_LINES_MAX = 40;
 
-/** The help for one command, or else for the faults. @param {string} typed */
-async function helpFor(typed = "") {
-  const all = await commandsOf(talk);
-  const named = all.filter(({ name, aliases }) => [name, ...aliases].includes(typed.replace(/^\//, "")));
-  return (named.length ? named : all.filter(({ group }) => group === "lab")).map(
-    (one) => `${one.example}: ${one.help}`,
+/** The help for one command, or else for the faults. @param {string} commandName */
+async function helpFor(commandName = "") {
+  const commands = await commandsOf(talk);
+  const matches = commands.filter(({ name, aliases }) => [name, ...aliases].includes(commandName.replace(/^\//, "")));
+  return (matches.length ? matches : commands.filter(({ group }) => group === "lab")).map(
+    (command) => `${command.example}: ${command.help}`,
   );
 }
 
-/** @param {string} text @param {string} [place] */
-async function send(text, place) {
+/** @param {string} text @param {string} [channel] */
+async function send(text, channel) {
   const error = await logIn();
-  return error ? { error } : { messages: [{ ...(await write(text, place)), time: clusterHistory().last }] };
+  return error ? { error } : { messages: [{ ...(await write(text, channel)), time: clusterHistory().last }] };
 }
 
 /** Write a message, or type a command. @param {string} line */
 export async function enterLine(line) {
   goLive();
   if (!isCommand(line)) return send(line);
-  const { command, arguments: given } = await talk.ask("read", { line });
-  if (command === "help") return { reply: await helpFor(given.command) };
-  if (command === "publish") return send(given.text, given.channel);
+  const { command, arguments: commandArguments } = await talk.ask("read", { line });
+  if (command === "help") return { reply: await helpFor(commandArguments.command) };
+  if (command === "publish") return send(commandArguments.text, commandArguments.channel);
   const { error, done = "", sentences = [done] } = await app.link.post("run", { line, lang: language() });
   if (error) return { error };
   await catchUp();
@@ -49,14 +49,14 @@ export async function enterLine(line) {
 /** @param {import("./types.js").Card} card @param {import("./types.js").Attempt} attempt */
 export async function judge(card, attempt) {
   if (card.lens.startsWith("sockets")) return socketSurprises(card, true);
-  const look = () => objectionsTo(card, clusterHistory(), attempt, sandboxMoves());
-  if (card.moves.length) return look();
-  const last = Date.now() + PATIENCE_MS;
-  let since = Date.now();
+  const currentObjections = () => objectionsTo(card, clusterHistory(), attempt, sandboxMoves());
+  if (card.moves.length) return currentObjections();
+  const deadline = Date.now() + GOAL_TIMEOUT_MS;
+  let lastObjectionAt = Date.now();
   await afterCommand(() => {
-    const found = look();
-    if (found.length) since = Date.now();
-    return found.length ? found.some(isFinal) || since > last : Date.now() > since + STEADY_MS;
+    const objections = currentObjections();
+    if (objections.length) lastObjectionAt = Date.now();
+    return objections.length ? objections.some(isFinal) || lastObjectionAt > deadline : Date.now() > lastObjectionAt + STEADY_MS;
   });
-  return look();
+  return currentObjections();
 }

@@ -41,7 +41,7 @@ function submit(event) {
   field.value = "";
 }
 
-const Typed = () =>
+const TypedLines = () =>
   player.notes.attempt.lines.length > 0 &&
   html`<p class="soft lesson-action">${learnerTexts().typed} ${player.notes.attempt.lines.map((line) => html`<code>${line}</code>`)}</p>`;
 
@@ -51,54 +51,54 @@ const Commands = ({ isOpen }) =>
     <dl class="lesson-commands">${learnerTexts().commands.map(([line, effect]) => html`<dt><code>${line}</code></dt><dd>${effect}</dd>`)}</dl></details>`;
 
 /** What the latest check or line has shown. */
-function Findings() {
-  const words = learnerTexts();
+function Feedback() {
+  const texts = learnerTexts();
   const { objections, messages, reply } = player.notes.attempt;
   if (!objections && reply.length) return html`<p class="soft lesson-reply" tabindex="0">${reply.join("\n")}</p>`;
   const message = messages.at(-1);
   const failure = message ? failureOf({ outcomes: [message] }) : "";
   if (!objections) return message && html`<p class=${failure ? "bad" : "ok"}>${failure || `✓ “${message.text}”`}</p>`;
   const sentences = objections.map(({ kind, names = [], text = "" }) =>
-    (words.objections[kind] ?? lessonTexts().surprises[kind])?.(names, text),
+    (texts.objections[kind] ?? lessonTexts().surprises[kind])?.(names, text),
   );
-  return html`<p class="lesson-verdict wrong"><b>${words.notYet}</b> ${unbroken(sentences.join(" "))}</p>`;
+  return html`<p class="lesson-verdict wrong"><b>${texts.notYet}</b> ${unbroken(sentences.join(" "))}</p>`;
 }
 
 /** @param {{ card: Card }} props */
 function Help({ card }) {
-  const words = learnerTexts();
+  const texts = learnerTexts();
   const lines = [...card.action, ...card.moves].map((line) => html`<code>${line}</code>`);
   const { attempt } = player.notes;
-  const label = attempt.help || !card.explanation.length ? words.solution : words.hint;
+  const label = attempt.help || !card.explanation.length ? texts.solution : texts.hint;
   return html`${attempt.help === 1 && card.explanation.map((text) => html`<p class="lesson-hint">${marked(text)}</p>`)}
     ${attempt.help > 1 && html`<p class="lesson-action lesson-solution">${lines}</p>`}
     <p class="row wrapped lesson-help">${attempt.help < (lines.length ? 2 : 1) && html`<button onClick=${() => send("help")}>${label}</button>`}
-      <button disabled=${presenter.isWorking} onClick=${() => send("startOver")}>${words.beginAgain}</button></p>`;
+      <button disabled=${presenter.isWorking} onClick=${() => send("startOver")}>${texts.beginAgain}</button></p>`;
 }
 
 /** @param {{ card: Card }} props */
 function Challenge({ card }) {
-  const words = learnerTexts();
+  const texts = learnerTexts();
   const { attempt } = player.notes;
   const task = html`<p class="lesson-task">${marked(card.sentence)}</p>`;
   if (attempt.isSolved) {
-    return html`${task}<${Typed} /><p class="lesson-verdict right" role="status"><b><${Icon} name="ok" /> ${words.solved}</b></p><p>${marked(card.result)}</p>`;
+    return html`${task}<${TypedLines} /><p class="lesson-verdict right" role="status"><b><${Icon} name="ok" /> ${texts.solved}</b></p><p>${marked(card.result)}</p>`;
   }
-  const hasRoom = !attempt.objections && !attempt.help && attempt.reply.length < 2;
-  const form = html`<${Commands} isOpen=${hasRoom} /><form class="row" onSubmit=${submit}>
-    <input aria-label=${words.line} placeholder=${words.line} maxlength=${LINE_CHARACTERS_MAX} autocomplete="off" autocapitalize="none" spellcheck=${false} />
-    <button disabled=${presenter.isWorking}>${words.send}</button></form>${!hasRoom && attempt.help < 2 && html`<${Typed} />`}`;
-  const shown = card.shown && html`<pre tabindex="0"><code>${card.shown}</code></pre>`;
-  return html`${task}${shown}${card.moves.length ? card.lens.startsWith("lamport") && html`<p class="soft">${words.howInSandbox}</p>` : (card.action.length > 0 || !shown) && form}<div role="status"><${Findings} /></div><${Help} card=${card} />`;
+  const showsCommands = !attempt.objections && !attempt.help && attempt.reply.length < 2;
+  const form = html`<${Commands} isOpen=${showsCommands} /><form class="row" onSubmit=${submit}>
+    <input aria-label=${texts.line} placeholder=${texts.line} maxlength=${LINE_CHARACTERS_MAX} autocomplete="off" autocapitalize="none" spellcheck=${false} />
+    <button disabled=${presenter.isWorking}>${texts.send}</button></form>${!showsCommands && attempt.help < 2 && html`<${TypedLines} />`}`;
+  const snippet = card.shown && html`<pre tabindex="0"><code>${card.shown}</code></pre>`;
+  return html`${task}${snippet}${card.moves.length ? card.lens.startsWith("lamport") && html`<p class="soft">${texts.howInSandbox}</p>` : (card.action.length > 0 || !snippet) && form}<div role="status"><${Feedback} /></div><${Help} card=${card} />`;
 }
 
 /** @param {{ lesson: Lesson }} props */
 export function EndingPage({ lesson }) {
-  const words = learnerTexts();
-  const [ending, next] = [player.ending ?? "sheet", player.endingAt(1)];
-  const [card, following] = [challengeNow(), followingLesson()];
+  const texts = learnerTexts();
+  const [ending, nextEnding] = [player.ending ?? "sheet", player.endingAt(1)];
+  const [card, nextLesson] = [challengeNow(), followingLesson()];
   const isTrying = player.phase === "trying";
-  const after = next ? words.endings[next] : following ? words.nextLesson : lessonTexts().end;
+  const nextLabel = nextEnding ? texts.endings[nextEnding] : nextLesson ? texts.nextLesson : lessonTexts().end;
   const pages = {
     summary: () => html`<${Summary} lesson=${lesson} />`,
     challenge: () => card && html`<${Challenge} card=${card} />`,
@@ -108,11 +108,11 @@ export function EndingPage({ lesson }) {
     onward: () =>
       html`<ul class="lesson-summary">${lesson.onward.map((text) => html`<li>→ <span>${marked(text)}</span></li>`)}</ul>`,
   };
-  const title = ending === "sheet" && !lesson.sheet.length ? lessonTexts().over : words.endings[ending];
+  const title = ending === "sheet" && !lesson.sheet.length ? lessonTexts().over : texts.endings[ending];
   return html`<div class="lesson-text" tabindex="0" role="group" aria-labelledby="lesson-question" key=${[ending, page.tab === "learn"].join()}>
       <h1 id="lesson-question">${title}</h1>${pages[ending]()}</div>
     <div class="lesson-buttons">
       <button class="primary lesson-onward" disabled=${presenter.isWorking} aria-busy=${presenter.isWorking} onClick=${goOn}>
-        <kbd>${lessonTexts().space}</kbd>${presenter.isWorking ? words.working : isTrying ? words.check : after}</button>
-      ${isTrying && html`<button class="lesson-skip" disabled=${presenter.isWorking} onClick=${() => send("giveUp")}>${words.skip}</button>`}</div>`;
+        <kbd>${lessonTexts().space}</kbd>${presenter.isWorking ? texts.working : isTrying ? texts.check : nextLabel}</button>
+      ${isTrying && html`<button class="lesson-skip" disabled=${presenter.isWorking} onClick=${() => send("giveUp")}>${texts.skip}</button>`}</div>`;
 }

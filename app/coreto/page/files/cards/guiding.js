@@ -12,9 +12,9 @@ const LESSON_BUTTONS = ":is(.lesson-card, .lesson-band, .lesson-list, .lesson-in
 export const isAsking = () => player.phase === "asking";
 
 export function followingLesson() {
-  const all = listing[language()];
-  const place = all.findIndex(({ name }) => name === player.shown?.lesson);
-  return place < 0 ? undefined : all[place + 1];
+  const lessons = listing[language()];
+  const index = lessons.findIndex(({ name }) => name === player.shown?.lesson);
+  return index < 0 ? undefined : lessons[index + 1];
 }
 
 /** The one next thing. */
@@ -57,8 +57,8 @@ export function ignoreSecondClicks() {
 /** The lesson and the card with which to go on; undefined when all lessons are finished. */
 export function bookmark() {
   const { lesson, card, finished } = listing.progress;
-  const all = listing[language()];
-  const stopped = [...all, ...listing.own].find(({ name, cards }) => name === lesson && card < cards.length);
-  const next = stopped ?? all.find(({ name }) => !finished.includes(name));
-  return next && { lesson: next, number: all.indexOf(next) + 1, card: stopped ? card : 0 };
+  const lessons = listing[language()];
+  const interruptedLesson = [...lessons, ...listing.own].find(({ name, cards }) => name === lesson && card < cards.length);
+  const nextLesson = interruptedLesson ?? lessons.find(({ name }) => !finished.includes(name));
+  return nextLesson && { lesson: nextLesson, number: lessons.indexOf(nextLesson) + 1, card: interruptedLesson ? card : 0 };
 }

@@ -20,20 +20,20 @@ import { cardNow, isOpen, isSurprised, lessonNow, mustWait, presenter } from "./
 
 /** @param {{ card: Card, mine: number | undefined }} props */
 function Choices({ card, mine }) {
-  /** @param {string} text @param {number} number */
-  const choice = (text, number) =>
-    html`<li><button class="lesson-choice" aria-pressed=${presenter.isWorking && number === mine} disabled=${presenter.isWorking || mustWait()} onClick=${() => send("predict", number)}>
-      <kbd>${letterOf(number)}</kbd><span>${marked(text)}</span></button></li>`;
+  /** @param {string} text @param {number} choiceIndex */
+  const choice = (text, choiceIndex) =>
+    html`<li><button class="lesson-choice" aria-pressed=${presenter.isWorking && choiceIndex === mine} disabled=${presenter.isWorking || mustWait()} onClick=${() => send("predict", choiceIndex)}>
+      <kbd>${letterOf(choiceIndex)}</kbd><span>${marked(text)}</span></button></li>`;
   return html`<ol class="lesson-choices" aria-label=${learnerTexts().predict}>${card.choices.map(choice)}</ol>`;
 }
 
 /** @param {{ card: Card, mine: number | undefined }} props */
 function Prediction({ card, mine }) {
-  const words = learnerTexts();
+  const texts = learnerTexts();
   if (mine === undefined || card.answer === null) return null;
   if (mine === card.answer)
-    return html`<p class="lesson-verdict right"><b><${Icon} name="ok" /> ${words.right}</b></p>`;
-  return html`<p class="lesson-verdict wrong"><b>${words.wrong(letterOf(mine))} “${marked(card.choices[mine])}”.</b> ${marked(card.reasons[mine] ?? "")}</p>`;
+    return html`<p class="lesson-verdict right"><b><${Icon} name="ok" /> ${texts.right}</b></p>`;
+  return html`<p class="lesson-verdict wrong"><b>${texts.wrong(letterOf(mine))} “${marked(card.choices[mine])}”.</b> ${marked(card.reasons[mine] ?? "")}</p>`;
 }
 
 /** @param {{ card: Card, shown: Presented }} props */
@@ -51,24 +51,24 @@ function Answered({ card, shown }) {
 
 /** @param {{ card: Card, isLast: boolean }} props */
 function Buttons({ card, isLast }) {
-  const [words, own] = [lessonTexts(), learnerTexts()];
+  const [texts, aloneTexts] = [lessonTexts(), learnerTexts()];
   const { isWorking } = presenter;
-  const opened = isAsking() ? own.justShow : card.action.length ? words.doIt : words.showAnswer;
-  const next = isLast ? own.toEnding : words.next;
-  const label = isWorking && isOpen() ? words.working : isOpen() ? opened : isSurprised() ? words.again : next;
+  const openLabel = isAsking() ? aloneTexts.justShow : card.action.length ? texts.doIt : texts.showAnswer;
+  const nextLabel = isLast ? aloneTexts.toEnding : texts.next;
+  const label = isWorking && isOpen() ? texts.working : isOpen() ? openLabel : isSurprised() ? texts.again : nextLabel;
   const isMain = !isAsking() && !player.hasMoreSteps;
-  const space = html`<kbd>${words.space}</kbd>`;
+  const space = html`<kbd>${texts.space}</kbd>`;
   return html`<div class="lesson-buttons">
-    ${player.hasMoreSteps && html`<button class="primary lesson-onward" onClick=${goOn}>${space}${player.notes.step ? own.nextStep : own.firstStep}</button>`}
+    ${player.hasMoreSteps && html`<button class="primary lesson-onward" onClick=${goOn}>${space}${player.notes.step ? aloneTexts.nextStep : aloneTexts.firstStep}</button>`}
     <button class="lesson-advance ${isMain ? "primary" : ""}" disabled=${mustWait() || isWorking} aria-busy=${isWorking} onClick=${advance}>${isMain && space}${label}</button>
-    ${(isSurprised() || mustWait()) && html`<button class="lesson-skip" onClick=${skip}>${words.skip}</button>`}</div>`;
+    ${(isSurprised() || mustWait()) && html`<button class="lesson-skip" onClick=${skip}>${texts.skip}</button>`}</div>`;
 }
 
 /** The explanation of a question makes room for its answer. @param {{ card: Card, shown: Presented, isLast: boolean }} props */
 function Body({ card, shown, isLast }) {
-  const hasRoom = isOpen() || page.tab === "learn" || (!card.choices.length && !player.notes.step);
+  const showsExplanation = isOpen() || page.tab === "learn" || (!card.choices.length && !player.notes.step);
   return html`<div class="lesson-text" tabindex="0" role="group" aria-labelledby="lesson-question" key=${[shown.card, isOpen(), player.notes.step].join()}>
-      ${hasRoom && card.explanation.map((text) => html`<p class="lesson-explanation">${marked(text)}</p>`)}
+      ${showsExplanation && card.explanation.map((text) => html`<p class="lesson-explanation">${marked(text)}</p>`)}
       <h1 id="lesson-question">${marked(card.sentence)}</h1>
       ${card.shown && page.tab === "learn" && html`<pre tabindex="0"><code>${card.shown}</code></pre>`}
       ${isAsking() && html`<${Choices} card=${card} mine=${player.notes.predictions[shown.card]} />`}
@@ -77,14 +77,14 @@ function Body({ card, shown, isLast }) {
 }
 
 export function LearnerCard() {
-  const [words, own] = [lessonTexts(), learnerTexts()];
+  const [texts, aloneTexts] = [lessonTexts(), learnerTexts()];
   const [lesson, card, { shown }] = [lessonNow(), cardNow(), presenter];
   if (!lesson || !shown) return null;
   const isBeside = page.tab !== "learn";
-  const number = listing.en.findIndex(({ name }) => name === lesson.name) + 1;
-  const place = [!isBeside && lesson.title, card && own.place(shown.card + 1, lesson.cards.length)];
-  const title = [number > 0 && own.lesson(number), ...place].filter(Boolean).join(" · ");
-  const looks = [
+  const lessonNumber = listing.en.findIndex(({ name }) => name === lesson.name) + 1;
+  const titleParts = [!isBeside && lesson.title, card && aloneTexts.place(shown.card + 1, lesson.cards.length)];
+  const title = [lessonNumber > 0 && aloneTexts.lesson(lessonNumber), ...titleParts].filter(Boolean).join(" · ");
+  const classNames = [
     isBeside && "beside",
     !learner.hasDetails && "lesson-focus",
     isOpen() && "open",
@@ -95,11 +95,11 @@ export function LearnerCard() {
   const body = card
     ? html`<${Body} card=${card} shown=${shown} isLast=${shown.card + 1 === lesson.cards.length} />`
     : html`<${EndingPage} lesson=${lesson} />`;
-  return html`<section class="lesson-card lesson-alone ${looks.filter(Boolean).join(" ")}" aria-label=${lesson.title} data-card=${shown.card} data-lens=${(card ?? lesson.challenge)?.lens}>
+  return html`<section class="lesson-card lesson-alone ${classNames.filter(Boolean).join(" ")}" aria-label=${lesson.title} data-card=${shown.card} data-lens=${(card ?? lesson.challenge)?.lens}>
     <p class="row lesson-top"><span class="soft">${marked(title)}</span><span class="end row">
       ${isBeside && html`<${DetailsButton} />`}
-      <button disabled=${!(shown.card || player.notes.step) || presenter.isWorking} onClick=${back}>${words.back}</button>
-      <button aria-label=${words.end} title=${words.end} onClick=${leave}>✕</button></span></p>
-    ${player.isResuming ? html`<h1 role="status" aria-busy="true">${own.resuming}</h1>` : body}
+      <button disabled=${!(shown.card || player.notes.step) || presenter.isWorking} onClick=${back}>${texts.back}</button>
+      <button aria-label=${texts.end} title=${texts.end} onClick=${leave}>✕</button></span></p>
+    ${player.isResuming ? html`<h1 role="status" aria-busy="true">${aloneTexts.resuming}</h1>` : body}
   </section>`;
 }

@@ -4,7 +4,7 @@ import { app, change } from "../frame/app.js";
 import { language } from "../texts/catalogue.js";
 import { lessonTexts } from "../texts/lessons.js";
 
-const AGAIN_MS = 2000;
+const RETRY_MS = 2000;
 const FILE_BYTES_MAX = 100_000; // as page/teaching/own_lessons.py
 
 /** @type {import("./types.js").Listing} */
@@ -20,18 +20,18 @@ export const listing = {
   progress: { lesson: "", card: 0, finished: [], solved: [] },
 };
 
-let asked = 0;
-let answered = 0;
+let lastRequestNumber = 0;
+let lastAnsweredNumber = 0;
 
 /** Ask Coreto, until it has answered: a teacher's file may have changed. */
 export async function loadLessons() {
-  const mine = (asked += 1);
+  const requestNumber = (lastRequestNumber += 1);
   const text = await app.link.get("cards", { lang: language(), roles: "yes" }).catch(() => "");
-  if (mine < answered) return;
+  if (requestNumber < lastAnsweredNumber) return;
   if (text) {
-    answered = mine;
+    lastAnsweredNumber = requestNumber;
     Object.assign(listing, JSON.parse(text));
-  } else setTimeout(() => mine === asked && loadLessons(), AGAIN_MS);
+  } else setTimeout(() => requestNumber === lastRequestNumber && loadLessons(), RETRY_MS);
   app.draw();
 }
 

@@ -13,10 +13,10 @@ const plain = (text) => unbroken(withUnits(text));
 /** Backticks mark code, and asterisks stress. @param {string} text */
 export function marked(text) {
   const parts = [];
-  let end = 0;
-  for (const { 0: whole, 1: code, 2: before = "", 4: stressed, index } of text.matchAll(MARK)) {
-    parts.push(plain(text.slice(end, index) + before), code ? html`<code>${code}</code>` : html`<em>${stressed}</em>`);
-    end = index + whole.length;
+  let matchEnd = 0;
+  for (const { 0: match, 1: code, 2: before = "", 4: stressed, index } of text.matchAll(MARK)) {
+    parts.push(plain(text.slice(matchEnd, index) + before), code ? html`<code>${code}</code>` : html`<em>${stressed}</em>`);
+    matchEnd = index + match.length;
   }
-  return [...parts, plain(text.slice(end))];
+  return [...parts, plain(text.slice(matchEnd))];
 }

@@ -22,7 +22,7 @@ import { catchUp, clusterNow, isElectionOver, until } from "./waiting.js";
 /** @typedef {import("./types.js").Card} Card */
 /** @typedef {import("./types.js").Presented} Presented */
 
-const NOTES = "lesson notes";
+const NOTES_KEY = "lesson notes";
 
 export const presenter = {
   /** The lesson that is presented, by language. @type {Record<string, import("./types.js").Lesson> | null} */
@@ -62,8 +62,8 @@ export const isInviting = () => !isAlone() && isOpen() && (player.phase === "ask
 /** Whether the card's action must wait. A lesson without roles expects the highest rank to coordinate at its start. */
 export function mustWait() {
   const state = clusterNow();
-  const highest = Math.max(...votersOf(state).map((name) => state.roles[name]?.rank ?? 0));
-  const isReady = health(state).level === "healthy" && state.roles[state.coordinator]?.rank === highest;
+  const highestRank = Math.max(...votersOf(state).map((name) => state.roles[name]?.rank ?? 0));
+  const isReady = health(state).level === "healthy" && state.roles[state.coordinator]?.rank === highestRank;
   if (isReady || lessonNow()?.format !== 1) presenter.isPreparing = false;
   return presenter.isPreparing && isOpen() && Boolean(cardNow()?.action.length);
 }
@@ -71,30 +71,30 @@ export function mustWait() {
 export const showCard = () => showPicture(cardNow() ?? challengeNow());
 
 /** What the page was last set to; "" outside a lesson. */
-const staged = { picture: "", messages: "" };
+const displayed = { picture: "", messages: "" };
 
 /** Let the page follow the player. */
 function refresh() {
   const { shown, notes, picture } = player;
   const messages = shown && notes.attempt.began ? { earlier: [], outcomes: notes.attempt.messages.slice(-1) } : shown;
-  const before = { ...staged };
-  staged.messages = JSON.stringify([messages?.earlier, messages?.outcomes]);
-  staged.picture = shown ? JSON.stringify([notes.began, notes.place, notes.ending, notes.attempt.began, picture]) : "";
+  const previous = { ...displayed };
+  displayed.messages = JSON.stringify([messages?.earlier, messages?.outcomes]);
+  displayed.picture = shown ? JSON.stringify([notes.began, notes.place, notes.ending, notes.attempt.began, picture]) : "";
   page.isGuided = Boolean(shown) && player.isAlone;
   // The learner's terminal may cover the browser, and what she types there counts.
   app.link.staysOpen = player.isBusy || player.phase === "trying";
-  if (staged.messages !== before.messages) pin(messages);
-  if (staged.picture !== before.picture) showCard();
-  if (shown) keepInTab(NOTES, JSON.stringify(notes));
+  if (displayed.messages !== previous.messages) pin(messages);
+  if (displayed.picture !== previous.picture) showCard();
+  if (shown) keepInTab(NOTES_KEY, JSON.stringify(notes));
   app.draw();
 }
 
 /** Go on with a lesson that began before this page was opened. @param {Presented} shown */
 async function rejoin(shown) {
-  player.notes = JSON.parse(keptInTab(NOTES) || "null") ?? player.notes;
+  player.notes = JSON.parse(keptInTab(NOTES_KEY) || "null") ?? player.notes;
   presenter.isLoading = true;
   const lines = player.lesson?.cards.slice(0, shown.card + Number(shown.is_answered)).flatMap(({ action }) => action);
-  await Promise.all([loadLessons(), catchUp(), ...(lines ?? []).filter(isShow).map((one) => runLine(talk, HOME, one))]);
+  await Promise.all([loadLessons(), catchUp(), ...(lines ?? []).filter(isShow).map((line) => runLine(talk, HOME, line))]);
   presenter.isLoading = false;
   if (player.shown) showCard();
   app.draw();
@@ -118,16 +118,16 @@ export function hear(line) {
 /** Coreto has refused a request, or cannot be reached. */
 class RequestError extends Error {}
 
-/** Show a card, and wait until it comes through the stream, in order with the votes. @param {Partial<Presented>} wanted */
-async function present(wanted) {
-  const asked = { is_one_each: player.shown?.is_one_each, ...wanted, is_alone: isAlone() };
-  const { error, card } = await app.link.post("present", asked);
+/** Show a card, and wait until it comes through the stream, in order with the votes. @param {Partial<Presented>} cardState */
+async function present(cardState) {
+  const request = { is_one_each: player.shown?.is_one_each, ...cardState, is_alone: isAlone() };
+  const { error, card } = await app.link.post("present", request);
   if (error) throw new RequestError(error);
-  const keyOf = (/** @type {Presented | null} */ one) =>
-    JSON.stringify([one?.began, one?.card, one?.is_answered, one?.moment, one?.cast]);
-  const hasCome = () => keyOf(player.shown) === keyOf(card);
-  await until(hasCome);
-  if (!hasCome()) throw new RequestError(""); // another tab has shown another card
+  const keyOf = (/** @type {Presented | null} */ state) =>
+    JSON.stringify([state?.began, state?.card, state?.is_answered, state?.moment, state?.cast]);
+  const hasArrived = () => keyOf(player.shown) === keyOf(card);
+  await until(hasArrived);
+  if (!hasArrived()) throw new RequestError(""); // another tab has shown another card
 }
 
 /** @param {number} moment */
@@ -146,8 +146,8 @@ async function obstaclesOf(lesson) {
   await catchUp();
   const state = clusterNow();
   const programs = [...new Set(["reference", "broker", "proxy", ...rolesOf(state).map(({ name }) => name)])];
-  const asked = { lesson, programs, voters: votersOf(state).length, lang: language() };
-  const { obstacles, error } = await app.link.post("cards/fit", asked);
+  const request = { lesson, programs, voters: votersOf(state).length, lang: language() };
+  const { obstacles, error } = await app.link.post("cards/fit", request);
   return obstacles ?? [error];
 }
 

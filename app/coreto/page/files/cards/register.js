@@ -22,22 +22,22 @@ import "./way-in.js";
 
 /** @param {{ name: string }} props */
 function Misfit({ name }) {
-  const words = lessonTexts();
+  const texts = lessonTexts();
   const { lesson, obstacles } = player.misfit;
   if (lesson !== name || !obstacles.length) return null;
-  return html`<div class="notice lesson-misfit" role="alert"><b>${words.misfit}</b>${obstacles.map((text) => html`<p>${marked(text)}</p>`)}
-    <button onClick=${() => start(name, true)}>${words.startAnyway}</button></div>`;
+  return html`<div class="notice lesson-misfit" role="alert"><b>${texts.misfit}</b>${obstacles.map((text) => html`<p>${marked(text)}</p>`)}
+    <button onClick=${() => start(name, true)}>${texts.startAnyway}</button></div>`;
 }
 
 /** How far somebody alone has come in a lesson. @param {{ name: string }} props */
-function Reached({ name }) {
-  const words = learnerTexts();
-  const [{ finished, solved }, mark] = [listing.progress, bookmark()];
-  if (mark?.lesson.name === name && mark.card > 0 && mayPresent()) {
-    return html`<button class="lesson-resume" disabled=${presenter.isWorking} onClick=${() => start(name, false, mark.card)}>${words.resume(mark.card + 1)}</button>`;
+function ProgressMark({ name }) {
+  const texts = learnerTexts();
+  const [{ finished, solved }, savedPosition] = [listing.progress, bookmark()];
+  if (savedPosition?.lesson.name === name && savedPosition.card > 0 && mayPresent()) {
+    return html`<button class="lesson-resume" disabled=${presenter.isWorking} onClick=${() => start(name, false, savedPosition.card)}>${texts.resume(savedPosition.card + 1)}</button>`;
   }
   return (
-    finished.includes(name) && html`<b class="ok">${solved.includes(name) ? words.solvedMark : words.finished}</b>`
+    finished.includes(name) && html`<b class="ok">${solved.includes(name) ? texts.solvedMark : texts.finished}</b>`
   );
 }
 
@@ -46,36 +46,36 @@ const HeldNote = () =>
   html`<p class="soft lesson-held" role="status">${isForgotten() ? learnerTexts().forgotten : learnerTexts().held}</p>`;
 
 /** @param {{ lesson: import("./types.js").Lesson, number: number }} props `number` is 0 for a teacher's own lesson */
-function Item({ lesson, number }) {
-  const words = lessonTexts();
+function LessonItem({ lesson, number }) {
+  const texts = lessonTexts();
   const { name, title, goal, further, terms } = lesson;
   const notes = number ? [] : (listing.notes[name] ?? []);
-  const about = notes.length ? words.own.notes(notes.length) : terms.map((term) => term.name).join(" · ");
+  const subtitle = notes.length ? texts.own.notes(notes.length) : terms.map((term) => term.name).join(" · ");
   return html`<li class="row" data-lesson=${name}>${number > 0 && html`<span class="num">${number}</span>`}
-    <details><summary><h3>${marked(title)}</h3> <span class="soft">${about}</span></summary>
+    <details><summary><h3>${marked(title)}</h3> <span class="soft">${subtitle}</span></summary>
       <p>${marked(goal)}</p><${Terms} lesson=${lesson} /><${PuzzlesOf} lesson=${name} /><${Steps} names=${further} /><${ExercisesOf} lesson=${name} />
-      <p class="printed">${notes.map(([line, text]) => `${words.own.line} ${line}: ${text}`).join("\n")}</p></details>
-    ${isAlone() && html`<${Reached} name=${name} />`}
-    ${listing.voted.includes(name) && html`<button onClick=${() => saveVotes(name)}>${words.saveVotes}</button>`}
-    ${number ? html`<a href="guide/${language()}/${name}" target="_blank">${words.plan}</a>` : html`<code class="soft">${name}</code>`}
-    ${mayPresent() && html`<button class="primary" disabled=${presenter.isWorking} onClick=${() => start(name)}>${words.start}</button>`}
+      <p class="printed">${notes.map(([line, text]) => `${texts.own.line} ${line}: ${text}`).join("\n")}</p></details>
+    ${isAlone() && html`<${ProgressMark} name=${name} />`}
+    ${listing.voted.includes(name) && html`<button onClick=${() => saveVotes(name)}>${texts.saveVotes}</button>`}
+    ${number ? html`<a href="guide/${language()}/${name}" target="_blank">${texts.plan}</a>` : html`<code class="soft">${name}</code>`}
+    ${mayPresent() && html`<button class="primary" disabled=${presenter.isWorking} onClick=${() => start(name)}>${texts.start}</button>`}
     <${Misfit} name=${name} /></li>`;
 }
 
-function List() {
-  const words = isAlone() ? learnerTexts() : lessonTexts();
+function LessonList() {
+  const texts = isAlone() ? learnerTexts() : lessonTexts();
   useEffect(() => {
     loadLessons();
     addEventListener("focus", loadLessons); // the teacher comes back from an editor
     return () => removeEventListener("focus", loadLessons);
   }, [language(), page.right]);
-  return html`<section class="lesson-list"><div class="row wrapped"><h2>${words.title}</h2><p class="soft">${words.help}</p></div>
-    <ol>${listing[language()].map((lesson, place) => html`<${Item} lesson=${lesson} number=${place + 1} />`)}</ol>
+  return html`<section class="lesson-list"><div class="row wrapped"><h2>${texts.title}</h2><p class="soft">${texts.help}</p></div>
+    <ol>${listing[language()].map((lesson, index) => html`<${LessonItem} lesson=${lesson} number=${index + 1} />`)}</ol>
   </section>`;
 }
 
 function OwnLessons() {
-  const words = lessonTexts().own;
+  const texts = lessonTexts().own;
   const [problem, setProblem] = useState("");
   if (!hasLessons() || !mayPresent()) return null;
   /** @param {{ target: HTMLInputElement }} event */
@@ -85,12 +85,12 @@ function OwnLessons() {
     if (file) setProblem(await addLesson(file));
     target.value = ""; // so that the same file can be chosen again after it is corrected
   };
-  return html`<section class="lesson-list own"><h2>${words.title}</h2>
-    <ol>${listing.own.map((lesson) => html`<${Item} lesson=${lesson} number=${0} />`)}</ol>
+  return html`<section class="lesson-list own"><h2>${texts.title}</h2>
+    <ol>${listing.own.map((lesson) => html`<${LessonItem} lesson=${lesson} number=${0} />`)}</ol>
     ${[...listing.problems, problem].map((text) => text && html`<p class="notice bad" role="alert">${text}</p>`)}
-    <p class="row wrapped"><label class="lesson-add">${words.add}<input class="unseen" type="file" onChange=${add} /></label>
-      <a href="guide/${language()}/lessons" target="_blank">${words.how}</a></p>
-    ${listing.own.length + listing.problems.length > 0 && html`<p class="soft">${words.kept} <code>${listing.folder}</code></p>`}
+    <p class="row wrapped"><label class="lesson-add">${texts.add}<input class="unseen" type="file" onChange=${add} /></label>
+      <a href="guide/${language()}/lessons" target="_blank">${texts.how}</a></p>
+    ${listing.own.length + listing.problems.length > 0 && html`<p class="soft">${texts.kept} <code>${listing.folder}</code></p>`}
   </section>`;
 }
 
@@ -102,7 +102,7 @@ const hasNote = () => isPresented() && isAlone() && !presenter.isWorking && (isH
 
 addLearnSection({
   order: 10,
-  View: () => hasLessons() && html`<${lessonNow() ? (isAlone() ? LearnerCard : LargeCard) : List} />`,
+  View: () => hasLessons() && html`<${lessonNow() ? (isAlone() ? LearnerCard : LargeCard) : LessonList} />`,
 });
 addLearnSection({ order: 20, View: OwnLessons });
 addPanel({ name: "card", place: "top", isShown: () => isOnLens() && !isAlone(), View: Band });

@@ -21,24 +21,24 @@ export function clockShifts() {
 }
 
 /** Whether the voters that have returned have also found the coordinator. */
-function isGathered() {
+function haveVotersFoundCoordinator() {
   const state = clusterNow();
   const { coordinator, roles } = state;
-  const awaited = quorum(state).group.filter((name) => name !== coordinator && !isCut(state, name, coordinator));
-  return isElectionOver() && (!coordinator || awaited.every((name) => roles[name].follows === coordinator));
+  const reachableFollowers = quorum(state).group.filter((name) => name !== coordinator && !isCut(state, name, coordinator));
+  return isElectionOver() && (!coordinator || reachableFollowers.every((name) => roles[name].follows === coordinator));
 }
 
 /** A refused command is not shown: the card's check names what is still wrong. @param {import("../model/condition.js").Condition} condition */
 export async function restore(condition) {
   await catchUp();
-  for (const plan of [
+  for (const commandsNeeded of [
     () => faultCommands(condition, clusterHistory()),
     () => clockCommands(condition, clockShifts()),
   ]) {
-    for (let round = 0; round < ROUNDS_MAX && plan().length && !player.isInterrupted; round += 1) {
+    for (let round = 0; round < ROUNDS_MAX && commandsNeeded().length && !player.isInterrupted; round += 1) {
       let isChanged = false;
-      for (const line of plan()) isChanged = !(await app.link.post("run", { line, lang: "en" })).error || isChanged;
-      if (isChanged) await afterCommand(isGathered);
+      for (const line of commandsNeeded()) isChanged = !(await app.link.post("run", { line, lang: "en" })).error || isChanged;
+      if (isChanged) await afterCommand(haveVotersFoundCoordinator);
     }
   }
   await until(isElectionOver);

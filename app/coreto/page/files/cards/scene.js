@@ -24,10 +24,10 @@ const RULES = { lamport: "book", "lamport-by-course": "course", "lamport-by-vect
 /** Tell the lenses which messages are the lesson's own. @param {Pick<Presented, "earlier" | "outcomes"> | null} shown */
 export function pin(shown) {
   const { earlier = [], outcomes = [] } = shown ?? {};
-  const stored = [...earlier, ...outcomes].filter(({ index }) => index);
+  const storedMessages = [...earlier, ...outcomes].filter(({ index }) => index);
   const { code = "", text = "" } = outcomes.at(-1) ?? {};
-  const refused = fateOf({ code }) === "refused" ? text : "";
-  page.pinned = stored.length || refused ? { stored, refused, isOwn: outcomes.some(({ index }) => index) } : null;
+  const refusedText = fateOf({ code }) === "refused" ? text : "";
+  page.pinned = storedMessages.length || refusedText ? { stored: storedMessages, refused: refusedText, isOwn: outcomes.some(({ index }) => index) } : null;
 }
 
 /** Show a tab with the running cluster. @param {string} tab */
@@ -63,17 +63,17 @@ export function showPicture(card) {
 /** Hold the picture if the cluster is no longer as the card describes it. */
 export function keepMoment() {
   const { card, picture } = player;
-  const held = card && picture.moment && !isForgotten() && heldMoment(clusterHistory(), picture.moment, card);
-  if (!held) return;
-  app.player.goTo(held);
-  change({ cardMoment: held, selected: "" });
+  const heldAt = card && picture.moment && !isForgotten() && heldMoment(clusterHistory(), picture.moment, card);
+  if (!heldAt) return;
+  app.player.goTo(heldAt);
+  change({ cardMoment: heldAt, selected: "" });
 }
 
 /** Show the phase of the lens that belongs to a step of the card. @param {number} step */
 function holdStep(step) {
   const steps = stepsNow();
-  const place = steps.findLastIndex(({ phase }) => phase <= step);
-  if (place >= 0) walkTo(steps, place);
+  const index = steps.findLastIndex(({ phase }) => phase <= step);
+  if (index >= 0) walkTo(steps, index);
 }
 
 /** Show the lens of a card whose action is done. @param {Card} card */
@@ -104,8 +104,8 @@ function holdCommit() {
   if (!write) return;
   const { moment } = commitMoment(write, votersOf(page.state));
   const steps = journeySteps();
-  const place = steps.findIndex(({ time }) => time >= moment);
-  if (place >= 0) walkTo(steps, place);
+  const index = steps.findIndex(({ time }) => time >= moment);
+  if (index >= 0) walkTo(steps, index);
 }
 
 /** An answer about the order of messages is true only of the chat as it was then. @param {Card} card */

@@ -18,18 +18,18 @@ import { until } from "./waiting.js";
 const lessonIn = (address = "") => /[#&]lesson=([\w-]+)/.exec(address)?.[1] ?? "";
 
 /** The lesson that the address names. It is read before the key is removed from there. */
-let wanted = lessonIn(globalThis.location?.hash);
+let requestedLesson = lessonIn(globalThis.location?.hash);
 let isExploring = Boolean(keptInTab("exploring"));
 /** Whether Coreto has said which card it shows. A page without lessons never does. */
 let hasLessons = false;
 
-function explore() {
+function leaveFirstScreen() {
   isExploring = true;
   keepInTab("exploring", "yes");
 }
 
 function isFirstScreen() {
-  if (!isExploring && (page.tab !== "overview" || hasSeveralMachines(page.state))) explore();
+  if (!isExploring && (page.tab !== "overview" || hasSeveralMachines(page.state))) leaveFirstScreen();
   const hasNext = !listing.en.length || Boolean(bookmark());
   return hasLessons && !isExploring && hasNext && isAlone() && mayPresent() && !player.shown;
 }
@@ -40,34 +40,34 @@ async function begin(name, card = 0) {
   if (player.misfit.obstacles.length) showTab("learn");
 }
 
-function WayIn() {
-  const [words, mark, count] = [learnerTexts(), bookmark(), servers(page.state).length];
-  const { lesson, number = 0, card = 0 } = mark ?? {};
+function FirstScreen() {
+  const [texts, savedPosition, serverCount] = [learnerTexts(), bookmark(), servers(page.state).length];
+  const { lesson, number = 0, card = 0 } = savedPosition ?? {};
   const toOverview = () => {
-    explore();
+    leaveFirstScreen();
     app.draw();
   };
   const button =
     lesson &&
     html`<button class="primary" disabled=${presenter.isWorking} onClick=${() => begin(lesson.name, card)}>
-      <span>${listing.progress.lesson ? words.goOn : words.begin} ${number > 0 && `${words.lesson(number)}: `}${marked(lesson.title)}${card > 0 && ` · ${words.place(card + 1, lesson.cards.length)}`}</span></button>`;
-  return html`<section class="lesson-invite" aria-label=${words.title}><h1>${count ? logTexts().overview.headline(count) : "Coreto"}</h1>
-    ${button}<button class="lesson-explore" onClick=${toOverview}>${words.explore}</button></section>`;
+      <span>${listing.progress.lesson ? texts.goOn : texts.begin} ${number > 0 && `${texts.lesson(number)}: `}${marked(lesson.title)}${card > 0 && ` · ${texts.place(card + 1, lesson.cards.length)}`}</span></button>`;
+  return html`<section class="lesson-invite" aria-label=${texts.title}><h1>${serverCount ? logTexts().overview.headline(serverCount) : "Coreto"}</h1>
+    ${button}<button class="lesson-explore" onClick=${toOverview}>${texts.explore}</button></section>`;
 }
 
-async function arrive() {
-  const name = wanted;
-  wanted = "";
+async function startRequestedLesson() {
+  const name = requestedLesson;
+  requestedLesson = "";
   await loadLessons();
   await until(() => !presenter.isWorking);
   if (listing.en.some((lesson) => lesson.name === name) && player.shown?.lesson !== name) await begin(name);
 }
 
-addPanel({ name: "way in", place: "top", isShown: isFirstScreen, View: WayIn });
+addPanel({ name: "way in", place: "top", isShown: isFirstScreen, View: FirstScreen });
 addKey((key) => /^[\d ]$|^arrow(left|right)$/.test(key) && isFirstScreen()); // the fault keys and the timeline are hidden
 addListener((line) => {
   if (!("card" in line)) return;
-  if ((!hasLessons || wanted) && page.right === "teach") arrive();
+  if ((!hasLessons || requestedLesson) && page.right === "teach") startRequestedLesson();
   hasLessons = true;
 });
-globalThis.addEventListener?.("hashchange", ({ newURL }) => (wanted = lessonIn(newURL)));
+globalThis.addEventListener?.("hashchange", ({ newURL }) => (requestedLesson = lessonIn(newURL)));

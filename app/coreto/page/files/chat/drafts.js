@@ -6,15 +6,15 @@ export class Drafts {
   /** @type {Map<string, string>} */
   #texts = new Map(JSON.parse(keptInTab("drafts") || "[]"));
 
-  /** @param {string} place */
-  get(place) {
-    return this.#texts.get(place);
+  /** @param {string} conversation */
+  get(conversation) {
+    return this.#texts.get(conversation);
   }
 
-  /** @param {string} place @param {string} text */
-  set(place, text) {
-    if (text) this.#texts.set(place, text);
-    else this.#texts.delete(place);
+  /** @param {string} conversation @param {string} text */
+  set(conversation, text) {
+    if (text) this.#texts.set(conversation, text);
+    else this.#texts.delete(conversation);
     this.#save();
   }
 

@@ -9,14 +9,14 @@ import { Name } from "./messages.js";
 /** @typedef {import("./talk.js").Talk} Talk */
 /** @typedef {{ user: string, code: string, digits: number, until: number }} Waiting `until` is in Unix milliseconds */
 
-const LOOK_MS = 2000; // between two questions whether the teacher has agreed
+const POLL_MS = 2000; // between two questions whether the teacher has agreed
 
 /** Send a request with the code that this browser has for the name, or with a new one. @param {Talk} talk @param {string} user @returns {Promise<Waiting | null>} */
 async function claim(talk, user) {
-  const own = user === talk.user ? codeOf(user) : codeOf(unconfirmed(user));
-  const code = own || (await talk.attempt("code")).name_code;
+  const storedCode = user === talk.user ? codeOf(user) : codeOf(unconfirmed(user));
+  const code = storedCode || (await talk.attempt("code")).name_code;
   if (!code) return null;
-  if (!own) keepCode(unconfirmed(user), code);
+  if (!storedCode) keepCode(unconfirmed(user), code);
   const { error, digits, seconds } = await talk.attempt("claim", { user, name_code: code });
   return error ? null : { user, code, digits, until: Date.now() + seconds * 1000 };
 }
@@ -34,19 +34,19 @@ async function isAnswered(talk, { user, code, until }) {
 
 /** The button that asks the teacher for a name, and then the digits. @param {{ talk: Talk, user: string }} props */
 export function AskTeacher({ talk, user }) {
-  const words = nameTexts();
+  const texts = nameTexts();
   const [waiting, setWaiting] = useState(/** @type {Waiting | null} */ (null));
   useEffect(() => {
     if (!waiting || user === talk.user) return undefined; // an admitted device is logged in already
     const timer = setTimeout(
       async () => setWaiting((await isAnswered(talk, waiting)) ? null : { ...waiting }),
-      LOOK_MS,
+      POLL_MS,
     );
     return () => clearTimeout(timer);
   }, [waiting]);
   const ask = async () => setWaiting(await claim(talk, user));
-  if (!waiting) return html`<button type="button" onClick=${ask}>${words.ask}</button>`;
-  return html`<div role="status"><p>${words.showDigits}</p><p class="chat-code chat-digits">${waiting.digits}</p></div>`;
+  if (!waiting) return html`<button type="button" onClick=${ask}>${texts.ask}</button>`;
+  return html`<div role="status"><p>${texts.showDigits}</p><p class="chat-code chat-digits">${waiting.digits}</p></div>`;
 }
 
 /** @param {Talk} talk @param {{ action: string, whom?: string, amount?: number }} decision */
@@ -57,21 +57,21 @@ async function decide(talk, decision) {
 
 /** The teacher's list. @param {{ talk: Talk }} props */
 export function NameRequests({ talk }) {
-  const words = nameTexts();
+  const texts = nameTexts();
   const { nameRequests, lobby } = talk;
-  const open = nameRequests.filter((one) => !one.contested).length;
+  const uncontestedCount = nameRequests.filter((request) => !request.contested).length;
   /** @param {import("./types.js").NameRequest} request */
   const row = ({ user, digits, contested }) => {
     const label = `${user} ${digits}`;
     return html`<div key=${label} class="row chat-wrap" role="group" aria-label=${label}><${Name} user=${user} />
-      <b class="num">${digits}</b>${contested && html`<span class="warn">${words.contested}</span>`}
-      <button class="end" onClick=${() => decide(talk, { action: "confirm", whom: user, amount: digits })}>${words.confirm}</button></div>`;
+      <b class="num">${digits}</b>${contested && html`<span class="warn">${texts.contested}</span>`}
+      <button class="end" onClick=${() => decide(talk, { action: "confirm", whom: user, amount: digits })}>${texts.confirm}</button></div>`;
   };
   if (!nameRequests.length)
-    return lobby.admitted.length > 0 && html`<p class="soft">${words.admitted(lobby.admitted.join(", "))}</p>`;
-  const admit = html`<p>${words.admitHelp}</p>
-    <button class="primary" onClick=${() => decide(talk, { action: "admit" })}>${words.admit(open)}</button>`;
-  return html`<div class="chat-login chat-requests">${open > 0 && admit}<p>${words.confirmHelp}</p>${nameRequests.map(row)}</div>`;
+    return lobby.admitted.length > 0 && html`<p class="soft">${texts.admitted(lobby.admitted.join(", "))}</p>`;
+  const admit = html`<p>${texts.admitHelp}</p>
+    <button class="primary" onClick=${() => decide(talk, { action: "admit" })}>${texts.admit(uncontestedCount)}</button>`;
+  return html`<div class="chat-login chat-requests">${uncontestedCount > 0 && admit}<p>${texts.confirmHelp}</p>${nameRequests.map(row)}</div>`;
 }
 
 /** Tells the teacher in the chat that somebody is waiting. @param {{ talk: Talk }} props */

@@ -15,13 +15,13 @@ import { AskTeacher, NameRequests } from "./name-requests.js";
 
 /** Asks for a name, and for its code if it is protected already. @param {{ talk: Talk, notice: unknown }} props */
 export function Login({ talk, notice }) {
-  const [words, chat] = [nameTexts(), chatTexts()];
+  const [texts, loginTexts] = [nameTexts(), chatTexts()];
   const mayProtect = talk.right !== "teach"; // the teacher is asked before the first invitation
-  const [typed, setTyped] = useState(talk.refused.user);
+  const [typedName, setTypedName] = useState(talk.refused.user);
   const [isTicked, setTicked] = useState(true);
   const [isWaiting, setWaiting] = useState(false);
   const codeField = useRef(/** @type {HTMLInputElement | null} */ (null));
-  const name = typed.trim().replace(/^@/, "");
+  const name = typedName.trim().replace(/^@/, "");
   const needsCode = talk.refused.needsCode && talk.refused.user === name;
   useEffect(() => codeField.current?.focus(), [needsCode]);
   /** @param {SubmitEvent} event */
@@ -32,44 +32,44 @@ export function Login({ talk, notice }) {
     await talk.enter(name, { protect: mayProtect && isTicked, code: codeField.current?.value.trim() });
     setWaiting(false);
   };
-  const onInput = (/** @type {{ target: HTMLInputElement }} */ { target }) => setTyped(target.value);
+  const onInput = (/** @type {{ target: HTMLInputElement }} */ { target }) => setTypedName(target.value);
   // Not a password field: the browser of a shared machine would offer to save it.
-  const code = html`<div class="chat-ask"><label>${words.code}
+  const code = html`<div class="chat-ask"><label>${texts.code}
     <input name="code" class="chat-secret" ref=${codeField} enterkeyhint="go" ...${AS_TYPED} /></label></div>`;
-  const box = html`<label class="chat-protect row">
-    <input type="checkbox" checked=${isTicked} onChange=${() => setTicked(!isTicked)} />${words.protect}</label>`;
+  const protectCheckbox = html`<label class="chat-protect row">
+    <input type="checkbox" checked=${isTicked} onChange=${() => setTicked(!isTicked)} />${texts.protect}</label>`;
   return html`<form class="chat-login" onSubmit=${submit}>
     <div class="chat-ask row">
-      <label>${chat.name}<input name="user" defaultValue=${typed} onInput=${onInput} enterkeyhint="go" ...${AS_TYPED} /></label>
-      <button class="primary">${isWaiting ? chat.loading : chat.enter}</button></div>
-    ${needsCode ? code : mayProtect && box}${notice}
-    <p class="soft">${needsCode ? words.whereIsCode : mayProtect && isTicked ? words.protectHelp : words.unprotected}</p>
+      <label>${loginTexts.name}<input name="user" defaultValue=${typedName} onInput=${onInput} enterkeyhint="go" ...${AS_TYPED} /></label>
+      <button class="primary">${isWaiting ? loginTexts.loading : loginTexts.enter}</button></div>
+    ${needsCode ? code : mayProtect && protectCheckbox}${notice}
+    <p class="soft">${needsCode ? texts.whereIsCode : mayProtect && isTicked ? texts.protectHelp : texts.unprotected}</p>
     ${needsCode && !talk.lobby.teachers.includes(name) && html`<${AskTeacher} key=${name} talk=${talk} user=${name} />`}
   </form>`;
 }
 
 /** A code, with the two ways to keep it. @param {{ user: string, code: string }} props */
 function CodeToKeep({ user, code }) {
-  const words = nameTexts();
-  const shown = useRef(/** @type {HTMLElement | null} */ (null));
-  const [done, setDone] = useState({ isCopied: false, isOffered: false });
+  const texts = nameTexts();
+  const codeElement = useRef(/** @type {HTMLElement | null} */ (null));
+  const [progress, setProgress] = useState({ isCopied: false, isOffered: false });
   const copy = () => {
     // `navigator.clipboard` needs HTTPS.
-    getSelection()?.selectAllChildren(/** @type {HTMLElement} */ (shown.current));
-    setDone({ ...done, isCopied: document.execCommand("copy") });
+    getSelection()?.selectAllChildren(/** @type {HTMLElement} */ (codeElement.current));
+    setProgress({ ...progress, isCopied: document.execCommand("copy") });
   };
   /** A browser offers to save a password when its form is submitted and then goes away. @param {SubmitEvent} event */
   const offer = (event) => {
     event.preventDefault();
-    setDone({ ...done, isOffered: true });
+    setProgress({ ...progress, isOffered: true });
   };
   const form = html`<form onSubmit=${offer}>
     <input class="unseen" tabindex="-1" aria-hidden="true" name="username" autocomplete="username" value=${user} />
     <input class="unseen" tabindex="-1" aria-hidden="true" name="password" type="password" autocomplete="new-password" value=${code} />
-    <button>${words.save}</button></form>`;
-  return html`<p class="chat-code" ref=${shown}>${code}</p>
-    <div class="row chat-wrap"><button onClick=${copy}>${done.isCopied ? words.copied : words.copy}</button>
-      ${done.isOffered ? html`<span class="soft">${words.notOffered}</span>` : form}</div>`;
+    <button>${texts.save}</button></form>`;
+  return html`<p class="chat-code" ref=${codeElement}>${code}</p>
+    <div class="row chat-wrap"><button onClick=${copy}>${progress.isCopied ? texts.copied : texts.copy}</button>
+      ${progress.isOffered ? html`<span class="soft">${texts.notOffered}</span>` : form}</div>`;
 }
 
 /** Shows a new code once. @param {{ talk: Talk }} props */
@@ -79,7 +79,7 @@ export const FreshCode = ({ talk }) => html`<div class="chat-fresh">
   <${CodeToKeep} user=${talk.user} code=${talk.freshCode} /></div>`;
 
 /** A code that is in the document only after a touch. @param {{ talk: Talk, code: string, user?: string }} props */
-function Covered({ talk, code, user = talk.user }) {
+function HiddenCode({ talk, code, user = talk.user }) {
   const [isShown, setShown] = useState(false);
   if (isShown) return html`<${CodeToKeep} user=${user} code=${code} />`;
   return html`${talk.right !== "chat" && html`<p class="warn">${nameTexts().projector}</p>`}
@@ -87,7 +87,7 @@ function Covered({ talk, code, user = talk.user }) {
 }
 
 /** Replace the code of an admitted device with an earlier one. A wrong one logs nobody out. @param {Talk} talk @param {string} code */
-async function takeBack(talk, code) {
+async function restoreEarlierCode(talk, code) {
   const { user } = talk;
   const answer = await talk.post("chat/enter", { lang: language(), user, name_code: code, protect: true });
   if (answer.error) return talk.change({ notice: sentenceOf(answer) });
@@ -98,26 +98,26 @@ async function takeBack(talk, code) {
 
 /** @param {{ talk: Talk }} props */
 export function OwnName({ talk }) {
-  const words = nameTexts();
+  const texts = nameTexts();
   const code = codeOf(talk.user);
-  const earlier = html`<p>${words.isAdmitted}</p>
-    <${Ask} label=${words.earlierCode} button=${chatTexts().enter} act=${(/** @type {string} */ typed) => takeBack(talk, typed)} />
+  const earlierCodeForm = html`<p>${texts.isAdmitted}</p>
+    <${Ask} label=${texts.earlierCode} button=${chatTexts().enter} act=${(/** @type {string} */ typedCode) => restoreEarlierCode(talk, typedCode)} />
     <${AskTeacher} talk=${talk} user=${talk.user} />`;
   if (code)
-    return html`<p>${words.isProtected}</p><${Covered} talk=${talk} code=${code} />${talk.lobby.admitted.includes(talk.user) && earlier}`;
-  if (talk.lobby.protected.includes(talk.user)) return html`<p>${words.ofTeacher}</p>`;
-  return html`<p>${words.unprotected}</p>
-    <button class="primary" onClick=${() => talk.enter(talk.user, { protect: true })}>${words.protect}</button>`;
+    return html`<p>${texts.isProtected}</p><${HiddenCode} talk=${talk} code=${code} />${talk.lobby.admitted.includes(talk.user) && earlierCodeForm}`;
+  if (talk.lobby.protected.includes(talk.user)) return html`<p>${texts.ofTeacher}</p>`;
+  return html`<p>${texts.unprotected}</p>
+    <button class="primary" onClick=${() => talk.enter(talk.user, { protect: true })}>${texts.protect}</button>`;
 }
 
 /** @param {{ talk: Talk }} props */
 export const LogOut = ({ talk }) => html`<p>${nameTexts().forgets}</p>
-  <${Covered} talk=${talk} code=${codeOf(talk.user)} />
+  <${HiddenCode} talk=${talk} code=${codeOf(talk.user)} />
   <button class="primary" onClick=${() => talk.logOut(true)}>${chatTexts().logOut}</button>`;
 
 /** @param {{ talk: Talk, user: string, code: string }} props */
 export const NewCode = ({ talk, user, code }) =>
-  html`<p>${nameTexts().renewed(user)}</p><${Covered} talk=${talk} user=${user} code=${code} />`;
+  html`<p>${nameTexts().renewed(user)}</p><${HiddenCode} talk=${talk} user=${user} code=${code} />`;
 
 /** @param {Talk} talk @param {string} user */
 async function renewCode(talk, user) {
@@ -129,18 +129,18 @@ async function renewCode(talk, user) {
 
 /** The teacher's list. @param {{ talk: Talk }} props */
 export function ProtectedNames({ talk }) {
-  const words = nameTexts();
+  const texts = nameTexts();
   /** @param {string} question @param {() => unknown} act */
   const confirm = (question, act) => () => talk.change({ sheet: { kind: "confirm", question, act } });
   /** @param {string} user */
   const row = (
     user,
   ) => html`<div key=${user} class="row chat-wrap" role="group" aria-label=${user}><${Name} user=${user} />
-    <button class="end" onClick=${confirm(words.reallyRenew(user), () => renewCode(talk, user))}>${words.renew}</button>
-    <button onClick=${confirm(words.reallyFree(user), () => moderate(talk, "free", { whom: user }))}>${words.free}</button></div>`;
-  if (!talk.lobby.protected.length) return html`<p class="soft">${words.none}</p>`;
+    <button class="end" onClick=${confirm(texts.reallyRenew(user), () => renewCode(talk, user))}>${texts.renew}</button>
+    <button onClick=${confirm(texts.reallyFree(user), () => moderate(talk, "free", { whom: user }))}>${texts.free}</button></div>`;
+  if (!talk.lobby.protected.length) return html`<p class="soft">${texts.none}</p>`;
   return html`<${NameRequests} talk=${talk} />${talk.lobby.protected.map(row)}
-    <button onClick=${confirm(words.reallyFreeAll, () => moderate(talk, "free_all"))}>${words.freeAll}</button>`;
+    <button onClick=${confirm(texts.reallyFreeAll, () => moderate(talk, "free_all"))}>${texts.freeAll}</button>`;
 }
 
 /**
@@ -148,7 +148,7 @@ export function ProtectedNames({ talk }) {
  * @param {{ talk: Talk, isShared: boolean, children: unknown }} props
  */
 export function BeforeInvitation({ talk, isShared, children }) {
-  const words = nameTexts();
+  const texts = nameTexts();
   const [isAnswered, setAnswered] = useState(Boolean(keptInTab("name asked")));
   const [error, setError] = useState("");
   const form = useRef(/** @type {HTMLFormElement | null} */ (null));
@@ -157,7 +157,7 @@ export function BeforeInvitation({ talk, isShared, children }) {
     if (form.current?.closest("dialog")) form.current.querySelector("input")?.focus();
   }, []);
   if (isAnswered || talk.lobby.teachers.length) return children;
-  const goOn = () => {
+  const markAnswered = () => {
     keepInTab("name asked", "yes");
     setAnswered(true);
   };
@@ -167,13 +167,13 @@ export function BeforeInvitation({ talk, isShared, children }) {
     const name = form.current?.querySelector("input")?.value.trim() ?? "";
     const answer = await talk.enter(name, { protect: true });
     if (answer.error) setError(answer.error);
-    else goOn();
+    else markAnswered();
   };
-  return html`<div class="chat-login chat-before"><p>${words.beforeInvitation}</p>
+  return html`<div class="chat-login chat-before"><p>${texts.beforeInvitation}</p>
       <form class="chat-ask row" ref=${form} onSubmit=${protect}>
         <label>${chatTexts().name}<input required defaultValue=${talk.user} ...${AS_TYPED} /></label>
-        <button class="primary">${words.protectShort}</button></form>
+        <button class="primary">${texts.protectShort}</button></form>
       ${error && html`<p class="notice" role="alert">${error}</p>`}
-      ${!isShared && html`<button class="chat-link" onClick=${goOn}>${words.notNow}</button>`}</div>
+      ${!isShared && html`<button class="chat-link" onClick=${markAnswered}>${texts.notNow}</button>`}</div>
     ${isShared && children}`;
 }

@@ -12,19 +12,19 @@ const room = () => /** @type {Room} */ (page.here);
 
 /** Below the QR code: the choice of the address, and the way in for terminals. */
 export function RoomChoices() {
-  const words = roomTexts();
+  const texts = roomTexts();
   const { typed = "", hosts = [], terminal = "" } = room();
   const [error, setError] = useState("");
-  /** @param {{ host?: string, terminals?: boolean }} wish */
-  const open = async (wish) => setError((await app.link.post("open", { ...wish, lang: language() })).error ?? "");
+  /** @param {{ host?: string, terminals?: boolean }} request */
+  const open = async (request) => setError((await app.link.post("open", { ...request, lang: language() })).error ?? "");
   /** @param {{ target: HTMLSelectElement }} event */
   const choose = (event) => open({ host: event.target.value });
   if (!typed) return null;
   const options = hosts.map((host) => html`<option value=${host}>${host}</option>`);
-  const button = html`<p><button onClick=${() => open({ terminals: true })}>${words.open}</button> ${words.risk}</p>`;
+  const button = html`<p><button onClick=${() => open({ terminals: true })}>${texts.open}</button> ${texts.risk}</p>`;
   return html`<div class="invitation room-choices">
-    ${hosts.length > 1 && html`<label>${words.address} <select value=${typed.split(":")[0]} onChange=${choose}>${options}</select></label>`}
-    ${terminal ? html`<p>${words.terminal} <code>${terminal}</code><br />${words.servers}</p>` : button}
+    ${hosts.length > 1 && html`<label>${texts.address} <select value=${typed.split(":")[0]} onChange=${choose}>${options}</select></label>`}
+    ${terminal ? html`<p>${texts.terminal} <code>${terminal}</code><br />${texts.servers}</p>` : button}
     ${error && html`<p class="notice" role="alert">${error}</p>`}
   </div>`;
 }

@@ -5,19 +5,19 @@ const SUFFIX_MAX = 20; // the highest number that is tried after a name that a s
 /**
  * Log the page in as the teacher. Once others can reach the cluster, that name is protected.
  * @param {import("./talk.js").Talk} talk
- * @param {string} usual the name of a teacher who has none yet
+ * @param {string} defaultName the name of a teacher who has none yet
  * @param {boolean} isShared whether phones or terminals were invited
  * @returns {Promise<string>} the error, or ""
  */
-export async function logInAsTeacher(talk, usual, isShared) {
-  const { teachers, protected: taken } = talk.lobby;
+export async function logInAsTeacher(talk, defaultName, isShared) {
+  const { teachers, protected: protectedNames } = talk.lobby;
   if (teachers.includes(talk.user)) return "";
   if (teachers.length) return (await talk.enter(teachers[0])).error ?? "";
-  const protect = isShared || taken.length > 0;
+  const protect = isShared || protectedNames.length > 0;
   if (talk.user && !protect) return "";
-  const numbered = Array.from({ length: SUFFIX_MAX - 1 }, (_, at) => `${usual} ${at + 2}`);
+  const numberedNames = Array.from({ length: SUFFIX_MAX - 1 }, (_, index) => `${defaultName} ${index + 2}`);
   let error = "";
-  for (const name of [talk.user, usual, ...numbered].filter((one) => one && !taken.includes(one))) {
+  for (const name of [talk.user, defaultName, ...numberedNames].filter((candidate) => candidate && !protectedNames.includes(candidate))) {
     const answer = await talk.enter(name, { protect });
     error = answer.error ?? "";
     if (!answer.rule?.startsWith("name_")) break;

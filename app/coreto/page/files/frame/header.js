@@ -12,7 +12,7 @@ import { app, change, page, showTab } from "./app.js";
 import { currentTab, offeredTabs } from "./walk.js";
 
 /** The colour and the sign of each level of health. */
-const LOOKS = /** @type {const} */ ({
+const HEALTH_STYLES = /** @type {const} */ ({
   starting: ["", "wait"],
   over: ["", "pause"],
   healthy: ["ok", "ok"],
@@ -28,42 +28,42 @@ export function toggleLarge() {
   change({ isLarge: !page.isLarge });
 }
 
-function Pill() {
-  const words = frameTexts();
-  if (page.contact === "no") return html`<span class="pill bad health"><${Icon} name="bad" />${words.noContact}</span>`;
+function HealthPill() {
+  const texts = frameTexts();
+  if (page.contact === "no") return html`<span class="pill bad health"><${Icon} name="bad" />${texts.noContact}</span>`;
   const { level, count, all } = health(page.state);
   if (!all && !page.isLive) return null;
   if (!page.state.source.hasParts && level === "healthy") {
     // That all containers run does not make a stranger's system healthy.
-    const found = findings().length;
-    return html`<span class="pill health ${found ? "warn" : ""}" role="status">${found > 0 && html`<${Icon} name="warn" />`}${findingsStatus()}</span>`;
+    const findingCount = findings().length;
+    return html`<span class="pill health ${findingCount ? "warn" : ""}" role="status">${findingCount > 0 && html`<${Icon} name="warn" />`}${findingsStatus()}</span>`;
   }
-  const [colour, sign] = LOOKS[level];
-  return html`<span class="pill health ${colour}" role="status"><${Icon} name=${sign} />${words.health[level]}${all > 0 && level !== "over" && level !== "violated" && ` · ${words.of(count, all)}`}</span>`;
+  const [colour, sign] = HEALTH_STYLES[level];
+  return html`<span class="pill health ${colour}" role="status"><${Icon} name=${sign} />${texts.health[level]}${all > 0 && level !== "over" && level !== "violated" && ` · ${texts.of(count, all)}`}</span>`;
 }
 
 export function Header() {
-  const words = frameTexts();
-  const open = currentTab();
-  /** @param {() => void} act */
-  const andDraw = (act) => () => {
-    act();
+  const texts = frameTexts();
+  const openTab = currentTab();
+  /** @param {() => void} action */
+  const andDraw = (action) => () => {
+    action();
     app.draw();
   };
   return html`<header class="top">
     <span class="brand row"><${Mark} /><b>Coreto</b></span>
-    <nav aria-label=${words.tabs}>
+    <nav aria-label=${texts.tabs}>
       ${offeredTabs().map((tab) => {
         const badge = tab.badge?.() ?? 0;
-        return html`<button data-tab=${tab.name} aria-current=${tab === open ? "page" : undefined} aria-keyshortcuts=${tab.key} title=${tab.key?.toUpperCase()}
+        return html`<button data-tab=${tab.name} aria-current=${tab === openTab ? "page" : undefined} aria-keyshortcuts=${tab.key} title=${tab.key?.toUpperCase()}
           onClick=${() => showTab(tab.name)}>${tab.label()}${badge > 0 && html`<span class="num">${badge}</span>`}</button>`;
       })}
     </nav>
     <span class="choices row">
       ${LANGUAGES.map((lang) => html`<button aria-pressed=${language() === lang} onClick=${andDraw(() => setLanguage(lang))}>${lang.toUpperCase()}</button>`)}
-      <button aria-label=${words.theme} title=${words.theme} onClick=${andDraw(toggleTheme)}><${Icon} name="theme" /></button>
-      <button class="letters" aria-label=${words.large} title=${words.large} aria-pressed=${page.isLarge} onClick=${toggleLarge}>Aa</button>
+      <button aria-label=${texts.theme} title=${texts.theme} onClick=${andDraw(toggleTheme)}><${Icon} name="theme" /></button>
+      <button class="letters" aria-label=${texts.large} title=${texts.large} aria-pressed=${page.isLarge} onClick=${toggleLarge}>Aa</button>
     </span>
-    <${Pill} />
+    <${HealthPill} />
   </header>`;
 }

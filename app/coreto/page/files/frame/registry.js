@@ -41,8 +41,8 @@ export const listeners = [];
 /** @type {{ order: number, View: () => View }[]} */
 export const learnSections = [];
 
-/** @param {{ order: number }} one @param {{ order: number }} other */
-const byOrder = (one, other) => one.order - other.order;
+/** @param {{ order: number }} first @param {{ order: number }} second */
+const byOrder = (first, second) => first.order - second.order;
 
 /** @param {Tab} tab */
 export function addTab(tab) {
@@ -59,8 +59,8 @@ export const addKey = (handler) => void keyHandlers.push(handler);
 /** The listener gets each line of the stream that is not a frame. @param {(line: any) => void} listener */
 export const addListener = (listener) => void listeners.push(listener);
 
-/** @param {{ order: number, View: () => View }} part */
-export function addLearnSection(part) {
-  learnSections.push(part);
+/** @param {{ order: number, View: () => View }} section */
+export function addLearnSection(section) {
+  learnSections.push(section);
   learnSections.sort(byOrder);
 }

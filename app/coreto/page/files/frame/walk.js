@@ -22,10 +22,10 @@ export const isWalking = () => page.walk !== null;
 /** The step that is shown, or undefined. */
 export const currentStep = () => page.walk?.steps[page.walk.place];
 
-/** Hold one of these steps. @param {Step[]} steps @param {number} place */
-export function walkTo(steps, place) {
-  app.player.goTo(steps[place].time);
-  change({ walk: { tab: currentTab().name, steps, place }, notice: "" });
+/** Hold one of these steps. @param {Step[]} steps @param {number} index */
+export function walkTo(steps, index) {
+  app.player.goTo(steps[index].time);
+  change({ walk: { tab: currentTab().name, steps, place: index }, notice: "" });
 }
 
 export const stepsNow = () => page.walk?.steps ?? (page.isScript ? [] : (currentTab().steps?.() ?? []));
@@ -33,8 +33,8 @@ export const stepsNow = () => page.walk?.steps ?? (page.isScript ? [] : (current
 /** Begin the steps of the open lens, or go to the next one; after the last, return to the present. Return false if there are none. */
 export function nextStep() {
   const steps = stepsNow();
-  const place = page.walk ? page.walk.place + 1 : 0;
-  if (place < steps.length) walkTo(steps, place);
+  const index = page.walk ? page.walk.place + 1 : 0;
+  if (index < steps.length) walkTo(steps, index);
   else if (page.walk && page.isLive) goLive();
   else change({ walk: null });
   return steps.length > 0;
@@ -48,16 +48,16 @@ export function previousStep() {
 export function NextButton({ begin }) {
   const steps = stepsNow();
   if (!steps.length) return null;
-  const words = frameTexts().walk;
-  const last = page.isLive ? words.live : words.done;
-  const label = !page.walk ? begin : page.walk.place + 1 < steps.length ? words.next : last;
-  return html`<button class="primary next" onClick=${nextStep}><kbd>${words.space}</kbd>${label}</button>`;
+  const texts = frameTexts().walk;
+  const lastLabel = page.isLive ? texts.live : texts.done;
+  const label = !page.walk ? begin : page.walk.place + 1 < steps.length ? texts.next : lastLabel;
+  return html`<button class="primary next" onClick=${nextStep}><kbd>${texts.space}</kbd>${label}</button>`;
 }
 
 /** A row of numbered phases; those before `now` (from 1) are done. @param {{ names: string[], now: number }} props */
 export const Phases = ({ names, now }) => html`<ol class="phases">
-  ${names.map((name, place) => {
-    const look = place + 1 < now ? "done" : place + 1 === now ? "now" : "";
-    return html`<li class=${look} aria-current=${look === "now" ? "step" : undefined}><span><i class="num">${look === "done" ? "✓" : place + 1}</i><b>${name}</b></span></li>`;
+  ${names.map((name, index) => {
+    const state = index + 1 < now ? "done" : index + 1 === now ? "now" : "";
+    return html`<li class=${state} aria-current=${state === "now" ? "step" : undefined}><span><i class="num">${state === "done" ? "✓" : index + 1}</i><b>${name}</b></span></li>`;
   })}
 </ol>`;

@@ -9,7 +9,7 @@ import { language } from "../texts/catalogue.js";
  * @typedef {{ scenarios: Scenario[], lessons: Script[], puzzles: import("../puzzles/types.js").Puzzle[], chapters: { name: string, title: string }[], exercises: { name: string, title: string, lesson: string }[] }} Guide
  */
 
-const AGAIN_MS = 2000;
+const RETRY_MS = 2000;
 /** @type {Guide} */
 const EMPTY = { scenarios: [], lessons: [], puzzles: [], chapters: [], exercises: [] };
 /** @type {Map<string, Guide>} */
@@ -21,10 +21,10 @@ async function load(lang) {
   try {
     const answer = JSON.parse(await app.link.get("/guide", { lang }));
     guides.set(lang, { ...EMPTY, ...answer });
-    if (answer.error) setTimeout(() => load(lang), AGAIN_MS); // the scripts are missing
+    if (answer.error) setTimeout(() => load(lang), RETRY_MS); // the scripts are missing
     app.draw();
   } catch {
-    setTimeout(() => guides.delete(lang), AGAIN_MS); // there was no contact
+    setTimeout(() => guides.delete(lang), RETRY_MS); // there was no contact
   }
 }
 

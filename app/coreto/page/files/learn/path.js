@@ -16,18 +16,18 @@ const Tour = () =>
 
 /** The scenarios and scripts that no lesson names. */
 function Further() {
-  const words = learnTexts().further;
-  const placed = [TOUR, ...listing[language()].flatMap(({ further }) => further)];
-  const names = offeredSteps().flatMap(({ name }) => (placed.includes(name) ? [] : [name]));
-  return html`<h2>${words.title}</h2><p class="soft">${words.help}</p><${Steps} names=${names} />`;
+  const texts = learnTexts().further;
+  const namesInLessons = [TOUR, ...listing[language()].flatMap(({ further }) => further)];
+  const names = offeredSteps().flatMap(({ name }) => (namesInLessons.includes(name) ? [] : [name]));
+  return html`<h2>${texts.title}</h2><p class="soft">${texts.help}</p><${Steps} names=${names} />`;
 }
 
 function Manual() {
-  const words = learnTexts().reading;
+  const texts = learnTexts().reading;
   const links = guide().chapters.map(
     ({ name, title }) => html`<li><a href="guide/${language()}/${name}" target="_blank">${title}</a></li>`,
   );
-  return html`<h2>${words.title}</h2><details><summary>${words.all}</summary><ul class="pages">${links}</ul></details>`;
+  return html`<h2>${texts.title}</h2><details><summary>${texts.all}</summary><ul class="pages">${links}</ul></details>`;
 }
 
 const Learn = () =>

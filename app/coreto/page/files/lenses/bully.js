@@ -17,90 +17,90 @@ let moves = null;
 
 export const isBullyShown = () => moves !== null;
 
-/** Show the sandbox after these moves, or with null the cluster. @param {string[] | null} wanted */
-export function showBully(wanted) {
+/** Show the sandbox after these moves, or with null the cluster. @param {string[] | null} newMoves */
+export function showBully(newMoves) {
   if (page.walk && page.isLive) goLive();
   page.walk = null; // its steps belong to the earlier moves
-  moves = wanted && wanted.slice(0, MOVES_MAX);
+  moves = newMoves && newMoves.slice(0, MOVES_MAX);
   app.draw();
 }
 
 /** The messages after the last move, for Space; `phase` is the number of those that are shown. */
 export const bullySteps = () =>
-  playBoth(moves ?? []).steps.map((_step, place) => ({ time: app.player.at, phase: place + 1 }));
+  playBoth(moves ?? []).steps.map((_step, index) => ({ time: app.player.at, phase: index + 1 }));
 
 /** @param {{ name: string, played: Played, follows: string, otherwise: string }} props `otherwise`: its state without a coordinator */
 function Server({ name, played: { down, cut }, follows, otherwise }) {
-  const words = bullyTexts();
-  const part = follows === name ? words.coordinates : follows ? words.follows(follows) : otherwise;
+  const texts = bullyTexts();
+  const roleText = follows === name ? texts.coordinates : follows ? texts.follows(follows) : otherwise;
   return html`<div class="rival ${down.has(name) ? "down" : ""} ${cut.has(name) ? "cut-off" : ""}" data-server=${name}>
     ${follows === name && html`<${Roof} />`}
-    <p class="server"><b>${name}</b>${down.has(name) ? html`<span class="bad">${words.down}</span>` : html`<span>${part}</span>`}
-      ${cut.has(name) && html`<span class="bad strong" role="img" aria-label=${words.cutOff} title=${words.cutOff}>✂</span>`}</p></div>`;
+    <p class="server"><b>${name}</b>${down.has(name) ? html`<span class="bad">${texts.down}</span>` : html`<span>${roleText}</span>`}
+      ${cut.has(name) && html`<span class="bad strong" role="img" aria-label=${texts.cutOff} title=${texts.cutOff}>✂</span>`}</p></div>`;
 }
 
 /** An arrow between the lines of two servers. @param {{ step: import("../model/bully.js").Step, look: string }} props */
 function Arrow({ step: { source, target, kind, arrives }, look }) {
-  const words = bullyTexts();
+  const texts = bullyTexts();
   const [from, to] = [RANKED.indexOf(source), RANKED.indexOf(target)];
   const style = { "--first": Math.min(from, to), "--span": Math.abs(to - from) };
-  if (kind === "wins") return html`<li class="wins ${look}" style=${style}><b>${words.wins(source)}</b></li>`;
+  if (kind === "wins") return html`<li class="wins ${look}" style=${style}><b>${texts.wins(source)}</b></li>`;
   const colour = !arrives ? "lost bad" : kind === "OK" ? "ok" : "act";
   return html`<li class="${to > from ? "forward" : "backward"} ${colour} ${look}" style=${style}>
-    <b><span class="unseen">${source} → ${target}: </span>${kind}${!arrives && ` (${words.lost})`}</b></li>`;
+    <b><span class="unseen">${source} → ${target}: </span>${kind}${!arrives && ` (${texts.lost})`}</b></li>`;
 }
 
 /** A sequence diagram: time runs downwards. @param {{ played: Played, count: number }} props `count`: the steps to show, or 0 for all */
 function Sequence({ played, count }) {
-  const words = bullyTexts();
+  const texts = bullyTexts();
   const followed = played.steps[count - 1]?.followed ?? played.bully;
-  const lookAt = (/** @type {number} */ place) =>
-    place + 1 === count ? "now" : count && place >= count ? "later" : "";
-  return html`<section class="card ${coordinatorsOf(followed).length > 1 ? "split" : ""}" data-rule="bully"><h2>${words.bully}</h2>
-    <div class="heads">${RANKED.map((name) => html`<${Server} name=${name} played=${played} follows=${followed[name]} otherwise=${words.elects} />`)}</div>
-    <ol class="sent">${played.steps.map((step, place) => html`<${Arrow} step=${step} look=${lookAt(place)} />`)}
-      ${!played.steps.length && html`<li class="quiet soft"><b>${words.quiet}</b></li>`}</ol></section>`;
+  const classAt = (/** @type {number} */ index) =>
+    index + 1 === count ? "now" : count && index >= count ? "later" : "";
+  return html`<section class="card ${coordinatorsOf(followed).length > 1 ? "split" : ""}" data-rule="bully"><h2>${texts.bully}</h2>
+    <div class="heads">${RANKED.map((name) => html`<${Server} name=${name} played=${played} follows=${followed[name]} otherwise=${texts.elects} />`)}</div>
+    <ol class="sent">${played.steps.map((step, index) => html`<${Arrow} step=${step} look=${classAt(index)} />`)}
+      ${!played.steps.length && html`<li class="quiet soft"><b>${texts.quiet}</b></li>`}</ol></section>`;
 }
 
 /** @param {{ played: Played }} props */
 function ByMajority({ played }) {
-  const words = bullyTexts();
+  const texts = bullyTexts();
   /** @param {string} name */
   const server = (name) => {
-    const reached = RANKED.filter((other) => played.reaches(name, other)).length;
-    return html`<div class="row"><${Server} name=${name} played=${played} follows=${played.majority[name]} otherwise=${words.waits} />
-      ${reached > 0 && html`<b class=${played.majority[name] ? "ok" : "warn"}><span class="reaches">${words.reaches} </span>${frameTexts().of(reached, RANKED.length)}</b>`}</div>`;
+    const reachableCount = RANKED.filter((other) => played.reaches(name, other)).length;
+    return html`<div class="row"><${Server} name=${name} played=${played} follows=${played.majority[name]} otherwise=${texts.waits} />
+      ${reachableCount > 0 && html`<b class=${played.majority[name] ? "ok" : "warn"}><span class="reaches">${texts.reaches} </span>${frameTexts().of(reachableCount, RANKED.length)}</b>`}</div>`;
   };
-  return html`<section class="card" data-rule="majority"><h2>${words.majority}</h2>${RANKED.map(server)}
-    <p class="soft">${words.majorityRule}</p></section>`;
+  return html`<section class="card" data-rule="majority"><h2>${texts.majority}</h2>${RANKED.map(server)}
+    <p class="soft">${texts.majorityRule}</p></section>`;
 }
 
 /** @param {{ played: Played }} props */
 function Controls({ played: { down, cut } }) {
-  const words = bullyTexts().moves;
-  const made = moves ?? [];
+  const texts = bullyTexts().moves;
+  const movesSoFar = moves ?? [];
   /** @param {"kill" | "restart" | "cut" | "call"} verb @param {string} name */
-  const button = (verb, name, isOff = false) =>
-    html`<button aria-label="${words[verb]}: ${name}" disabled=${isOff} onClick=${() => showBully([...made, `${verb} ${name}`])}>${words[verb]}</button>`;
+  const button = (verb, name, isDisabled = false) =>
+    html`<button aria-label="${texts[verb]}: ${name}" disabled=${isDisabled} onClick=${() => showBully([...movesSoFar, `${verb} ${name}`])}>${texts[verb]}</button>`;
   return html`<div class="sandbox">
     ${RANKED.map(
       (name) => html`<span class="row"><b>${name}</b>${button(down.has(name) ? "restart" : "kill", name)}
         ${button("cut", name, cut.has(name))}${button("call", name, down.has(name))}</span>`,
     )}
-    <span class="row"><button disabled=${!cut.size} onClick=${() => showBully([...made, "heal"])}>${words.heal}</button>
-      <button disabled=${!made.length} onClick=${() => showBully(made.slice(0, -1))}>${words.undo}</button></span>
+    <span class="row"><button disabled=${!cut.size} onClick=${() => showBully([...movesSoFar, "heal"])}>${texts.heal}</button>
+      <button disabled=${!movesSoFar.length} onClick=${() => showBully(movesSoFar.slice(0, -1))}>${texts.undo}</button></span>
   </div>`;
 }
 
 export function BullySandbox() {
-  const words = bullyTexts();
+  const texts = bullyTexts();
   const played = playBoth(moves ?? []);
-  const [bullies, elected] = [played.bully, played.majority].map(coordinatorsOf);
+  const [bullyCoordinators, majorityCoordinators] = [played.bully, played.majority].map(coordinatorsOf);
   const count = currentStep()?.phase ?? 0;
   const step = played.steps[count - 1];
-  const headline = step ? words.steps[step.arrives ? step.kind : "lost"](step) : words.headline(bullies, elected);
+  const headline = step ? texts.steps[step.arrives ? step.kind : "lost"](step) : texts.headline(bullyCoordinators, majorityCoordinators);
   return html`<div class="headline"><h1 aria-live="polite">${headline}</h1>
-      <button onClick=${() => showBully(null)}>${words.leave}</button><${NextButton} begin=${words.begin} /></div>
+      <button onClick=${() => showBully(null)}>${texts.leave}</button><${NextButton} begin=${texts.begin} /></div>
     <div class="rivals"><${Sequence} played=${played} count=${count} /><${ByMajority} played=${played} /></div>
     <${Controls} played=${played} />`;
 }

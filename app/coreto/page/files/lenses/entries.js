@@ -19,7 +19,7 @@ export const pinned = () => (page.isScript || page.play ? null : page.pinned);
 
 /** @param {Entry} entry */
 function ownText({ index, user, kind }) {
-  return kind === "publish" && pinned()?.stored.find((one) => one.index === index && one.user === user)?.text;
+  return kind === "publish" && pinned()?.stored.find((message) => message.index === index && message.user === user)?.text;
 }
 
 /** The text of a public message if the chat knows it, and otherwise the kind of the entry. @param {Entry} entry */
@@ -30,8 +30,8 @@ export function labelOf(entry) {
       ? scriptEntries.labels.get(`${entry.index} ${entry.epoch}.${entry.owner}`)
       : !(page.isGuided && isBot(entry)) && (textOf(entry) || ownText(entry));
   const kind = Object.hasOwn(kinds, entry.kind) ? kinds[entry.kind] : entry.kind;
-  const about = ["join", "leave"].includes(entry.kind) ? `${kind} #${entry.topic}` : kind;
-  return { text: text || about, isText: Boolean(text) };
+  const kindLabel = ["join", "leave"].includes(entry.kind) ? `${kind} #${entry.topic}` : kind;
+  return { text: text || kindLabel, isText: Boolean(text) };
 }
 
 /** The entry that a card or a script is about. */
@@ -48,12 +48,12 @@ export function pinnedEntry() {
 /** The message of the card, or the latest one up to the shown moment; a person's goes before those of the bots. */
 export function latestMessage() {
   const { writes } = app.player.history;
-  const own = !page.isScript && pinnedEntry();
+  const cardEntry = !page.isScript && pinnedEntry();
   const messages = writes
     .until(app.player.at)
     .slice(-60)
     .filter(({ entry, isLate }) => isMessage(entry) && !isLate);
-  return (own && writes.wayOf(own)) || (messages.findLast(({ entry }) => !isBot(entry)) ?? messages.at(-1));
+  return (cardEntry && writes.wayOf(cardEntry)) || (messages.findLast(({ entry }) => !isBot(entry)) ?? messages.at(-1));
 }
 
 /** The steps of the latest message. */

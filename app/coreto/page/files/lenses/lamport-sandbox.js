@@ -13,20 +13,20 @@ export const sandboxEvents = (lines) => movesOf(lines, lamportTexts().sandbox.ty
 
 /** @param {{ lines: string[], set: (lines: string[]) => void }} props `lines`: the moves so far, as `movesOf` reads them */
 export function SandboxControls({ lines, set }) {
-  const words = lamportTexts().sandbox;
+  const texts = lamportTexts().sandbox;
   const play = (/** @type {string} */ line) => () => set([...lines, line].slice(0, MOVES_MAX));
-  /** @param {string} who */
-  const buttons = (who) => html`<span class="row"><b class="tinted ${laneClass(PLAYERS, who)}">${who}</b>
-    <button aria-label=${words.eventOf(who)} title=${words.event} onClick=${play(`event ${who}`)}>●</button>
-    ${PLAYERS.filter((to) => to !== who).map(
-      (to) => html`<button aria-label=${words.sendTo(who, to)} onClick=${play(`send ${who} ${to}`)}>→ ${to}</button>`,
+  /** @param {string} player */
+  const buttons = (player) => html`<span class="row"><b class="tinted ${laneClass(PLAYERS, player)}">${player}</b>
+    <button aria-label=${texts.eventOf(player)} title=${texts.event} onClick=${play(`event ${player}`)}>●</button>
+    ${PLAYERS.filter((receiver) => receiver !== player).map(
+      (receiver) => html`<button aria-label=${texts.sendTo(player, receiver)} onClick=${play(`send ${player} ${receiver}`)}>→ ${receiver}</button>`,
     )}</span>`;
   return html`<div class="sandbox">${PLAYERS.map(buttons)}
     <span class="row transit">
       ${undelivered(sandboxEvents(lines)).map(
         ({ id, who, to, label }) =>
-          html`<button key=${id} class="primary" onClick=${play(`deliver ${who} ${to} ${id}`)}>${words.deliver} ${label}: ${who} → ${to}</button>`,
+          html`<button key=${id} class="primary" onClick=${play(`deliver ${who} ${to} ${id}`)}>${texts.deliver} ${label}: ${who} → ${to}</button>`,
       )}
-      <button class="end" disabled=${!lines.length} onClick=${() => set(lines.slice(0, -1))}>${words.undo}</button></span>
+      <button class="end" disabled=${!lines.length} onClick=${() => set(lines.slice(0, -1))}>${texts.undo}</button></span>
   </div>`;
 }

@@ -48,15 +48,15 @@ const longestName = (state) =>
   Math.min(NAME_LETTERS_MAX, Math.max(2, ...servers(state).map(({ name }) => name.length)));
 
 /** The epochs that have the number of an entry's epoch: two candidates can use one number. @param {Entry} entry @param {Picture} picture */
-const namesakes = (entry, { epochs }) => epochs.filter(({ epoch }) => epoch === entry.epoch);
+const epochsWithSameNumber = (entry, { epochs }) => epochs.filter(({ epoch }) => epoch === entry.epoch);
 
 /** @param {Entry} entry @param {Picture} picture */
 const hueOf = (entry, picture) =>
-  hueClass(entry.epoch + 3 * namesakes(entry, picture).findIndex(({ owner }) => owner === entry.owner));
+  hueClass(entry.epoch + 3 * epochsWithSameNumber(entry, picture).findIndex(({ owner }) => owner === entry.owner));
 
 /** An epoch is a number and a server; the number is enough if it is used once. @param {Entry} entry @param {Picture} picture */
 const epochOf = (entry, picture) =>
-  namesakes(entry, picture).length > 1 ? `${entry.epoch}.${entry.owner}` : entry.epoch;
+  epochsWithSameNumber(entry, picture).length > 1 ? `${entry.epoch}.${entry.owner}` : entry.epoch;
 
 /** @param {Entry} entry @param {Picture} picture */
 const isMarked = (entry, { marked }) =>
@@ -64,11 +64,11 @@ const isMarked = (entry, { marked }) =>
 
 /** @param {import("../model/log.js").Standing} standing @param {Picture} picture */
 function sentenceOf({ entry, disks, voters, verdict }, picture) {
-  const words = logTexts();
+  const texts = logTexts();
   const user = isMessage(entry) && !page.isScript ? entry.user : "";
-  const name = isMarked(entry, picture) ? quoted(labelOf(entry).text) : words.entry(entry.index);
+  const name = isMarked(entry, picture) ? quoted(labelOf(entry).text) : texts.entry(entry.index);
   const count = { disks: disks.length, voters, isLeast: hasUnknownVoter(picture.state) };
-  return words.verdicts[verdict]({ ...entry, ...count, name, user, majority: majorityOf(voters) });
+  return texts.verdicts[verdict]({ ...entry, ...count, name, user, majority: majorityOf(voters) });
 }
 
 /** @param {{ role: Role, entry: Entry, picture: Picture }} props */
@@ -77,10 +77,10 @@ function Cell({ role, entry, picture }) {
   const { verdict } = standingOf(picture.state, entry);
   const isUnwritten = entry.index > (role.log?.durable ?? 0);
   const isBare = !entry.user && ["open", "noop"].includes(entry.kind);
-  const who = isBare ? entry.kind : page.isScript ? "" : entry.user;
+  const author = isBare ? entry.kind : page.isScript ? "" : entry.user;
   const epoch = entry.epoch ? frameTexts().epoch(epochOf(entry, picture)) : "";
-  const label = namesakes(entry, picture).length > 1 ? epochOf(entry, picture) : epoch; // "epoch 4.lab-02" would hide the author
-  const looks = [
+  const label = epochsWithSameNumber(entry, picture).length > 1 ? epochOf(entry, picture) : epoch; // "epoch 4.lab-02" would hide the author
+  const classNames = [
     hueOf(entry, picture),
     verdict !== "committed" && `open ${verdict}`,
     role.life === "down" && "off",
@@ -88,8 +88,8 @@ function Cell({ role, entry, picture }) {
     isBare && "bare",
     isMarked(entry, picture) && "pinned",
   ];
-  return html`<div class="entry ${looks.filter(Boolean).join(" ")}" title="${who} ${text}, ${epoch}">
-    <b class="who">${who}</b><span class="epoch">${label}</span><span class="number" aria-hidden="true">${epochOf(entry, picture) || ""}</span>
+  return html`<div class="entry ${classNames.filter(Boolean).join(" ")}" title="${author} ${text}, ${epoch}">
+    <b class="who">${author}</b><span class="epoch">${label}</span><span class="number" aria-hidden="true">${epochOf(entry, picture) || ""}</span>
     <span class="text ${isText ? "" : "kind"}">${isUnwritten ? logTexts().notOnDisk : text}</span>
   </div>`;
 }
@@ -99,29 +99,29 @@ const lineAt = (index, { line }) => (index === line ? "line" : "");
 
 /** A partition is a line between two rows. @param {{ role: Role, above?: Role, picture: Picture }} props */
 function Row({ role, above, picture }) {
-  const words = logTexts();
+  const texts = logTexts();
   const { state, indexes, refused } = picture;
-  const held = indexes.filter((index) => index <= lengthOf(role));
-  const lacking = indexes.slice(held.length);
+  const heldIndexes = indexes.filter((index) => index <= lengthOf(role));
+  const missingIndexes = indexes.slice(heldIndexes.length);
   const isUnknown = role.life === "unknown";
-  const owed = lacking.filter((index) => isUnknown || index <= commitOf(state));
-  const reason = role.life === "down" ? words.copiesLater : words.lacks;
-  const short = !held.length && role.log ? words.endsAt(lengthOf(role)) : reason;
-  const lack = isUnknown ? `${frameTexts().parts.unknown} ${unknownSince(role)}` : short;
+  const committedMissing = missingIndexes.filter((index) => isUnknown || index <= commitOf(state));
+  const reason = role.life === "down" ? texts.copiesLater : texts.lacks;
+  const shortLogText = !heldIndexes.length && role.log ? texts.endsAt(lengthOf(role)) : reason;
+  const missingText = isUnknown ? `${frameTexts().parts.unknown} ${unknownSince(role)}` : shortLogText;
   /** @param {number} index */
   const cell = (index) => {
     const entry = entryOf(state, role, index);
     return html`<td class=${lineAt(index, picture)} data-index=${index}>${entry ? html`<${Cell} role=${role} entry=${entry} picture=${picture} />` : "…"}</td>`;
   };
-  const isApart = isCutOff(state, role.name);
-  const isParted = above && (isCut(state, above.name, role.name) || isCutOff(state, above.name) !== isApart);
-  return html`<tr class="${lookOf(role)} ${isParted ? "parted" : ""} ${isApart ? "cut-off" : ""}" data-server=${role.name}>
+  const isIsolated = isCutOff(state, role.name);
+  const hasPartitionAbove = above && (isCut(state, above.name, role.name) || isCutOff(state, above.name) !== isIsolated);
+  return html`<tr class="${lookOf(role)} ${hasPartitionAbove ? "parted" : ""} ${isIsolated ? "cut-off" : ""}" data-server=${role.name}>
     <th scope="row"><button class="server" onClick=${() => toggleRole(role.name)} aria-pressed=${page.selected === role.name}>
       <b>${role.name}</b>${wearsRoof(role) && html`<${Roof} />`}<span class=${partLook(role)}>${partOf(role)}</span></button></th>
-    ${held.map(cell)}
-    ${owed.length > 0 && html`<td class="lack soft ${lineAt(owed.at(-1), picture)}" colspan=${owed.length}>${lack}</td>`}
-    ${lacking.length > owed.length && html`<td colspan=${lacking.length - owed.length}></td>`}
-    ${refused && html`<td class="turned-away bad">${words.notStored}</td>`}
+    ${heldIndexes.map(cell)}
+    ${committedMissing.length > 0 && html`<td class="lack soft ${lineAt(committedMissing.at(-1), picture)}" colspan=${committedMissing.length}>${missingText}</td>`}
+    ${missingIndexes.length > committedMissing.length && html`<td colspan=${missingIndexes.length - committedMissing.length}></td>`}
+    ${refused && html`<td class="turned-away bad">${texts.notStored}</td>`}
   </tr>`;
 }
 
@@ -129,16 +129,16 @@ function Row({ role, above, picture }) {
 function Count({ index, picture }) {
   const { state, marked } = picture;
   // Below a marked entry that is lost, the count of the entry that replaces it would be misread.
-  const own = marked?.index === index ? standingOf(state, marked) : undefined;
-  const isLost = own !== undefined && own.verdict !== "committed" && index <= commitOf(state) && own.disks.length > 0;
-  const standing = isLost ? own : standingAt(state, index);
+  const markedStanding = marked?.index === index ? standingOf(state, marked) : undefined;
+  const isLost = markedStanding !== undefined && markedStanding.verdict !== "committed" && index <= commitOf(state) && markedStanding.disks.length > 0;
+  const standing = isLost ? markedStanding : standingAt(state, index);
   const isCommitted = standing?.verdict === "committed";
   return html`<td class="count strong ${isCommitted ? "ok" : "warn"} ${lineAt(index, picture)}" data-index=${index}>
-    ${isCommitted && "✓ "}${isLost && `${labelOf(own.entry).text}: `}${standing && hasUnknownVoter(state) && "≥ "}${standing && frameTexts().of(standing.disks.length, standing.voters)}</td>`;
+    ${isCommitted && "✓ "}${isLost && `${labelOf(markedStanding.entry).text}: `}${standing && hasUnknownVoter(state) && "≥ "}${standing && frameTexts().of(standing.disks.length, standing.voters)}</td>`;
 }
 
-/** @param {number[]} indexes @param {number} place */
-const isJump = (indexes, place) => place > 0 && indexes[place] > indexes[place - 1] + 1;
+/** @param {number[]} indexes @param {number} position */
+const isJump = (indexes, position) => position > 0 && indexes[position] > indexes[position - 1] + 1;
 
 /** An entry of one line that a card is about gets the room for its whole text. @param {number} index @param {Picture} picture */
 function columnStyle(index, picture) {
@@ -150,106 +150,106 @@ function columnStyle(index, picture) {
 
 /** @param {{ picture: Picture, scroll: import("../base/view.js").View }} props */
 function Grid({ picture, scroll }) {
-  const words = logTexts();
+  const texts = logTexts();
   const { state, indexes, refused } = picture;
-  const all = machinesOf(state).flat();
+  const drawnServers = machinesOf(state).flat();
   const commit = commitOf(state);
   const row = (/** @type {Role} */ role) =>
-    html`<${Row} key=${role.name} role=${role} above=${all[all.indexOf(role) - 1]} picture=${picture} />`;
+    html`<${Row} key=${role.name} role=${role} above=${drawnServers[drawnServers.indexOf(role) - 1]} picture=${picture} />`;
   /** @param {Role[]} roles */
   const machine = (roles) =>
     hasSeveralMachines(state)
       ? html`<tbody class="on-machine" title=${frameTexts().machine(roles[0].host)}>${roles.map(row)}</tbody>`
       : html`<tbody>${roles.map(row)}</tbody>`;
-  const done = indexes.filter((index) => index <= commit).length;
-  /** @param {number} index @param {number} place */
-  const heading = (index, place) =>
-    html`<th scope="col" class="${lineAt(index, picture)} ${isJump(indexes, place) ? "jump" : ""}">${index}</th>`;
-  return html`<table class="log-grid ${all.length > ROOMY_MAX ? "tight" : ""} ${picture.epochs.length === 1 ? "one-epoch" : ""} ${page.isScript ? "scripted" : ""}" style=${{ "--letters": longestName(state) }} aria-label=${words.table}>
+  const committedCount = indexes.filter((index) => index <= commit).length;
+  /** @param {number} index @param {number} position */
+  const heading = (index, position) =>
+    html`<th scope="col" class="${lineAt(index, picture)} ${isJump(indexes, position) ? "jump" : ""}">${index}</th>`;
+  return html`<table class="log-grid ${drawnServers.length > ROOMY_MAX ? "tight" : ""} ${picture.epochs.length === 1 ? "one-epoch" : ""} ${page.isScript ? "scripted" : ""}" style=${{ "--letters": longestName(state) }} aria-label=${texts.table}>
     <colgroup><col class="names" />${indexes.map((index) => html`<col style=${columnStyle(index, picture)} />`)}${refused && html`<col />`}</colgroup>
     <thead>
       <tr class="zones"><td>${scroll}</td>
-        ${done > 0 && html`<td colspan=${done} class="commit ok strong ${lineAt(indexes[done - 1], picture)}"><span>${page.isGuided ? words.committed : words.committedUpTo(commit)}</span></td>`}
-        ${done < indexes.length && html`<td colspan=${indexes.length - done} class="soft strong">${words.mayBeLost}</td>`}
-        ${refused && html`<td class="turned-away bad strong">${words.wasRefused}</td>`}</tr>
-      <tr><th scope="col" class="soft">${words.index}</th>${indexes.map(heading)}
+        ${committedCount > 0 && html`<td colspan=${committedCount} class="commit ok strong ${lineAt(indexes[committedCount - 1], picture)}"><span>${page.isGuided ? texts.committed : texts.committedUpTo(commit)}</span></td>`}
+        ${committedCount < indexes.length && html`<td colspan=${indexes.length - committedCount} class="soft strong">${texts.mayBeLost}</td>`}
+        ${refused && html`<td class="turned-away bad strong">${texts.wasRefused}</td>`}</tr>
+      <tr><th scope="col" class="soft">${texts.index}</th>${indexes.map(heading)}
         ${refused && html`<th scope="col" class="turned-away bad">${quoted(refused)}</th>`}</tr>
     </thead>
     ${machinesOf(state).map(machine)}
-    <tfoot><tr><th scope="row" class="soft">${words.onDisks}</th>${indexes.map((index) => html`<${Count} index=${index} picture=${picture} />`)}
+    <tfoot><tr><th scope="row" class="soft">${texts.onDisks}</th>${indexes.map((index) => html`<${Count} index=${index} picture=${picture} />`)}
       ${refused && html`<td class="turned-away bad strong">${frameTexts().of(0, quorum(state).voters)}</td>`}</tr></tfoot>
   </table>`;
 }
 
 /** @param {{ picture: Picture, warning: string }} props */
 function Legend({ picture, warning }) {
-  const words = logTexts().legend;
+  const texts = logTexts().legend;
   const { state, indexes, entries, epochs } = picture;
   const verdicts = entries.map((entry) => standingOf(state, entry).verdict);
-  const bare = /** @type {const} */ (["noop", "open"]).filter((kind) => entries.some((entry) => entry.kind === kind));
+  const bareKinds = /** @type {const} */ (["noop", "open"]).filter((kind) => entries.some((entry) => entry.kind === kind));
   return html`<ul class="legend">
-    ${epochs.map((entry) => entry.epoch > 0 && html`<li class="of-epoch"><i class="entry ${hueOf(entry, picture)}" />${words.epoch(epochOf(entry, picture), entry.owner)}</li>`)}
-    ${verdicts.some((verdict) => verdict !== "committed") && html`<li><i class="entry open" />${words.uncommitted}</li>`}
-    ${verdicts.includes("replaced") && html`<li><s>abc</s>${words.replaced}</li>`}
-    ${servers(state).some(({ life }) => life === "down") && html`<li><i class="entry off" />${words.down}</li>`}
-    ${servers(state).some(({ name }) => isLearner(state, name)) && html`<li class="learner"><i class="entry" />${words.learner}</li>`}
-    ${hasSeveralMachines(state) && html`<li><i class="bracket" />${words.machine}</li>`}
-    ${servers(state).some(({ name }) => isCutOff(state, name)) && html`<li><i class="parting" />${words.partition}</li>`}
-    ${page.isScript && bare.map((kind) => html`<li class="of-kind"><b>${kind}</b>${words[kind]}</li>`)}
-    ${indexes.some((_index, place) => isJump(indexes, place)) && html`<li class="soft">${words.skipped}</li>`}
+    ${epochs.map((entry) => entry.epoch > 0 && html`<li class="of-epoch"><i class="entry ${hueOf(entry, picture)}" />${texts.epoch(epochOf(entry, picture), entry.owner)}</li>`)}
+    ${verdicts.some((verdict) => verdict !== "committed") && html`<li><i class="entry open" />${texts.uncommitted}</li>`}
+    ${verdicts.includes("replaced") && html`<li><s>abc</s>${texts.replaced}</li>`}
+    ${servers(state).some(({ life }) => life === "down") && html`<li><i class="entry off" />${texts.down}</li>`}
+    ${servers(state).some(({ name }) => isLearner(state, name)) && html`<li class="learner"><i class="entry" />${texts.learner}</li>`}
+    ${hasSeveralMachines(state) && html`<li><i class="bracket" />${texts.machine}</li>`}
+    ${servers(state).some(({ name }) => isCutOff(state, name)) && html`<li><i class="parting" />${texts.partition}</li>`}
+    ${page.isScript && bareKinds.map((kind) => html`<li class="of-kind"><b>${kind}</b>${texts[kind]}</li>`)}
+    ${indexes.some((_index, position) => isJump(indexes, position)) && html`<li class="soft">${texts.skipped}</li>`}
     ${warning && html`<li class="bad strong">${warning}</li>`}
   </ul>`;
 }
 
-/** @param {Pick<Picture, "state" | "indexes" | "line" | "marked" | "refused">} chosen @returns {Picture} */
-function pictureOf(chosen) {
-  const { state, indexes } = chosen;
+/** @param {Pick<Picture, "state" | "indexes" | "line" | "marked" | "refused">} layout @returns {Picture} */
+function pictureOf(layout) {
+  const { state, indexes } = layout;
   const entries = servers(state).flatMap((role) => indexes.flatMap((index) => entryOf(state, role, index) ?? []));
   const epochs = [...new Map(entries.map((entry) => [`${entry.epoch} ${entry.owner}`, entry])).values()];
-  epochs.sort((one, other) => one.epoch - other.epoch || one.owner.localeCompare(other.owner));
-  return { ...chosen, entries, epochs };
+  epochs.sort((first, second) => first.epoch - second.epoch || first.owner.localeCompare(second.owner));
+  return { ...layout, entries, epochs };
 }
 
 /** The headline, and the warning of the legend. @param {Picture} picture @returns {[string, string]} */
 function sentencesOf(picture) {
-  const words = logTexts();
+  const texts = logTexts();
   const { state, indexes, marked, refused } = picture;
   const { voters, together, enough } = quorum(state);
   const lacksMajority = !page.isScript && voters > 0 && !enough;
   if (refused) {
-    return [words.ownRefused(quoted(refused), lacksMajority ? words.needs(together, majorityOf(voters)) : ""), ""];
+    return [texts.ownRefused(quoted(refused), lacksMajority ? texts.needs(together, majorityOf(voters)) : ""), ""];
   }
-  const refusal = lacksMajority ? words.refused(words.needs(together, majorityOf(voters))) : "";
-  const followed = currentStep()?.subject;
+  const refusal = lacksMajority ? texts.refused(texts.needs(together, majorityOf(voters))) : "";
+  const followedIndex = currentStep()?.subject;
   const coordinators = servers(state).filter(wearsRoof);
   if (marked) return [sentenceOf(standingOf(state, marked), picture), refusal];
-  if (!followed && coordinators.length > 1) return [words.rivals(coordinators.map(({ name }) => name)), refusal];
-  const focus = followed ? standingAt(state, followed) : focusOf(state, indexes);
-  if (refusal && !followed && (!focus || focus.verdict === "committed" || !isMessage(focus.entry))) {
+  if (!followedIndex && coordinators.length > 1) return [texts.rivals(coordinators.map(({ name }) => name)), refusal];
+  const focus = followedIndex ? standingAt(state, followedIndex) : focusOf(state, indexes);
+  if (refusal && !followedIndex && (!focus || focus.verdict === "committed" || !isMessage(focus.entry))) {
     return [refusal, ""];
   }
-  const nothing = page.isScript ? words.simulating : words.empty;
-  return [focus ? sentenceOf(focus, picture) : nothing, refusal];
+  const emptyText = page.isScript ? texts.simulating : texts.empty;
+  return [focus ? sentenceOf(focus, picture) : emptyText, refusal];
 }
 
 /** Whether an entry would only distract somebody alone from those of a card. @param {Entry} entry */
 const isNoise = (entry) => page.isGuided && (isBot(entry) || !entry.user);
 
 function LogLens() {
-  const words = logTexts();
+  const texts = logTexts();
   const { ref, width, rem } = useSize();
   const [end, setEnd] = useState(0); // the last index that is shown; 0 follows the log
   const [released, release] = useState(/** @type {object | null} */ (null)); // the pin that the viewer has let go of
-  const room = COLUMN_REM * (page.isScript ? 0.7 : servers(page.state).length > ROOMY_MAX ? 1.2 : 1);
-  const head = HEAD_REM + LETTER_REM * (longestName(page.state) - 2);
-  const count = Math.max(2, Math.floor((width / rem - head) / room));
-  const followed = currentStep()?.subject ?? 0;
+  const columnRem = COLUMN_REM * (page.isScript ? 0.7 : servers(page.state).length > ROOMY_MAX ? 1.2 : 1);
+  const namesRem = HEAD_REM + LETTER_REM * (longestName(page.state) - 2);
+  const count = Math.max(2, Math.floor((width / rem - namesRem) / columnRem));
+  const followedIndex = currentStep()?.subject ?? 0;
   const isAtCard = app.player.live || app.player.at === page.cardMoment;
-  const lesson = (followed ? followed === pinned()?.stored.at(-1)?.index : isAtCard) ? pinned() : null;
+  const lesson = (followedIndex ? followedIndex === pinned()?.stored.at(-1)?.index : isAtCard) ? pinned() : null;
   const pin = lesson === released ? null : lesson;
-  const refused = (!followed && pin?.refused) || "";
+  const refused = (!followedIndex && pin?.refused) || "";
   const marked = (pin && !refused) || page.isScript ? pinnedEntry() : undefined;
-  const columns = columnsOf(page.state, count, followed || end);
+  const columns = columnsOf(page.state, count, followedIndex || end);
   // A bot's message that is on its way would be taken for the one that a card asks about.
   const isShown = (/** @type {number} */ index) => !page.isGuided || page.isScript || index <= commitOf(page.state);
   const { state, indexes } = pin
@@ -259,12 +259,12 @@ function LogLens() {
   const picture = pictureOf({ state, indexes, line, marked, refused });
   const [headline, warning] = sentencesOf(picture);
   const { older, newer } = columns;
-  const goOn = () => setEnd(end && !columnsOf(state, count, newer).newer ? 0 : newer);
+  const scrollForward = () => setEnd(end && !columnsOf(state, count, newer).newer ? 0 : newer);
   const scroll = html`<span class="row">
-    <button aria-label=${words.older} disabled=${!older || followed > 0} onClick=${() => setEnd(older)}><${Icon} name="back" /></button>
-    <button aria-label=${words.newer} disabled=${!newer || followed > 0} onClick=${goOn}><${Icon} name="next" /></button></span>`;
-  const whole = html`<button aria-pressed=${!pin} onClick=${() => release(pin)}>${pin ? words.whole : words.toPinned}</button>`;
-  return html`<div class="headline"><h1>${unbroken(headline)}</h1>${lesson && !followed && whole}${!refused && html`<${NextButton} begin=${words.follow} />`}</div>
+    <button aria-label=${texts.older} disabled=${!older || followedIndex > 0} onClick=${() => setEnd(older)}><${Icon} name="back" /></button>
+    <button aria-label=${texts.newer} disabled=${!newer || followedIndex > 0} onClick=${scrollForward}><${Icon} name="next" /></button></span>`;
+  const wholeLogButton = html`<button aria-pressed=${!pin} onClick=${() => release(pin)}>${pin ? texts.whole : texts.toPinned}</button>`;
+  return html`<div class="headline"><h1>${unbroken(headline)}</h1>${lesson && !followedIndex && wholeLogButton}${!refused && html`<${NextButton} begin=${texts.follow} />`}</div>
     <div class="card log-card ${width < 30 * rem ? "narrow" : ""}" ref=${ref}>${indexes.length > 0 && html`<${Grid} picture=${picture} scroll=${!pin && scroll} />`}</div>
     <${Legend} picture=${picture} warning=${warning} />`;
 }

@@ -7,7 +7,7 @@ import { majorityOf } from "./health.js";
 
 /** @typedef {{ source: string, kind: "ELECTION" | "OK" | "COORDINATOR", targets: { name: string, arrives: boolean }[] }} Sent */
 /** @typedef {{ source: string, target: string, kind: Sent["kind"] | "wins", arrives: boolean, followed: Record<string, string> }} Step `followed`: each server's coordinator after it. */
-/** @typedef {(one: string, other: string) => boolean} Reaches */
+/** @typedef {(source: string, other: string) => boolean} Reaches */
 
 /** From the lowest rank to the highest. */
 export const RANKED = ["s1", "s2", "s3"];
@@ -26,19 +26,19 @@ function sent(source, kind, targets, reaches) {
  */
 function elect(names, starters, reaches) {
   /** @type {Sent[][]} */
-  const [asked, announced] = [[], []];
+  const [electionMessages, announcements] = [[], []];
   const running = new Set(starters);
   for (const name of running) {
-    const place = names.indexOf(name);
-    const [lower, higher] = [names.slice(0, place), names.slice(place + 1)];
+    const rank = names.indexOf(name);
+    const [lower, higher] = [names.slice(0, rank), names.slice(rank + 1)];
     const answering = higher.filter((other) => reaches(name, other));
-    if (higher.length) asked.push(sent(name, "ELECTION", higher, reaches));
-    asked.push(...answering.map((other) => sent(other, "OK", [name], reaches)));
+    if (higher.length) electionMessages.push(sent(name, "ELECTION", higher, reaches));
+    electionMessages.push(...answering.map((other) => sent(other, "OK", [name], reaches)));
     answering.forEach((other) => running.add(other));
     if (answering.length) continue;
-    announced.push(sent(name, "COORDINATOR", lower, reaches));
+    announcements.push(sent(name, "COORDINATOR", lower, reaches));
   }
-  return [...asked, ...announced];
+  return [...electionMessages, ...announcements];
 }
 
 /**
@@ -50,8 +50,8 @@ export function playBoth(moves, names = RANKED) {
   /** @type {Set<string>[]} */
   const [down, cut] = [new Set(), new Set()];
   /** @type {Reaches} */
-  const reaches = (one, other) =>
-    !down.has(one) && !down.has(other) && (one === other || (!cut.has(one) && !cut.has(other)));
+  const reaches = (source, other) =>
+    !down.has(source) && !down.has(other) && (source === other || (!cut.has(source) && !cut.has(other)));
   const bully = Object.fromEntries(names.map((name) => [name, names.at(-1) ?? ""]));
   /** Bully's messages after the last move. @type {Sent[]} */
   let messages = [];
@@ -63,9 +63,9 @@ export function playBoth(moves, names = RANKED) {
     if (verb === "cut") cut.add(target);
     if (verb === "heal") cut.clear();
     for (const name of down) bully[name] = "";
-    const misses = (/** @type {string} */ name) => !bully[name] || !reaches(name, bully[name]);
-    const starters = names.filter((name) => !down.has(name) && (misses(name) || (verb === "call" && name === target)));
-    before = Object.fromEntries(names.map((name) => [name, misses(name) ? "" : bully[name]]));
+    const hasLostCoordinator = (/** @type {string} */ name) => !bully[name] || !reaches(name, bully[name]);
+    const starters = names.filter((name) => !down.has(name) && (hasLostCoordinator(name) || (verb === "call" && name === target)));
+    before = Object.fromEntries(names.map((name) => [name, hasLostCoordinator(name) ? "" : bully[name]]));
     messages = elect(names, starters, reaches);
     for (const { source, targets } of messages.filter(({ kind }) => kind === "COORDINATOR")) {
       bully[source] = source;

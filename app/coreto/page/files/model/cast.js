@@ -23,21 +23,21 @@ export function castOf(state) {
   const voters = votersOf(state);
   const running = servers(state)
     .filter(isPresent)
-    .sort((one, other) => other.rank - one.rank || inOrder(other.name, one.name))
+    .sort((first, second) => second.rank - first.rank || inOrder(second.name, first.name))
     .map(({ name }) => name);
   const coordinator = running.filter((name) => name === state.coordinator);
   const followers = running.filter((name) => name !== state.coordinator);
   const votingFollowers = followers.filter((name) => voters.includes(name));
-  const voting = [...coordinator, ...votingFollowers];
-  const needed = majorityOf(voters.length);
-  const hasMajority = voting.length >= needed;
+  const runningVoters = [...coordinator, ...votingFollowers];
+  const majoritySize = majorityOf(voters.length);
+  const hasMajority = runningVoters.length >= majoritySize;
   const cast = {
     coordinator,
     follower: votingFollowers.slice(-1),
     followers,
-    majority: hasMajority ? voting.slice(0, needed) : [],
-    minority: hasMajority ? voting.slice(needed) : voting,
-    critical: hasMajority ? voting.slice(0, voting.length - needed + 1) : [],
+    majority: hasMajority ? runningVoters.slice(0, majoritySize) : [],
+    minority: hasMajority ? runningVoters.slice(majoritySize) : runningVoters,
+    critical: hasMajority ? runningVoters.slice(0, runningVoters.length - majoritySize + 1) : [],
     voters,
     servers: running,
     down: servers(state).flatMap(({ name, life }) => (life === "down" ? [name] : [])),

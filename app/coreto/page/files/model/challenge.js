@@ -21,7 +21,7 @@ function messagesOf({ writes, refusals }, { began, messages }) {
   const refused = refusals
     .filter((time) => time > began)
     .map((time) => ({ text: "", code: "no_quorum", index: 0, user: "", time }));
-  return [...stored, ...refused, ...messages].sort((one, other) => one.time - other.time).slice(-MESSAGES_MAX);
+  return [...stored, ...refused, ...messages].sort((first, second) => first.time - second.time).slice(-MESSAGES_MAX);
 }
 
 /** A message proves nothing about a fault that begins after it. A repair may be part of the solution. @param {History} history @param {number} moment */
@@ -39,9 +39,9 @@ export function objectionsTo(card, history, attempt, moves = []) {
   const evidence = { history, began: attempt.began, moves };
   const messages = card.facts.some(({ kind }) => ABOUT_A_MESSAGE.includes(kind)) ? messagesOf(history, attempt) : [];
   for (const message of messages) {
-    const ends = [message.time, nextFault(history, message.time), nextHarm(history, message.time)];
-    const moments = ends.map((end) => lastOf(message.time, end));
-    if (moments.some((at) => !surprisesOf(card, { ...evidence, message, at }).length)) return [];
+    const endTimes = [message.time, nextFault(history, message.time), nextHarm(history, message.time)];
+    const moments = endTimes.map((end) => lastOf(message.time, end));
+    if (moments.some((moment) => !surprisesOf(card, { ...evidence, message, at: moment }).length)) return [];
   }
   const message = messages.findLast(({ time }) => nextHarm(history, time) === Infinity);
   return surprisesOf(card, { ...evidence, message });

@@ -28,8 +28,8 @@ function lineOf({ fault, source, target, kind, amount = 0, spread }) {
   const duration = spread ? `${inMs(amount)}±${inMs(spread)}` : inMs(amount);
   /** @type {Record<string, string>} */
   const amounts = { cut: "", pause: "", delay: duration, slow_disk: duration, drift: `${amount}ppm` };
-  const words = [source && `${source} ->`, target, amounts[fault] ?? `${amount * 100}%`, kind && `--kind ${kind}`];
-  return [`/${commandOf(fault)}`, ...words].filter(Boolean).join(" ");
+  const parts = [source && `${source} ->`, target, amounts[fault] ?? `${amount * 100}%`, kind && `--kind ${kind}`];
+  return [`/${commandOf(fault)}`, ...parts].filter(Boolean).join(" ");
 }
 
 /** A full disk, and a kill in mid-write, strike only at the next write. @param {History} history */
@@ -48,45 +48,45 @@ export function downOrDoomed(history, moment = Infinity) {
 /**
  * The condition after a card's commands. What somebody else has broken meanwhile is no part of it.
  * @param {Condition} before
- * @param {{ command: string, line: string }[]} typed `command` is the English name
+ * @param {{ command: string, line: string }[]} commands `command` is the English name
  * @param {History} history
  * @param {Shift[]} shifts
  * @returns {Condition}
  */
-export function conditionAfter(before, typed, history, shifts) {
-  if (!typed.length) return before;
+export function conditionAfter(before, commands, history, shifts) {
+  if (!commands.length) return before;
   /** @param {string} fault @param {string} name */
-  const isAsked = (fault, name) =>
-    typed
+  const isCommanded = (fault, name) =>
+    commands
       .filter(({ command }) => command === commandOf(fault))
       .some(({ line }) => line.split(/->|[\s,|]/).some((word) => word === name || ANYBODY.includes(word)));
   const faults = Object.entries(history.newest.faults).flatMap(([key, { fault, target }]) => {
-    const event = isAsked(fault, target) && history.spans.faults.findLast((span) => span.key === key)?.told.event;
+    const event = isCommanded(fault, target) && history.spans.faults.findLast((span) => span.key === key)?.told.event;
     const line = event ? lineOf(event) : before.faults[key];
     return line ? [[key, line]] : [];
   });
-  const median = shifts.map(({ seconds }) => seconds).sort((one, other) => one - other)[shifts.length >> 1] ?? 0;
+  const median = shifts.map(({ seconds }) => seconds).sort((first, second) => first - second)[shifts.length >> 1] ?? 0;
   return {
     down: downOrDoomed(history).filter(
-      (name) => before.down.includes(name) || isAsked("kill", name) || isAsked("fill_disk", name),
+      (name) => before.down.includes(name) || isCommanded("kill", name) || isCommanded("fill_disk", name),
     ),
     faults: Object.fromEntries(faults),
-    shift: typed.some(({ command }) => command === "skew") ? median : before.shift,
+    shift: commands.some(({ command }) => command === "skew") ? median : before.shift,
   };
 }
 
-/** The commands that give programs and links a condition. @param {Condition} wanted @param {History} history */
-export function faultCommands(wanted, history) {
+/** The commands that give programs and links a condition. @param {Condition} condition @param {History} history */
+export function faultCommands(condition, history) {
   const [{ faults }, down] = [history.newest, downOrDoomed(history)];
-  const extra = Object.entries(faults).flatMap(([key, fault]) => (key in wanted.faults ? [] : [fault]));
-  const heals = extra.some(({ source }) => source);
-  const isActive = (/** @type {string} */ key) => key in faults && !(heals && faults[key].source);
+  const surplusFaults = Object.entries(faults).flatMap(([key, fault]) => (key in condition.faults ? [] : [fault]));
+  const needsHeal = surplusFaults.some(({ source }) => source);
+  const isActive = (/** @type {string} */ key) => key in faults && !(needsHeal && faults[key].source);
   return [
-    ...(heals ? ["/heal"] : []),
-    ...down.filter((name) => !wanted.down.includes(name)).map((name) => `/restart ${name}`),
-    ...extra.filter(({ source }) => !source).map(({ cure }) => cure),
-    ...wanted.down.filter((name) => !down.includes(name)).map((name) => `/kill ${name}`),
-    ...Object.entries(wanted.faults).flatMap(([key, line]) => (isActive(key) ? [] : [line])),
+    ...(needsHeal ? ["/heal"] : []),
+    ...down.filter((name) => !condition.down.includes(name)).map((name) => `/restart ${name}`),
+    ...surplusFaults.filter(({ source }) => !source).map(({ cure }) => cure),
+    ...condition.down.filter((name) => !down.includes(name)).map((name) => `/kill ${name}`),
+    ...Object.entries(condition.faults).flatMap(([key, line]) => (isActive(key) ? [] : [line])),
   ];
 }
 

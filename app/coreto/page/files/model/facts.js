@@ -101,8 +101,8 @@ function judgeDisks({ value }, { history, message }) {
 /** @type {Judge} */
 function judgeCoordinator({ value }, { history, at = Infinity }) {
   const [names, allowed] = [claimants(history.stateAt(at)), namesIn(value)];
-  const holds = value === "none" ? !names.length : names.length === 1 && allowed.includes(names[0]);
-  return holds ? null : { kind: "coordinator", names };
+  const isAsClaimed = value === "none" ? !names.length : names.length === 1 && allowed.includes(names[0]);
+  return isAsClaimed ? null : { kind: "coordinator", names };
 }
 
 /** @type {Judge} */
@@ -111,17 +111,17 @@ function judgeCorrected({ value }, { history, began }) {
   /** @type {{ name: string, adjustment: number | null }[]} */
   const clocks = history.rounds.filter(({ time }) => time > since).flatMap((round) => round.clocks);
   if (!clocks.length) return { kind: "unseen" };
-  const moved = clocks.filter(({ adjustment }) => Math.abs(adjustment ?? 0) > NARROW_SECONDS);
-  const names = [...new Set(moved.map(({ name }) => name))].sort(inOrder);
+  const adjustedClocks = clocks.filter(({ adjustment }) => Math.abs(adjustment ?? 0) > NARROW_SECONDS);
+  const names = [...new Set(adjustedClocks.map(({ name }) => name))].sort(inOrder);
   return names.join() === [...new Set(namesIn(value))].sort(inOrder).join() ? null : { kind: "corrected", names };
 }
 
 /** @type {Judge} */
 function judgeAhead({ value }, { history, began, at }) {
-  const off = shiftsSince(history, began, at).find(
+  const wrongClock = shiftsSince(history, began, at).find(
     ({ seconds }) => Math.abs(seconds - parseFloat(value)) > SAME_TIME_SECONDS,
   );
-  return off ? { kind: "ahead", names: [off.name], text: String(off.seconds) } : null;
+  return wrongClock ? { kind: "ahead", names: [wrongClock.name], text: String(wrongClock.seconds) } : null;
 }
 
 /** One healthy disk is always the last by a millisecond, so a voter counts only if it has a fault. @type {Judge} */
@@ -130,20 +130,20 @@ function judgeMissing({ value }, { history, message }) {
   const entry = entryOfStored(history, message);
   const moment = history.writes.wayOf(entry)?.committed ?? Infinity;
   const state = history.stateAt(moment);
-  const harmed = [
+  const faultyServers = [
     ...downOrDoomed(history, moment),
     ...Object.values(state.faults).flatMap(({ source, target }) => [source, target]),
   ];
-  const lacking = votersOf(state).filter((name) => {
+  const votersWithoutEntry = votersOf(state).filter((name) => {
     const log = state.roles[name]?.log;
     if (!log) return true;
-    return harmed.includes(name) && (log.durable < entry.index || !isSame(entryAt(log, entry.index) ?? entry, entry));
+    return faultyServers.includes(name) && (log.durable < entry.index || !isSame(entryAt(log, entry.index) ?? entry, entry));
   });
-  return lacking.length >= Number(value) ? null : { kind: "everywhere" };
+  return votersWithoutEntry.length >= Number(value) ? null : { kind: "everywhere" };
 }
 
 /** The faults of single programs since the beginning; a server that halts on a full disk was not killed. @param {Evidence} evidence */
-const harmsIn = ({ history, began, at = Infinity }) =>
+const roleFaultsIn = ({ history, began, at = Infinity }) =>
   history.told.flatMap(({ event: { event, time, name, fault, source, target, reason, on = true } }) => {
     if (time <= began || time > at) return [];
     if (event === "role_ended") return [{ time, name, fault: reason === "killed" ? "kill" : "halt" }];
@@ -151,30 +151,30 @@ const harmsIn = ({ history, began, at = Infinity }) =>
   });
 
 /** @param {string} kind @param {string[]} names @returns {Surprise | null} */
-const unlessNobody = (kind, names) => (names.length ? { kind, names: [...new Set(names)].sort(inOrder) } : null);
+const surpriseIfAny = (kind, names) => (names.length ? { kind, names: [...new Set(names)].sort(inOrder) } : null);
 
 /** @type {Judge} */
 function judgeKilled({ value }, evidence) {
-  const deaths = harmsIn(evidence).filter(({ fault }) => fault === "kill");
-  const ended = evidence.history.spans.epochs.filter(({ key, since, until }) =>
+  const deaths = roleFaultsIn(evidence).filter(({ fault }) => fault === "kill");
+  const endedEpochs = evidence.history.spans.epochs.filter(({ key, since, until }) =>
     deaths.some(({ name, time }) => name === key && since <= time && time <= (until ?? time) + LATE_SECONDS),
   );
-  return ended.length >= Number(value) ? null : { kind: "killed", text: String(ended.length) };
+  return endedEpochs.length >= Number(value) ? null : { kind: "killed", text: String(endedEpochs.length) };
 }
 
 /** @type {Judge} */
 function judgeUntouched({ value }, evidence) {
-  const harmed = harmsIn(evidence).map(({ name }) => name);
-  return unlessNobody(
+  const faultyServers = roleFaultsIn(evidence).map(({ name }) => name);
+  return surpriseIfAny(
     "touched",
-    harmed.filter((name) => namesIn(value).includes(name)),
+    faultyServers.filter((name) => namesIn(value).includes(name)),
   );
 }
 
 /** @type {Judge} */
 function judgeAlive(_fact, evidence) {
-  const stops = harmsIn(evidence).filter(({ fault }) => fault === "kill" || fault === "pause");
-  return unlessNobody(
+  const stops = roleFaultsIn(evidence).filter(({ fault }) => fault === "kill" || fault === "pause");
+  return surpriseIfAny(
     "stopped",
     stops.map(({ name }) => name),
   );
@@ -182,7 +182,7 @@ function judgeAlive(_fact, evidence) {
 
 /** @type {Judge} */
 const judgeDown = ({ value }, { history, at = Infinity }) =>
-  unlessNobody(
+  surpriseIfAny(
     "running",
     namesIn(value).filter((name) => history.stateAt(at).roles[name]?.life !== "down"),
   );
@@ -195,9 +195,9 @@ function judgeBelievers({ value }, { history, at = Infinity }) {
 
 /** @type {Judge} */
 function judgeVector({ value }, { moves = [] }) {
-  const wanted = value.split(",").map(Number).join();
+  const expectedVector = value.split(",").map(Number).join();
   const events = count(movesOf(moves, ""), "vector", ["ana", "bia", "caio"]);
-  return events.some(({ vector }) => vector.join() === wanted) ? null : { kind: "vector", text: wanted };
+  return events.some(({ vector }) => vector.join() === expectedVector) ? null : { kind: "vector", text: expectedVector };
 }
 
 /** @type {Judge} */
@@ -210,13 +210,13 @@ function judgeAuthor({ value }, { history, began }) {
 function judgeCut(_fact, { history, at = Infinity }) {
   const state = history.stateAt(at);
   const voters = votersOf(state);
-  return voters.some((one) => voters.some((other) => isCut(state, one, other))) ? null : { kind: "uncut" };
+  return voters.some((voter) => voters.some((otherVoter) => isCut(state, voter, otherVoter))) ? null : { kind: "uncut" };
 }
 
 /** Clocks that were just turned always differ, so they must stay apart for longer than a round takes. @type {Judge} */
 function judgeApart({ value }, { history, at = Infinity }) {
-  const spreads = Array.from({ length: APART_SECONDS + 1 }, (_nothing, ago) => {
-    const running = servers(history.stateAt(Math.min(at, history.last) - ago)).filter(isPresent);
+  const spreads = Array.from({ length: APART_SECONDS + 1 }, (_nothing, secondsAgo) => {
+    const running = servers(history.stateAt(Math.min(at, history.last) - secondsAgo)).filter(isPresent);
     const clocks = running.map(({ ahead }) => ahead ?? 0);
     return Math.max(...clocks) - Math.min(...clocks);
   });
@@ -248,7 +248,7 @@ const JUDGES = {
 
 /** What speaks against a card's answer now; one surprise of each kind. @param {{ facts: Fact[], answer: number | null }} card @param {Evidence} evidence */
 export function surprisesOf({ facts, answer }, evidence) {
-  const claimed = facts.filter(({ choice }) => choice === null || choice === answer);
-  const found = claimed.flatMap((fact) => JUDGES[fact.kind](fact, evidence) ?? []);
-  return [...new Map(found.map((surprise) => [surprise.kind, surprise])).values()];
+  const claimedFacts = facts.filter(({ choice }) => choice === null || choice === answer);
+  const surprises = claimedFacts.flatMap((fact) => JUDGES[fact.kind](fact, evidence) ?? []);
+  return [...new Map(surprises.map((surprise) => [surprise.kind, surprise])).values()];
 }

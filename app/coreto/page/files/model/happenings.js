@@ -19,7 +19,7 @@ const ACTS = ["login", "join", "channel", "publish"]; // direct messages are pri
 export const PROGRAMS_LATE_SECONDS = 1.5;
 
 /** The items after the one that was read last; all, if that one was forgotten. @template T @param {T[]} items @param {T | undefined} last */
-const unread = (items, last) => items.slice(last ? items.lastIndexOf(last) + 1 : 0);
+const itemsAfter = (items, last) => items.slice(last ? items.lastIndexOf(last) + 1 : 0);
 
 /** A message is sent when it enters the log. When it is committed, everybody else in its channel gets it. */
 export class PeopleCounter extends Counter {
@@ -30,7 +30,7 @@ export class PeopleCounter extends Counter {
 
   /** Count what is new. @param {import("./writes.js").Change[]} changes @param {number} since earlier events do not count */
   follow(changes, since) {
-    for (const { write, isCommit, time } of unread(changes, this.#last)) {
+    for (const { write, isCommit, time } of itemsAfter(changes, this.#last)) {
       const { entry } = write;
       const { kind, user, topic } = entry;
       if (!isCommit) this.#noteMembership(entry);
@@ -78,7 +78,7 @@ export class ProgramsCounter extends Counter {
    * @param {{ since: number, until: number }} options
    */
   follow(deliveries, { since, until }) {
-    for (const [source, target, kind, sent, received, stamp] of unread(deliveries, this.#last)) {
+    for (const [source, target, kind, sent, received, stamp] of itemsAfter(deliveries, this.#last)) {
       if (sent <= Math.max(since, this.#counted) || source === target) continue;
       const id = `${source} ${sent} ${stamp}`;
       const common = { message: id, label: kind, stamp };
@@ -87,8 +87,8 @@ export class ProgramsCounter extends Counter {
       this.#waiting.set(receipt, { ...common, id: receipt, who: target, type: "receive", time: received });
     }
     this.#last = deliveries.at(-1);
-    const due = [...this.#waiting.values()].filter(({ time }) => time <= until);
-    for (const happening of due.sort((one, other) => one.time - other.time)) {
+    const readyEvents = [...this.#waiting.values()].filter(({ time }) => time <= until);
+    for (const happening of readyEvents.sort((first, second) => first.time - second.time)) {
       this.#waiting.delete(happening.id);
       this.#counted = happening.time;
       this.add(happening);
@@ -100,27 +100,27 @@ export class ProgramsCounter extends Counter {
 /**
  * The events to draw: the latest that together need at most `most` lanes, with their sends and receipts in these lanes.
  * @param {Counted[]} events all that are counted, up to the shown moment
- * @param {number} most
+ * @param {number} laneCount
  * @param {(event: Counted) => boolean} isWanted
  */
-export function latestOf(events, most, isWanted) {
+export function latestOf(events, laneCount, isWanted) {
   /** @type {Set<string>} */
   const lanes = new Set();
   /** @type {Set<Counted>} */
-  const kept = new Set();
-  for (let [place, seen, acts] = [events.length - 1, 0, 0]; place >= 0; place -= 1) {
-    const event = events[place];
+  const keptEvents = new Set();
+  for (let [index, examinedCount, actionCount] = [events.length - 1, 0, 0]; index >= 0; index -= 1) {
+    const event = events[index];
     if (!isWanted(event)) continue;
-    if (acts === ACTS_MAX || (seen += 1) > LOOKED_AT_MAX) break;
+    if (actionCount === ACTS_MAX || (examinedCount += 1) > LOOKED_AT_MAX) break;
     const ends = event.sent ? [event.sent, event] : [event];
-    if (new Set([...lanes, ...ends.map(({ who }) => who)]).size > most) continue;
-    ends.forEach((one) => (kept.add(one), lanes.add(one.who)));
-    acts += 1;
+    if (new Set([...lanes, ...ends.map(({ who }) => who)]).size > laneCount) continue;
+    ends.forEach((endEvent) => (keptEvents.add(endEvent), lanes.add(endEvent.who)));
+    actionCount += 1;
   }
   // A path from one drawn event to another may lead through people who have no lane.
-  const span = kept.size ? events.slice(events.findIndex((event) => kept.has(event))) : [];
+  const span = keptEvents.size ? events.slice(events.findIndex((event) => keptEvents.has(event))) : [];
   giveVectors(span, [...lanes]);
-  return span.filter((event) => kept.has(event) || (event.sent && kept.has(event.sent) && lanes.has(event.who)));
+  return span.filter((event) => keptEvents.has(event) || (event.sent && keptEvents.has(event.sent) && lanes.has(event.who)));
 }
 
 /** @typedef {Happening & { to?: string }} Move A move in the sandbox. */
@@ -140,14 +140,14 @@ export const undelivered = (moves) =>
 export function movesOf(lines, label) {
   /** @type {Move[]} */
   const moves = [];
-  for (const [verb, who, to, wanted] of lines.map((line) => line.split(" "))) {
+  for (const [verb, who, to, messageId] of lines.map((line) => line.split(" "))) {
     const id = String(moves.length);
     const common = { id, message: id, stamp: 0 };
     const number = moves.filter(({ type }) => type === "send").length + 1;
     if (verb === "event") moves.push({ ...common, who, type: "local", label });
     if (verb === "send") moves.push({ ...common, who, to, type: "send", label: `m${number}` });
     if (verb !== "deliver") continue;
-    const sent = undelivered(moves).find((one) => one.who === who && one.to === to && one.id === (wanted ?? one.id));
+    const sent = undelivered(moves).find((message) => message.who === who && message.to === to && message.id === (messageId ?? message.id));
     if (sent) moves.push({ ...common, who: to, type: "receive", message: sent.id, label: sent.label });
   }
   return moves;

@@ -11,11 +11,11 @@ const computed = new WeakMap();
 
 /** @param {State} state @returns {State} */
 export function known(state) {
-  const lost = Object.values(state.roles).filter(({ isUnreachable }) => isUnreachable);
-  if (!lost.length) return state;
+  const unreachableRoles = Object.values(state.roles).filter(({ isUnreachable }) => isUnreachable);
+  if (!unreachableRoles.length) return state;
   const isKnown = (/** @type {string} */ name) => !state.roles[name]?.isUnreachable;
-  const roles = Object.fromEntries(lost.map((role) => [role.name, { ...role, ...UNKNOWN }]));
-  const found = computed.get(state) ?? {
+  const roles = Object.fromEntries(unreachableRoles.map((role) => [role.name, { ...role, ...UNKNOWN }]));
+  const knownState = computed.get(state) ?? {
     ...state,
     roles: Object.assign(Object.create(null), state.roles, roles),
     coordinator: isKnown(state.coordinator) ? state.coordinator : "",
@@ -25,6 +25,6 @@ export function known(state) {
       refused: ballot.refused.filter(isKnown),
     })),
   };
-  computed.set(state, found);
-  return found;
+  computed.set(state, knownState);
+  return knownState;
 }

@@ -55,8 +55,8 @@ export class Counter {
     const { who, type } = happening;
     const sent = type === "receive" ? this.#sends.get(happening.message) : undefined;
     const [before, came] = [this.#values.get(who) ?? 0, sent?.value ?? 0];
-    const adds = type === "send" || this.rule === "book" || this.rule === "vector" ? 1 : 0;
-    const value = this.rule === "wire" && type === "send" ? happening.stamp : Math.max(before, came) + adds;
+    const increment = type === "send" || this.rule === "book" || this.rule === "vector" ? 1 : 0;
+    const value = this.rule === "wire" && type === "send" ? happening.stamp : Math.max(before, came) + increment;
     /** @type {Counted} */
     const counted = { ...happening, before, came, value, vector: [], sent };
     this.#values.set(who, value);
@@ -76,14 +76,14 @@ export class Counter {
  */
 export function giveVectors(events, lanes) {
   /** Each person's latest vector, and that of each send. @type {Map<string | Counted, number[]>} */
-  const known = new Map();
+  const vectorBySource = new Map();
   for (const event of events) {
-    const [own, came] = [known.get(event.who), event.sent && known.get(event.sent)];
+    const [ownVector, carriedVector] = [vectorBySource.get(event.who), event.sent && vectorBySource.get(event.sent)];
     event.vector = lanes.map(
-      (lane, place) => Math.max(own?.[place] ?? 0, came?.[place] ?? 0) + Number(lane === event.who),
+      (lane, index) => Math.max(ownVector?.[index] ?? 0, carriedVector?.[index] ?? 0) + Number(lane === event.who),
     );
-    known.set(event.who, event.vector);
-    if (event.type === "send") known.set(event, event.vector);
+    vectorBySource.set(event.who, event.vector);
+    if (event.type === "send") vectorBySource.set(event, event.vector);
   }
 }
 
@@ -100,8 +100,8 @@ export function count(happenings, rule, lanes = [...new Set(happenings.map(({ wh
   return events;
 }
 
-/** Whether `one` happened before `other`, or is it: its vector is nowhere larger. @param {Counted} one @param {Counted} other */
-const leadsTo = (one, other) => one.vector.every((number, place) => number <= other.vector[place]);
+/** Whether `one` happened before `other`, or is it: its vector is nowhere larger. @param {Counted} first @param {Counted} second */
+const leadsTo = (first, second) => first.vector.every((number, index) => number <= second.vector[index]);
 
 /** @param {Counted} event @param {Counted} selected @returns {"selected" | "past" | "future" | "concurrent"} */
 export function relationOf(event, selected) {
@@ -117,8 +117,8 @@ export function counterExample(events, selected, rule) {
 
 /** The events whose label stands below them, because their arrows are above. @param {Counted[]} events @param {string[]} lanes from the top */
 export function labelledBelow(events, lanes) {
-  const isAbove = (/** @type {Counted} */ one, /** @type {Counted} */ other) =>
-    lanes.indexOf(one.who) < lanes.indexOf(other.who);
+  const isAbove = (/** @type {Counted} */ first, /** @type {Counted} */ second) =>
+    lanes.indexOf(first.who) < lanes.indexOf(second.who);
   const goesUp = (/** @type {Counted} */ send) => {
     const receipts = events.filter(({ sent }) => sent === send);
     return receipts.length > 0 && receipts.every((receipt) => isAbove(receipt, send));
@@ -136,17 +136,17 @@ export function placesOf(events, below, { near, travel, widthOf }) {
   /** @type {Map<Counted, number>} */
   const places = new Map();
   const placeOf = (/** @type {Counted} */ event) => places.get(event) ?? 0;
-  let begun = 0; // sends keep the order in which they happened
+  let lastSendPosition = 0; // sends keep the order in which they happened
   for (const event of events) {
     const earlier = [...places.keys()].filter(({ who }) => who === event.who);
-    const free = earlier.map(
-      (other) =>
-        placeOf(other) +
-        Math.max(near, below.has(other) === below.has(event) ? (widthOf(other) + widthOf(event)) / 2 : 0),
+    const firstFreePositions = earlier.map(
+      (second) =>
+        placeOf(second) +
+        Math.max(near, below.has(second) === below.has(event) ? (widthOf(second) + widthOf(event)) / 2 : 0),
     );
-    const place = Math.max(event.sent ? placeOf(event.sent) + travel : begun, ...free);
-    if (!event.sent) begun = place;
-    places.set(event, place);
+    const position = Math.max(event.sent ? placeOf(event.sent) + travel : lastSendPosition, ...firstFreePositions);
+    if (!event.sent) lastSendPosition = position;
+    places.set(event, position);
   }
   return places;
 }

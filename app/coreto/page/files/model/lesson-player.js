@@ -72,15 +72,15 @@ export class LessonPlayer {
   follow(shown) {
     this.shown = shown;
     if (shown?.began !== this.notes.began) this.notes = freshNotes(shown?.began ?? 0);
-    const place = [shown?.card, shown?.is_answered].join();
-    if (place !== this.notes.place) Object.assign(this.notes, { place, step: 0, ending: "", attempt: noAttempt() });
+    const cardKey = [shown?.card, shown?.is_answered].join();
+    if (cardKey !== this.notes.place) Object.assign(this.notes, { place: cardKey, step: 0, ending: "", attempt: noAttempt() });
   }
 
   /** Return the first effect of an input, if it begins a flow that has any. @param {string} input @param {any} [value] */
   take(input, value) {
     const flow = FLOWS[this.phase][input]?.(this, value);
     const mayInterrupt =
-      INTERRUPTS.includes(input) && this.#flows.every((one) => ![input, "leave"].includes(one.input));
+      INTERRUPTS.includes(input) && this.#flows.every((running) => ![input, "leave"].includes(running.input));
     if (!flow || (this.isBusy && !mayInterrupt)) return undefined;
     this.#flows = [...this.#flows.slice(0, 1), { input, flow }];
     return this.isInterrupted ? undefined : this.resume();
@@ -135,13 +135,13 @@ export class LessonPlayer {
   /** The pages after the last card. A class has only the sheet. @returns {Ending[]} */
   get endings() {
     const { summary = [], challenge, code, onward = [] } = (this.isAlone ? this.lesson : null) ?? {};
-    const offered = { summary: summary.length, challenge, code, sheet: true, onward: onward.length };
-    return /** @type {Ending[]} */ (Object.entries(offered).flatMap(([name, has]) => (has ? [name] : [])));
+    const isOffered = { summary: summary.length, challenge, code, sheet: true, onward: onward.length };
+    return /** @type {Ending[]} */ (Object.entries(isOffered).flatMap(([name, has]) => (has ? [name] : [])));
   }
 
   get ending() {
     if (this.card || !this.shown) return undefined;
-    return this.endings.find((one) => one === this.notes.ending) ?? this.endings.find((one) => one !== "challenge");
+    return this.endings.find((ending) => ending === this.notes.ending) ?? this.endings.find((ending) => ending !== "challenge");
   }
 
   /** @param {number} distance @returns {Ending | undefined} */
@@ -149,9 +149,9 @@ export class LessonPlayer {
     return this.ending && this.endings[this.endings.indexOf(this.ending) + distance];
   }
 
-  /** Whether a card is about its own moment. A class watches the present, unless it has gone back. @param {number} place */
-  keepsMoment(place) {
-    return this.isAlone || Boolean(this.shown?.results.some(({ card }) => card > place));
+  /** Whether a card is about its own moment. A class watches the present, unless it has gone back. @param {number} cardIndex */
+  keepsMoment(cardIndex) {
+    return this.isAlone || Boolean(this.shown?.results.some(({ card }) => card > cardIndex));
   }
 
   /**
@@ -175,12 +175,12 @@ export class LessonPlayer {
 /** @param {LessonPlayer} player */
 const shownBy = (player) => /** @type {Presented} */ (player.shown);
 
-/** A card with a sandbox says nothing about the cluster. @param {LessonPlayer} player @param {number} place */
-const resultBefore = ({ shown, lesson }, place) =>
-  shown?.results.findLast(({ card }) => card < place && lesson && needsCluster(lesson.cards[card]));
+/** A card with a sandbox says nothing about the cluster. @param {LessonPlayer} player @param {number} cardIndex */
+const resultBefore = ({ shown, lesson }, cardIndex) =>
+  shown?.results.findLast(({ card }) => card < cardIndex && lesson && needsCluster(lesson.cards[card]));
 
-/** @param {LessonPlayer} player @param {number} place */
-const needsOf = (player, place) => resultBefore(player, place)?.condition ?? HEALTHY;
+/** @param {LessonPlayer} player @param {number} cardIndex */
+const needsOf = (player, cardIndex) => resultBefore(player, cardIndex)?.condition ?? HEALTHY;
 
 /** @param {LessonPlayer} player @param {{ lesson: string, card?: number, isForced?: boolean }} wanted @returns {Flow} */
 function* start(player, { lesson, card = 0, isForced = false }) {
@@ -203,45 +203,45 @@ function* leave() {
 
 /**
  * Show a card without its answer, and answer it if that needs nothing from the learner.
- * @param {LessonPlayer} player @param {string} lesson @param {number} place @param {number} moment 0 for the present
+ * @param {LessonPlayer} player @param {string} lesson @param {number} cardIndex @param {number} moment 0 for the present
  * @returns {Flow}
  */
-function* show(player, lesson, place, moment) {
-  yield { kind: "present", wanted: { lesson, card: place, ...(yield { kind: "cast", moment }) } };
+function* show(player, lesson, cardIndex, moment) {
+  yield { kind: "present", wanted: { lesson, card: cardIndex, ...(yield { kind: "cast", moment }) } };
   const { card, phase, isAlone } = player;
   if (!card || phase !== "ready") return;
   if (!card.action.length || (isAlone && card.moves.length && card.action.every(isShow))) yield* answer(player);
 }
 
-/** @param {LessonPlayer} player @param {number} place @returns {Flow} */
-function* turnTo(player, place) {
+/** @param {LessonPlayer} player @param {number} cardIndex @returns {Flow} */
+function* turnTo(player, cardIndex) {
   const { lesson, results, began } = shownBy(player);
-  const card = player.lesson?.cards[place];
-  if (results.some((one) => one.card === place)) {
-    yield { kind: "present", wanted: { lesson, card: place, is_answered: true } };
-  } else if (card && !hasTask(card) && player.keepsMoment(place)) {
-    yield* show(player, lesson, place, resultBefore(player, place)?.moment ?? began); // it explains the card before it
-  } else if (place >= 0) {
-    if (card && player.isAlone && needsCluster(card)) yield { kind: "restore", condition: needsOf(player, place) };
-    yield* show(player, lesson, place, 0);
+  const card = player.lesson?.cards[cardIndex];
+  if (results.some((result) => result.card === cardIndex)) {
+    yield { kind: "present", wanted: { lesson, card: cardIndex, is_answered: true } };
+  } else if (card && !hasTask(card) && player.keepsMoment(cardIndex)) {
+    yield* show(player, lesson, cardIndex, resultBefore(player, cardIndex)?.moment ?? began); // it explains the card before it
+  } else if (cardIndex >= 0) {
+    if (card && player.isAlone && needsCluster(card)) yield { kind: "restore", condition: needsOf(player, cardIndex) };
+    yield* show(player, lesson, cardIndex, 0);
   }
 }
 
 /** A class may have prepared the cluster by hand, so there only `tryAgain` restores it. @param {LessonPlayer} player @param {number} [choice] @returns {Flow} */
 function* answer(player, choice) {
-  const [{ lesson, card: place }, card] = [shownBy(player), /** @type {Card} */ (player.card)];
-  if (choice === undefined) delete player.notes.predictions[place];
-  else if (choice < card.choices.length) player.notes.predictions[place] = choice;
+  const [{ lesson, card: cardIndex }, card] = [shownBy(player), /** @type {Card} */ (player.card)];
+  if (choice === undefined) delete player.notes.predictions[cardIndex];
+  else if (choice < card.choices.length) player.notes.predictions[cardIndex] = choice;
   else return;
-  const condition = needsOf(player, place);
+  const condition = needsOf(player, cardIndex);
   player.isActing = true;
   if (needsCluster(card)) {
     if (player.isAlone) yield { kind: "restore", condition };
-    yield { kind: "present", wanted: { lesson, card: place, ...(yield { kind: "recast" }) } };
+    yield { kind: "present", wanted: { lesson, card: cardIndex, ...(yield { kind: "recast" }) } };
   }
   const { cast } = shownBy(player);
-  const seen = yield { kind: "perform", condition };
-  yield { kind: "present", wanted: { lesson, card: place, cast, ...seen, is_answered: true } };
+  const observations = yield { kind: "perform", condition };
+  yield { kind: "present", wanted: { lesson, card: cardIndex, cast, ...observations, is_answered: true } };
 }
 
 /** @param {LessonPlayer} player @returns {Flow} */
@@ -280,11 +280,11 @@ function* turnToEnding(player, ending) {
   Object.assign(player.notes, { ending, attempt });
 }
 
-/** @param {LessonPlayer} player @param {string} [following] the name of the next lesson @returns {Flow} */
-function* nextEnding(player, following) {
+/** @param {LessonPlayer} player @param {string} [nextLesson] the name of the next lesson @returns {Flow} */
+function* nextEnding(player, nextLesson) {
   const ending = player.endingAt(1);
   if (ending) yield* turnToEnding(player, ending);
-  else yield* following ? start(player, { lesson: following }) : leave();
+  else yield* nextLesson ? start(player, { lesson: nextLesson }) : leave();
 }
 
 /** @param {LessonPlayer} player @param {string} line @returns {Flow} */

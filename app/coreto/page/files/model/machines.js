@@ -11,8 +11,8 @@ export const isLearner = ({ voters, roles }, name) =>
 
 /** The servers of each machine. Voters come first, and so do their machines. @param {State} state @returns {Role[][]} */
 export function machinesOf(state) {
-  const all = servers(state).sort((one, other) => +isLearner(state, one.name) - +isLearner(state, other.name));
-  return [...new Set(all.map(({ host }) => host))].map((host) => all.filter((role) => role.host === host));
+  const votersFirst = servers(state).sort((first, second) => +isLearner(state, first.name) - +isLearner(state, second.name));
+  return [...new Set(votersFirst.map(({ host }) => host))].map((host) => votersFirst.filter((role) => role.host === host));
 }
 
 /** @param {State} state */

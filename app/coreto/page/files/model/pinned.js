@@ -31,19 +31,19 @@ export function entryOfStored(history, { index, user }) {
  * @param {(entry: Entry) => boolean} [isNoise] whether another entry is no use beside them
  */
 export function pinnedColumns(history, state, messages, count, isNoise = () => false) {
-  const written = messages.map((message) => entryOfStored(history, message));
+  const messageEntries = messages.map((message) => entryOfStored(history, message));
   const commit = commitOf(state);
-  const [first, last] = [written[0]?.index ?? commit, written.at(-1)?.index ?? commit + 1];
+  const [first, last] = [messageEntries[0]?.index ?? commit, messageEntries.at(-1)?.index ?? commit + 1];
   const noops = noopsOf(history).filter(({ index }) => index >= first && index <= commit);
-  const latestFirst = (/** @type {Entry} */ one, /** @type {Entry} */ other) => other.index - one.index;
-  const before = history.writes.all
+  const latestFirst = (/** @type {Entry} */ left, /** @type {Entry} */ right) => right.index - left.index;
+  const earlierEntries = history.writes.all
     .filter(
       ({ entry, committed }) => committed < Infinity && entry.index < last && entry.kind !== "place" && !isNoise(entry),
     )
     .map(({ entry }) => entry);
-  const wanted = [...written.slice(-1), ...[...written, ...noops].sort(latestFirst), ...before.sort(latestFirst)];
+  const byPriority = [...messageEntries.slice(-1), ...[...messageEntries, ...noops].sort(latestFirst), ...earlierEntries.sort(latestFirst)];
   /** @type {Map<number, Entry>} */
   const settled = new Map();
-  for (const entry of wanted) if (settled.size < count && !settled.has(entry.index)) settled.set(entry.index, entry);
-  return { state: { ...state, settled }, indexes: [...settled.keys()].sort((one, other) => one - other) };
+  for (const entry of byPriority) if (settled.size < count && !settled.has(entry.index)) settled.set(entry.index, entry);
+  return { state: { ...state, settled }, indexes: [...settled.keys()].sort((left, right) => left - right) };
 }

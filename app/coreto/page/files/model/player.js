@@ -33,9 +33,9 @@ export class Player {
   /** Move on by the seconds that passed on the screen; return the sample messages that were sent meanwhile. @param {number} seconds */
   advance(seconds) {
     if (this.live || !this.playing) return [];
-    const before = this.moment;
-    this.moment = Math.min(before + seconds * this.speed, this.history.last);
-    return this.history.messages(before, this.moment);
+    const previousMoment = this.moment;
+    this.moment = Math.min(previousMoment + seconds * this.speed, this.history.last);
+    return this.history.messages(previousMoment, this.moment);
   }
 
   /** Hold a moment. @param {number} moment */

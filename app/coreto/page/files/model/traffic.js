@@ -16,32 +16,32 @@ const SORTS = {
  * @param {import("./sources.js").Source} source
  */
 export function sortOf(kind, source) {
-  const known = Object.entries(SORTS).find(([, kinds]) => kinds.includes(kind))?.[0];
-  return known ?? source.sortOfUnknown(kind);
+  const sort = Object.entries(SORTS).find(([, kinds]) => kinds.includes(kind))?.[0];
+  return sort ?? source.sortOfUnknown(kind);
 }
 
-/** The rates after a frame, by sender, receiver and kind. @param {Record<string, Flow>} before @param {import("./types.js").Frame} frame */
-export function flowAfter(before, frame) {
+/** The rates after a frame, by sender, receiver and kind. @param {Record<string, Flow>} previousFlows @param {import("./types.js").Frame} frame */
+export function flowAfter(previousFlows, frame) {
   /** @type {Record<string, Flow>} */
-  const ways = {};
+  const flows = {};
   const since = frame.time - RATE_SECONDS;
-  for (const [key, way] of Object.entries(before)) {
-    const seen = way.seen[0][0] > since ? way.seen : way.seen.filter(([time]) => time > since);
-    if (seen.length) ways[key] = seen === way.seen ? way : measured(way, seen);
+  for (const [key, flow] of Object.entries(previousFlows)) {
+    const samples = flow.seen[0][0] > since ? flow.seen : flow.seen.filter(([time]) => time > since);
+    if (samples.length) flows[key] = samples === flow.seen ? flow : measured(flow, samples);
   }
   for (const [source, target, kind, count, lost, , delay] of frame.ways) {
     const key = `${source}\n${target}\n${kind}`;
-    const way = ways[key] ?? { source, target, kind, rate: 0, lost: 0, delay: before[key]?.delay ?? 0, seen: [] };
-    if (count || lost) ways[key] = measured(way, [...way.seen, [frame.time, count, lost]]);
-    if (delay && ways[key]) ways[key] = { ...ways[key], delay };
+    const flow = flows[key] ?? { source, target, kind, rate: 0, lost: 0, delay: previousFlows[key]?.delay ?? 0, seen: [] };
+    if (count || lost) flows[key] = measured(flow, [...flow.seen, [frame.time, count, lost]]);
+    if (delay && flows[key]) flows[key] = { ...flows[key], delay };
   }
-  return ways;
+  return flows;
 }
 
-/** @param {Flow} way @param {number[][]} seen time, messages and losses of each frame @returns {Flow} */
-function measured(way, seen) {
-  const perSecond = (/** @type {number} */ column) => seen.reduce((sum, row) => sum + row[column], 0) / RATE_SECONDS;
-  return { ...way, rate: perSecond(1), lost: perSecond(2), seen };
+/** @param {Flow} flow @param {number[][]} samples time, messages and losses of each frame @returns {Flow} */
+function measured(flow, samples) {
+  const perSecond = (/** @type {number} */ column) => samples.reduce((sum, row) => sum + row[column], 0) / RATE_SECONDS;
+  return { ...flow, rate: perSecond(1), lost: perSecond(2), seen: samples };
 }
 
 /** The sum of all messages from one role to another. @param {Flow[]} flows */

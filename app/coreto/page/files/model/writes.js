@@ -35,12 +35,12 @@ export class Writes {
   /** @param {import("./types.js").JournalEvent} report a `log_changed` event */
   add(report) {
     const { name, time } = report;
-    const before = this.#logs.get(name) ?? null;
-    if (before && time < before.time) return;
-    const log = logAfter(before, report);
+    const previousLog = this.#logs.get(name) ?? null;
+    if (previousLog && time < previousLog.time) return;
+    const log = logAfter(previousLog, report);
     this.#logs.set(name, log);
     for (const entry of log.entries) {
-      if (before && entry.index <= Math.min(before.commit, before.durable)) continue;
+      if (previousLog && entry.index <= Math.min(previousLog.commit, previousLog.durable)) continue;
       const write = this.#known.get(keyOf(entry)) ?? this.#begin(entry, time);
       write.added = Math.min(write.added, time);
       if (entry.index <= log.commit) {
@@ -48,7 +48,7 @@ export class Writes {
         write.committed = Math.min(write.committed, time);
       }
       if (entry.index > log.durable || write.disks.some((disk) => disk.name === name)) continue;
-      write.disks = [...write.disks, { name, time }].sort((one, other) => one.time - other.time);
+      write.disks = [...write.disks, { name, time }].sort((first, second) => first.time - second.time);
     }
     this.#commit = Math.max(this.#commit, log.commit);
     this.#progress.push({ name, time, last: log.last, durable: log.durable, commit: log.commit });
@@ -67,15 +67,15 @@ export class Writes {
    * @returns {Write | undefined}
    */
   wayOf(entry) {
-    const reports = [...this.#progress].sort((one, other) => one.time - other.time);
-    const added = reports.findIndex(({ last }) => last >= entry.index);
-    if (added < 1) return undefined;
+    const reports = [...this.#progress].sort((first, second) => first.time - second.time);
+    const firstReportIndex = reports.findIndex(({ last }) => last >= entry.index);
+    if (firstReportIndex < 1) return undefined;
     const stored = reports.filter(({ durable }) => durable >= entry.index);
     const disks = [...new Set(stored.map(({ name }) => name))].flatMap(
-      (name) => stored.find((one) => one.name === name) ?? [],
+      (name) => stored.find((report) => report.name === name) ?? [],
     );
     const committed = reports.find(({ commit }) => commit >= entry.index)?.time ?? Infinity;
-    return { entry, added: reports[added].time, disks, committed };
+    return { entry, added: reports[firstReportIndex].time, disks, committed };
   }
 
   /** @param {import("./types.js").Entry} entry @param {number} time */

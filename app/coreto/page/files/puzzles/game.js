@@ -16,7 +16,7 @@ const REPLAY_MS_MAX = 9000; // for all of them
 /** Replaced at each change, so that an answer to an earlier state is recognised. @type {Game | null} */
 let game = null;
 /** The state for which a move is under way. @type {Game | null} */
-let asking = null;
+let pendingGame = null;
 let timer = 0;
 
 export const gameNow = () => game;
@@ -28,22 +28,22 @@ export const isSolved = (name) =>
 const ownsFolder = () => page.right === "teach" && page.isLive && page.state.source.hasChat;
 
 /** @param {string} name */
-function noteSolved(name) {
+function markSolved(name) {
   if (!ownsFolder()) return remember(`puzzle/${name}`, "solved");
   listing.progress.solved.push(`puzzle/${name}`);
   app.link.post("solved", { puzzle: name });
 }
 
-/** @param {Game | null} next */
-function show(next) {
+/** @param {Game | null} newGame */
+function show(newGame) {
   clearTimeout(timer);
-  game = next;
-  keepInTab("puzzle", next ? [next.name, ...next.moves].join() : "");
+  game = newGame;
+  keepInTab("puzzle", newGame ? [newGame.name, ...newGame.moves].join() : "");
   app.draw();
 }
 
-/** @param {string} puzzle @param {string[]} moves @param {number} known */
-const ask = (puzzle, moves, known) => app.link.post("lesson", { lang: language(), puzzle, moves, known });
+/** @param {string} puzzle @param {string[]} moves @param {number} knownBoards */
+const requestBoards = (puzzle, moves, knownBoards) => app.link.post("lesson", { lang: language(), puzzle, moves, known: knownBoards });
 
 /** @param {string} move */
 function animate(move) {
@@ -52,14 +52,14 @@ function animate(move) {
   if (letter instanceof HTMLElement) seeOff(letter, verb === "deliver" ? target : "");
 }
 
-/** Return the new state, unless it failed or is no longer wanted. @param {Game} before @param {string[]} moves */
-async function advance(before, moves) {
-  asking = before;
-  const { boards, ruled = [], code = null, error = "" } = await ask(before.name, moves, before.boards.length);
-  if (game !== before) return null;
-  if (error) return void show({ ...before, error, isPlayingItself: false });
+/** Return the new state, unless it failed or is no longer wanted. @param {Game} oldGame @param {string[]} moves */
+async function advance(oldGame, moves) {
+  pendingGame = oldGame;
+  const { boards, ruled = [], code = null, error = "" } = await requestBoards(oldGame.name, moves, oldGame.boards.length);
+  if (game !== oldGame) return null;
+  if (error) return void show({ ...oldGame, error, isPlayingItself: false });
   animate(moves.at(-1) ?? "");
-  show({ ...before, moves, boards: [...before.boards, ...boards], ruled, code, error });
+  show({ ...oldGame, moves, boards: [...oldGame.boards, ...boards], ruled, code, error });
   return game;
 }
 
@@ -67,9 +67,9 @@ const UNDECIDED = { ruled: [], code: null, ruledAt: -1, isPlayingItself: false, 
 
 /** @param {string} name @param {string[]} moves */
 export function openPuzzle(name, moves = []) {
-  const opened = { ...UNDECIDED, name, moves: [], boards: [], hints: 0 };
-  show(opened);
-  advance(opened, moves);
+  const newGame = { ...UNDECIDED, name, moves: [], boards: [], hints: 0 };
+  show(newGame);
+  advance(newGame, moves);
 }
 
 export function resumeAfterReload() {
@@ -81,9 +81,9 @@ export const closePuzzle = () => show(null);
 
 /** A move is ignored while another is under way: it was chosen on a board that is about to change. @param {string} move */
 export async function play(move) {
-  if (!game || asking === game) return;
-  const after = await advance(game, [...game.moves, move]);
-  if (after?.code) noteSolved(after.name);
+  if (!game || pendingGame === game) return;
+  const newGame = await advance(game, [...game.moves, move]);
+  if (newGame?.code) markSolved(newGame.name);
   app.draw();
 }
 
@@ -94,7 +94,7 @@ export function goBackTo(count) {
   const { name } = game;
   show({ ...game, ...UNDECIDED, moves, boards: game.boards.slice(0, count + 1) });
   // The simulator cannot go back. It plays these moves again while the player thinks.
-  timer = setTimeout(() => ask(name, moves, count + 1), 150);
+  timer = setTimeout(() => requestBoards(name, moves, count + 1), 150);
 }
 
 export function showHint() {
@@ -105,20 +105,20 @@ export function showHint() {
 /** @param {string[]} solution */
 export function playSolution(solution) {
   const step = async () => {
-    const after = game && (await advance(game, solution.slice(0, game.moves.length + 1)));
-    if (after && after.moves.length < solution.length) timer = setTimeout(step, SOLUTION_MS);
+    const newGame = game && (await advance(game, solution.slice(0, game.moves.length + 1)));
+    if (newGame && newGame.moves.length < solution.length) timer = setTimeout(step, SOLUTION_MS);
   };
   goBackTo(0);
   show(game && { ...game, isPlayingItself: true });
   timer = setTimeout(step, SOLUTION_MS);
 }
 
-/** Show the winning moves with the rule on, from the board at this place. @param {number} place */
-export function replayWithRule(place) {
+/** Show the winning moves with the rule on, from the board at this place. @param {number} moveCount */
+export function replayWithRule(moveCount) {
   if (!game) return;
   const { moves, ruled } = game;
-  animate(moves[place - 1] ?? "");
-  show({ ...game, ruledAt: place });
+  animate(moves[moveCount - 1] ?? "");
+  show({ ...game, ruledAt: moveCount });
   const pause = Math.min(REPLAY_MS, REPLAY_MS_MAX / ruled.length);
-  if (place + 1 < ruled.length) timer = setTimeout(() => replayWithRule(place + 1), pause);
+  if (moveCount + 1 < ruled.length) timer = setTimeout(() => replayWithRule(moveCount + 1), pause);
 }

@@ -7,25 +7,25 @@ import { isSolved, openPuzzle } from "./game.js";
 
 /** The number of a puzzle, or its ✓. @param {{ name: string }} props */
 export function Badge({ name }) {
-  const number = guide().puzzles.findIndex((one) => one.name === name) + 1;
+  const number = guide().puzzles.findIndex((puzzle) => puzzle.name === name) + 1;
   if (!isSolved(name)) return html`<span class="num">${number}</span>`;
   return html`<span class="num is-solved">✓<span class="unseen">${number}, ${puzzleTexts().solved}</span></span>`;
 }
 
 /** @param {import("./types.js").Puzzle} puzzle @param {string} kind */
-const offer = ({ name, title }, kind) =>
+const puzzleButton = ({ name, title }, kind) =>
   html`<button data-puzzle=${name} onClick=${() => openPuzzle(name)}><${Badge} name=${name} />${kind && html`<span class="soft">${kind}</span>`}${title}</button>`;
 
 /** @param {{ lesson: string }} props */
 export function PuzzlesOf({ lesson }) {
-  const own = guide().puzzles.filter((one) => one.lesson === lesson);
+  const lessonPuzzles = guide().puzzles.filter((puzzle) => puzzle.lesson === lesson);
   return (
-    own.length > 0 && html`<p class="row wrapped puzzle-offers">${own.map((one) => offer(one, puzzleTexts().kind))}</p>`
+    lessonPuzzles.length > 0 && html`<p class="row wrapped puzzle-offers">${lessonPuzzles.map((puzzle) => puzzleButton(puzzle, puzzleTexts().kind))}</p>`
   );
 }
 
 export function AllPuzzles() {
-  const words = puzzleTexts();
-  return html`<div class="row wrapped"><h2>${words.title}</h2><p class="soft">${words.help}</p></div>
-    <p class="puzzle-offers all">${guide().puzzles.map((one) => offer(one, ""))}</p>`;
+  const texts = puzzleTexts();
+  return html`<div class="row wrapped"><h2>${texts.title}</h2><p class="soft">${texts.help}</p></div>
+    <p class="puzzle-offers all">${guide().puzzles.map((puzzle) => puzzleButton(puzzle, ""))}</p>`;
 }

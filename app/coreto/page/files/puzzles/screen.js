@@ -24,9 +24,9 @@ import { MoveButton, Table } from "./table.js";
 
 /** @typedef {{ game: import("./types.js").Game, puzzle: import("./types.js").Puzzle }} Playing */
 
-/** @param {string} key @param {string} label @param {(() => void) | false} act */
-const keyed = (key, label, act, look = "") =>
-  html`<button class=${look} data-key=${key} aria-keyshortcuts=${key} disabled=${!act} onClick=${act || undefined}><kbd>${key}</kbd>${label}</button>`;
+/** @param {string} key @param {string} label @param {(() => void) | false} action */
+const keyButton = (key, label, action, className = "") =>
+  html`<button class=${className} data-key=${key} aria-keyshortcuts=${key} disabled=${!action} onClick=${action || undefined}><kbd>${key}</kbd>${label}</button>`;
 
 /** A key presses the button that shows it. No key reaches the page below, where 1 kills a real server. @param {KeyboardEvent} event */
 function onKey(event) {
@@ -41,57 +41,57 @@ function onKey(event) {
 }
 
 /** Whether every move so far is one of the solution. @param {Playing} playing */
-const isOnTrack = ({ game, puzzle }) => game.moves.every((move, place) => move === puzzle.solution[place]);
+const isOnTrack = ({ game, puzzle }) => game.moves.every((move, index) => move === puzzle.solution[index]);
 
 /** @param {Playing} props */
 function Task({ game, puzzle }) {
-  const words = puzzleTexts();
+  const texts = puzzleTexts();
   const harm = game.boards.at(-1)?.harm;
-  const rule = html`<div class="puzzle-rule"><h2 class="bad"><${Icon} name="warn" />${words.ruleOff}</h2><p>${puzzle.rule}</p></div>`;
+  const rule = html`<div class="puzzle-rule"><h2 class="bad"><${Icon} name="warn" />${texts.ruleOff}</h2><p>${puzzle.rule}</p></div>`;
   if (harm) {
-    return html`${rule}<div class="puzzle-box puzzle-won" role="alert"><h2><${Icon} name="ok" />${words.won}</h2><p>${words.harms[harm.kind](harm)}</p></div>
-      ${keyed("N", words.compare, () => replayWithRule(0), "primary")}`;
+    return html`${rule}<div class="puzzle-box puzzle-won" role="alert"><h2><${Icon} name="ok" />${texts.won}</h2><p>${texts.harms[harm.kind](harm)}</p></div>
+      ${keyButton("N", texts.compare, () => replayWithRule(0), "primary")}`;
   }
   const hint = (game.hints - 1) % puzzle.hints.length;
   const solve = () => (game.isPlayingItself ? goBackTo(game.moves.length) : playSolution(puzzle.solution));
-  return html`${rule}<div class="puzzle-box"><h2 class="act">${words.goal}</h2><p><b>${puzzle.goal}</b></p></div><p class="soft">${puzzle.story}</p>
+  return html`${rule}<div class="puzzle-box"><h2 class="act">${texts.goal}</h2><p><b>${puzzle.goal}</b></p></div><p class="soft">${puzzle.story}</p>
     <div aria-live="polite">${hint >= 0 && html`<p class="notice puzzle-hint"><b>${hint + 1}/${puzzle.hints.length}</b> ${puzzle.hints[hint]}</p>`}</div>
-    <details class="puzzle-terms"><summary data-key="G" aria-keyshortcuts="G"><kbd>G</kbd> ${words.termsTitle}</summary>
-      ${words.terms.map(([term, meaning]) => html`<p><b>${term}:</b> ${meaning}</p>`)}</details>
-    <p class="row wrapped puzzle-help">${keyed("H", game.hints ? words.otherHint : words.hint, showHint)}${keyed("P", game.isPlayingItself ? words.stop : words.solution, solve)}</p>`;
+    <details class="puzzle-terms"><summary data-key="G" aria-keyshortcuts="G"><kbd>G</kbd> ${texts.termsTitle}</summary>
+      ${texts.terms.map(([term, meaning]) => html`<p><b>${term}:</b> ${meaning}</p>`)}</details>
+    <p class="row wrapped puzzle-help">${keyButton("H", game.hints ? texts.otherHint : texts.hint, showHint)}${keyButton("P", game.isPlayingItself ? texts.stop : texts.solution, solve)}</p>`;
 }
 
 /** @param {Playing} props */
 function Explanation({ game, puzzle }) {
-  const words = puzzleTexts();
+  const texts = puzzleTexts();
   const { puzzles } = guide();
   const next = puzzles[puzzles.indexOf(puzzle) + 1];
-  const isThere = game.ruledAt === game.ruled.length - 1;
-  return html`<div class="puzzle-rule"><h2 class="ok"><${Icon} name="ok" />${words.ruleOn}</h2><p>${isThere ? words.differs(game.ruledAt) : words.replaying}</p></div>
+  const isReplayOver = game.ruledAt === game.ruled.length - 1;
+  return html`<div class="puzzle-rule"><h2 class="ok"><${Icon} name="ok" />${texts.ruleOn}</h2><p>${isReplayOver ? texts.differs(game.ruledAt) : texts.replaying}</p></div>
     ${
-      isThere &&
+      isReplayOver &&
       html`<p class="puzzle-box puzzle-why" role="alert">${puzzle.why}</p>
-      ${puzzles.every(({ name }) => isSolved(name)) && html`<p class="ok"><b>${words.allSolved}</b></p>`}
-      ${keyed("N", next ? words.next : words.leave, () => (next ? openPuzzle(next.name) : closePuzzle()), "primary")}
-      <p class="row wrapped puzzle-help">${keyed("R", words.again, () => goBackTo(0))}</p>`
+      ${puzzles.every(({ name }) => isSolved(name)) && html`<p class="ok"><b>${texts.allSolved}</b></p>`}
+      ${keyButton("N", next ? texts.next : texts.leave, () => (next ? openPuzzle(next.name) : closePuzzle()), "primary")}
+      <p class="row wrapped puzzle-help">${keyButton("R", texts.again, () => goBackTo(0))}</p>`
     }`;
 }
 
 /** @param {{ code: import("./types.js").Excerpt, caption: string }} props */
 const Code = ({ code, caption }) =>
   html`<figure class="puzzle-code"><figcaption class="row wrapped"><b>${caption}</b><span class="soft end">${code.file}</span></figcaption>
-    <pre>${code.lines.map((line, place) => (place === code.marked ? html`<mark>${line}</mark>` : html`<span>${line}</span>`))}</pre></figure>`;
+    <pre>${code.lines.map((line, index) => (index === code.marked ? html`<mark>${line}</mark>` : html`<span>${line}</span>`))}</pre></figure>`;
 
 /** What a move was, and what it caused. @param {string} move @param {import("./types.js").Board} board */
-function account(move, { notes }) {
-  const words = boardTexts();
-  const [verb, one, other] = move.split(" ");
-  return html`<span class="soft">${words.moved[verb](one, other)}</span> ${notes.map(({ kind, name, about }) => words.notes[kind](name, about)).join(" ")}`;
+function describeMove(move, { notes }) {
+  const texts = boardTexts();
+  const [verb, firstName, secondName] = move.split(" ");
+  return html`<span class="soft">${texts.moved[verb](firstName, secondName)}</span> ${notes.map(({ kind, name, about }) => texts.notes[kind](name, about)).join(" ")}`;
 }
 
 /** @param {Playing} playing */
 function Play(playing) {
-  const words = puzzleTexts();
+  const texts = puzzleTexts();
   const { game, puzzle } = playing;
   const isRuled = game.ruledAt >= 0;
   const count = isRuled ? game.ruledAt : game.moves.length;
@@ -102,12 +102,12 @@ function Play(playing) {
   const difference = isRuled && count === game.ruled.length - 1 && puzzle.difference;
   const error = page.contact === "no" ? frameTexts().lostContact : game.error;
   const controls = html`<div class="row wrapped puzzle-controls"><${MoveButton} shown=${shown} move="wait" shortcut="T" look="primary" />
-    ${keyed("U", words.undo, game.moves.length > 0 && (() => goBackTo(game.moves.length - 1)))}
-    ${keyed("R", words.again, game.moves.length > 0 && (() => goBackTo(0)))}
-    <div class="end"><${Legend} /><small class="soft">${words.count(count, puzzle.moves_max)}</small></div></div>`;
+    ${keyButton("U", texts.undo, game.moves.length > 0 && (() => goBackTo(game.moves.length - 1)))}
+    ${keyButton("R", texts.again, game.moves.length > 0 && (() => goBackTo(0)))}
+    <div class="end"><${Legend} /><small class="soft">${texts.count(count, puzzle.moves_max)}</small></div></div>`;
   return html`<div class="puzzle-task"><${isRuled ? Explanation : Task} ...${playing} /></div>
     <div class="puzzle-play ${isRuled ? "with-rule" : ""}" data-moves=${count}><${Table} key=${game.name + isRuled} shown=${shown} />
-      <p class="puzzle-account ${error ? "notice bad" : coaching ? "notice" : difference ? "verdict valid" : ""}" role="status"><span>${error || coaching || difference || (count ? account(game.moves[count - 1], board) : !isRuled && words.how)}</span></p>
+      <p class="puzzle-account ${error ? "notice bad" : coaching ? "notice" : difference ? "verdict valid" : ""}" role="status"><span>${error || coaching || difference || (count ? describeMove(game.moves[count - 1], board) : !isRuled && texts.how)}</span></p>
       ${difference ? html`<${Code} code=${game.code} caption=${puzzle.caption} />` : controls}</div>`;
 }
 
@@ -123,18 +123,18 @@ export function PuzzleScreen() {
       setTimeout(() => opener?.focus());
     };
   }, []);
-  const [words, game, { puzzles }] = [puzzleTexts(), gameNow(), guide()];
+  const [texts, game, { puzzles }] = [puzzleTexts(), gameNow(), guide()];
   const puzzle = puzzles.find(({ name }) => name === game?.name);
   /** @param {(typeof LANGUAGES)[0]} lang */
-  const speak = (lang) => {
+  const switchLanguage = (lang) => {
     setLanguage(lang);
     app.draw();
   };
   return html`<dialog class="puzzle" ref=${ref} tabindex="-1" aria-labelledby="puzzle-title" onClose=${closePuzzle}>
-    <div class="row puzzle-head"><${Mark} /><h1 id="puzzle-title">${puzzle?.title ?? words.title}</h1>
-      <nav class="row end" aria-label=${words.title}>${puzzles.map(({ name, title }) => html`<button title=${title} aria-current=${name === game?.name ? "step" : undefined} onClick=${() => openPuzzle(name)}><${Badge} name=${name} /></button>`)}</nav>
-      <span class="either">${LANGUAGES.map((lang) => html`<button aria-pressed=${language() === lang} onClick=${() => speak(lang)}>${lang.toUpperCase()}</button>`)}</span>
-      <button onClick=${closePuzzle}><kbd>Esc</kbd>${words.leave}</button></div>
-    ${puzzle && game?.boards.length ? html`<${Play} game=${game} puzzle=${puzzle} />` : html`<p class="puzzle-task" role="status">${game?.error || words.loading}</p>`}
+    <div class="row puzzle-head"><${Mark} /><h1 id="puzzle-title">${puzzle?.title ?? texts.title}</h1>
+      <nav class="row end" aria-label=${texts.title}>${puzzles.map(({ name, title }) => html`<button title=${title} aria-current=${name === game?.name ? "step" : undefined} onClick=${() => openPuzzle(name)}><${Badge} name=${name} /></button>`)}</nav>
+      <span class="either">${LANGUAGES.map((lang) => html`<button aria-pressed=${language() === lang} onClick=${() => switchLanguage(lang)}>${lang.toUpperCase()}</button>`)}</span>
+      <button onClick=${closePuzzle}><kbd>Esc</kbd>${texts.leave}</button></div>
+    ${puzzle && game?.boards.length ? html`<${Play} game=${game} puzzle=${puzzle} />` : html`<p class="puzzle-task" role="status">${game?.error || texts.loading}</p>`}
   </dialog>`;
 }

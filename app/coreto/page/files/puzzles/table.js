@@ -27,7 +27,7 @@ const KEYS = { life: "QWE", link: "ASD", disk: "ZXC", write: "JKL", message: "12
 const TILES_MAX = 8;
 const ROOMY_MAX = 2; // a lane with more messages scrolls
 /** @type {Record<string, string>} */
-const LOOKS = { confirmed: "ok", failed: "bad", refuse: "bad" };
+const COLOUR_BY_KIND = { confirmed: "ok", failed: "bad", refuse: "bad" };
 
 /** @param {{ shown: Shown, move: string, shortcut?: string, look?: string, children?: unknown }} props */
 export function MoveButton({ shown: { board, isOpen, advised }, move, shortcut, look = "", children }) {
@@ -44,17 +44,17 @@ export function MoveButton({ shown: { board, isOpen, advised }, move, shortcut, 
 
 /** @param {{ shown: Shown, message: import("./types.js").Travelling }} props */
 function Message({ shown, message }) {
-  const words = boardTexts();
+  const texts = boardTexts();
   const { source, target, kind, epoch } = message.content;
   const digit = KEYS.message[message.slot];
-  return html`<${Letter} source=${source} target=${target} look=${LOOKS[kind] ?? (epoch ? hueClass(epoch) : "act")}>
+  return html`<${Letter} source=${source} target=${target} look=${COLOUR_BY_KIND[kind] ?? (epoch ? hueClass(epoch) : "act")}>
     <${MoveButton} shown=${shown} move="deliver ${message.selector}" shortcut=${digit} look="deliver">
-      <span><small>${source} → ${target}${epoch > 0 && ` · ${words.epoch(epoch)}`}</small>${words.says[kind](message.content)}</span><//>
+      <span><small>${source} → ${target}${epoch > 0 && ` · ${texts.epoch(epoch)}`}</small>${texts.says[kind](message.content)}</span><//>
     <${MoveButton} shown=${shown} move="drop ${message.selector}" shortcut=${digit && `⇧${digit}`} look="lose">✕<//><//>`;
 }
 
 /** @param {import("./types.js").Board} board @param {string[]} ends */
-const between = ({ messages }, ends) =>
+const messagesBetween = ({ messages }, ends) =>
   messages.filter(({ content }) => ends.every((name) => name === content.source || name === content.target));
 
 /** @param {import("./types.js").Board} board @param {string[]} ends */
@@ -63,7 +63,7 @@ const isCut = ({ cuts }, ends) => cuts.some((cut) => cut.join() === ends.join())
 /** The messages of one link, or of the client. @param {{ shown: Shown, ends: string[], shortcut?: string }} props */
 function Lane({ shown, ends, shortcut }) {
   const verb = isCut(shown.board, ends) ? "heal" : "cut";
-  const messages = between(shown.board, ends);
+  const messages = messagesBetween(shown.board, ends);
   const isCrowded = messages.length > ROOMY_MAX;
   return html`<div class="way way-${ends.join("-")} ${isCrowded ? "crowded" : ""}" tabindex=${isCrowded ? 0 : undefined}>
     ${messages.map((message) => html`<${Message} key=${message.number} shown=${shown} message=${message} />`)}
@@ -95,15 +95,15 @@ function Server({ shown, place }) {
 
 /** @param {{ shown: Shown }} props */
 function Client({ shown }) {
-  const words = puzzleTexts();
+  const texts = puzzleTexts();
   const { written, servers, moves } = shown.board;
-  /** @param {{ name: string }} server @param {number} place */
-  const write = ({ name }, place) =>
+  /** @param {{ name: string }} server @param {number} index */
+  const write = ({ name }, index) =>
     moves.includes(`write ${name}`) &&
-    html`<${MoveButton} shown=${shown} move="write ${name}" shortcut=${KEYS.write[place]} look="minor">${words.moves.write} ${name}<//>`;
+    html`<${MoveButton} shown=${shown} move="write ${name}" shortcut=${KEYS.write[index]} look="minor">${texts.moves.write} ${name}<//>`;
   return html`<section class="station handset" data-place=${CLIENT} aria-label=${CLIENT}>
-    <div class="row"><h2>${CLIENT}</h2><small>${words.client}</small></div>
-    ${written.map(([text, state]) => html`<p class="posted is-${state}" key=${text + state}>${text} <span>${words.written[state]}</span></p>`)}
+    <div class="row"><h2>${CLIENT}</h2><small>${texts.client}</small></div>
+    ${written.map(([text, state]) => html`<p class="posted is-${state}" key=${text + state}>${text} <span>${texts.written[state]}</span></p>`)}
     ${servers.map(write)}</section>`;
 }
 
@@ -111,19 +111,19 @@ function Client({ shown }) {
 export function Table({ shown }) {
   const { board } = shown;
   const links = board.servers.length > 1 ? LINKS : [];
-  const last = board.servers.at(-1)?.name;
-  const ofClient = board.servers.map(({ name }) => [CLIENT, name]);
-  const wires = [...links, ...ofClient.filter((ends) => ends[1] === last || between(board, ends).length)].map(
+  const lastServer = board.servers.at(-1)?.name;
+  const clientLinks = board.servers.map(({ name }) => [CLIENT, name]);
+  const wires = [...links, ...clientLinks.filter((ends) => ends[1] === lastServer || messagesBetween(board, ends).length)].map(
     (ends) => {
-      const first = between(board, ends)[0]?.content;
-      return first
-        ? { ends: [first.source, first.target], look: "busy" }
+      const firstMessage = messagesBetween(board, ends)[0]?.content;
+      return firstMessage
+        ? { ends: [firstMessage.source, firstMessage.target], look: "busy" }
         : { ends, look: isCut(board, ends) ? "severed" : "" };
     },
   );
   return html`<div class="board ${links.length ? "triangle" : "pair"}">
     <${Client} shown=${shown} /><${Lane} shown=${shown} ends=${[CLIENT]} />
-    ${board.servers.map((_, place) => html`<${Server} shown=${shown} place=${place} />`)}
-    ${links.map((ends, place) => html`<${Lane} shown=${shown} ends=${ends} shortcut=${KEYS.link[place]} />`)}
+    ${board.servers.map((_, index) => html`<${Server} shown=${shown} place=${index} />`)}
+    ${links.map((ends, index) => html`<${Lane} shown=${shown} ends=${ends} shortcut=${KEYS.link[index]} />`)}
     <${Wires} wires=${wires} /><div class="in-flight" /></div>`;
 }

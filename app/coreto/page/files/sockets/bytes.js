@@ -13,14 +13,14 @@ const Piece = ({ piece: { head, letters, kind, size } }) =>
 
 /** @param {{ encoded: import("./types.js").Encoded, isAsking: boolean }} props */
 export function Bytes({ encoded, isAsking }) {
-  const words = socketTexts();
+  const texts = socketTexts();
   const rows = encoded.lines.map(
     ({ json, pieces }) =>
       html`<tr><td><code>${json}</code></td><td><div>${isAsking ? "?" : pieces.map((piece) => html`<${Piece} piece=${piece} />`)}</div></td></tr>`,
   );
   return html`<div class="card wire-bytes" tabindex="0" role="group" aria-label="MessagePack"><table>
     <thead><tr><th>JSON: ${encoded.json_bytes} bytes</th><th>MessagePack${!isAsking && `: ${encoded.msgpack_bytes} bytes`}</th></tr></thead>
-    <tbody>${rows}</tbody></table>${!isAsking && html`<p class="soft">${words.legend}</p>`}</div>`;
+    <tbody>${rows}</tbody></table>${!isAsking && html`<p class="soft">${texts.legend}</p>`}</div>`;
 }
 
 /** @param {SubmitEvent} event */
@@ -31,7 +31,7 @@ function send(event) {
 }
 
 export function OwnMessage() {
-  const words = socketTexts();
+  const texts = socketTexts();
   return html`<form class="row wire-own" onSubmit=${send}>
-    <input aria-label=${words.own} placeholder=${words.own} maxlength=${TEXT_CHARACTERS_MAX} autocomplete="off" /><button>${words.send}</button></form>`;
+    <input aria-label=${texts.own} placeholder=${texts.own} maxlength=${TEXT_CHARACTERS_MAX} autocomplete="off" /><button>${texts.send}</button></form>`;
 }

@@ -8,29 +8,29 @@ import { MOVES_MAX, sandbox, showMoves } from "./sandbox.js";
 import { Sequence } from "./sequence.js";
 
 /** The moves of a solution, and others like them, in an order that does not give it away. @param {string[]} solution */
-function offered(solution) {
-  const words = solution.map((move) => move.split(" "));
-  const topics = words.flatMap(([verb, , topic]) => (verb === "publish" ? [topic] : []));
-  const others = words.flatMap(([verb, who]) =>
-    verb === "subscribe" ? topics.map((one) => `${verb} ${who} ${one}`) : [],
+function offeredMoves(solution) {
+  const splitMoves = solution.map((move) => move.split(" "));
+  const topics = splitMoves.flatMap(([verb, , topic]) => (verb === "publish" ? [topic] : []));
+  const subscriptions = splitMoves.flatMap(([verb, actor]) =>
+    verb === "subscribe" ? topics.map((topic) => `${verb} ${actor} ${topic}`) : [],
   );
-  return [...new Set([...solution, ...others, ...solution.map((move) => move.replace(/ id=\d+$/, ""))])].sort();
+  return [...new Set([...solution, ...subscriptions, ...solution.map((move) => move.replace(/ id=\d+$/, ""))])].sort();
 }
 
 /** @param {{ solution: string[] }} props */
 function Buttons({ solution }) {
-  const words = socketTexts();
-  const moves = offered(solution);
+  const texts = socketTexts();
+  const moves = offeredMoves(solution);
   const actorOf = (/** @type {string} */ move) => (move.startsWith("wait") ? "" : move.split(" ")[1]);
   /** @param {string} move */
   const button = (move) => {
     const [verb, ...rest] = move.split(" ");
-    return html`<button data-move=${move} disabled=${sandbox.moves.length >= MOVES_MAX} onClick=${() => showMoves([...sandbox.moves, move])}>${words.moves[verb](rest)}</button>`;
+    return html`<button data-move=${move} disabled=${sandbox.moves.length >= MOVES_MAX} onClick=${() => showMoves([...sandbox.moves, move])}>${texts.moves[verb](rest)}</button>`;
   };
   const actors = [...new Set(moves.map(actorOf))].sort();
   return html`<div class="sandbox wire-moves">
-    ${actors.map((who) => html`<p class="row wrapped"><b>${who}</b>${moves.filter((move) => actorOf(move) === who).map(button)}</p>`)}
-    <button class="wire-undo" disabled=${!sandbox.moves.length} onClick=${() => showMoves(sandbox.moves.slice(0, -1))}>${words.undo}</button></div>`;
+    ${actors.map((actor) => html`<p class="row wrapped"><b>${actor}</b>${moves.filter((move) => actorOf(move) === actor).map(button)}</p>`)}
+    <button class="wire-undo" disabled=${!sandbox.moves.length} onClick=${() => showMoves(sandbox.moves.slice(0, -1))}>${texts.undo}</button></div>`;
 }
 
 function SocketsLens() {

@@ -26,15 +26,15 @@ export const sandbox = {
   error: "",
 };
 
-/** @param {string[]} moves @param {string[]} later @returns {Promise<{ trace?: Trace, error?: string }>} */
-const run = (moves, later) => app.link.post("sockets", { moves, later, lang: language() });
+/** @param {string[]} moves @param {string[]} laterMoves @returns {Promise<{ trace?: Trace, error?: string }>} */
+const runExperiment = (moves, laterMoves) => app.link.post("sockets", { moves, later: laterMoves, lang: language() });
 
 /** Run these moves, and draw the result unless others were asked for meanwhile. @param {string[]} moves */
 export async function showMoves(moves) {
-  const isLonger = sandbox.traced.every((move, place) => move === moves[place]);
-  Object.assign(sandbox, { moves, error: "" }, isLonger ? {} : { trace: null, traced: [] });
+  const extendsTrace = sandbox.traced.every((move, index) => move === moves[index]);
+  Object.assign(sandbox, { moves, error: "" }, extendsTrace ? {} : { trace: null, traced: [] });
   app.draw();
-  const { trace = null, error = "" } = await run(moves, sandbox.card?.moves ?? []);
+  const { trace = null, error = "" } = await runExperiment(moves, sandbox.card?.moves ?? []);
   if (sandbox.moves !== moves) return;
   Object.assign(sandbox, { trace, error, known: sandbox.traced.length, traced: moves });
   app.draw();
@@ -58,14 +58,14 @@ export function showSocketQuestion(card) {
  * @returns {Promise<{ kind: string, text: string }[]>}
  */
 export async function socketSurprises({ moves, facts, answer }, isChallenge = false) {
-  const { trace, error = "" } = await run(isChallenge ? sandbox.moves : moves, moves);
+  const { trace, error = "" } = await runExperiment(isChallenge ? sandbox.moves : moves, moves);
   if (!trace) return [{ kind: "error", text: error }];
-  const words = socketTexts();
+  const texts = socketTexts();
   const sentences = facts.flatMap(({ kind, value, choice }) => {
-    const [name, wanted] = value.split(" ");
+    const [name, expectedCount] = value.split(" ");
     const count = trace.programs.find((program) => program.name === name)?.seen[kind]?.length ?? 0;
     const isClaimed = choice === null || choice === answer;
-    return isClaimed && count !== Number(wanted) ? [words.instead(words.counts[kind](name), count, wanted)] : [];
+    return isClaimed && count !== Number(expectedCount) ? [texts.instead(texts.counts[kind](name), count, expectedCount)] : [];
   });
   return sentences.length ? [{ kind: "error", text: sentences.slice(0, 2).join(" ") }] : [];
 }

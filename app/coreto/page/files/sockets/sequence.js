@@ -10,39 +10,39 @@ const FAILURES = ["blocked", "unasked", "lost", "dropped", "killed"];
 /** @param {{ row: import("./types.js").Row, names: string[], turn: number }} props `turn`: its place among the new rows */
 function Line({ row: { kind, path, text }, names, turn }) {
   const label = socketTexts().rows[kind]?.(text, path[0]) ?? text;
-  const places = path.map((name) => names.indexOf(name));
-  const hops = places.slice(1).map((to, hop) => {
-    const from = places[hop];
+  const columns = path.map((name) => names.indexOf(name));
+  const hops = columns.slice(1).map((to, hop) => {
+    const from = columns[hop];
     const style = { "--from": Math.min(from, to), "--span": Math.abs(to - from), "--hop": hop };
-    const isLost = kind === "lost" && hop + 2 === places.length;
+    const isLost = kind === "lost" && hop + 2 === columns.length;
     return html`<span class="wire-hop ${to < from ? "leftward" : ""} ${isLost ? "cut-short" : ""}" style=${style}>
       <span class="unseen">${path[hop]} → ${path[hop + 1]}: </span><b>${kind === "lost" && !isLost ? text : label}</b><i /></span>`;
   });
-  const side = places[0] === 0 ? "first" : places[0] === names.length - 1 ? "last" : "";
+  const side = columns[0] === 0 ? "first" : columns[0] === names.length - 1 ? "last" : "";
   return html`<li class="${FAILURES.includes(kind) ? "failed" : ""} ${turn < 0 ? "" : "fresh"}" data-kind=${kind} style=${{ "--turn": turn }}>
-    ${hops.length ? hops : html`<span class="wire-note ${side}" style=${{ "--from": places[0] }}><b>${label}</b></span>`}</li>`;
+    ${hops.length ? hops : html`<span class="wire-note ${side}" style=${{ "--from": columns[0] }}><b>${label}</b></span>`}</li>`;
 }
 
 /** What a program has in the end. @param {{ program: import("./types.js").Program }} props */
 function Holding({ program: { name, seen } }) {
-  const words = socketTexts();
-  const kind = Object.keys(words.holdings).find((one) => seen[one]);
+  const texts = socketTexts();
+  const kind = Object.keys(texts.holdings).find((candidate) => seen[candidate]);
   if (!kind) return html`<li />`;
-  return html`<li data-holder=${name}><span class="soft">${words.holdings[kind]}</span>${" "}
-    <b>${seen[kind]?.join(", ") || words.nothing}</b></li>`;
+  return html`<li data-holder=${name}><span class="soft">${texts.holdings[kind]}</span>${" "}
+    <b>${seen[kind]?.join(", ") || texts.nothing}</b></li>`;
 }
 
 /** @param {{ trace: Trace, known: number }} props `known`: how many moves need no animation */
 export function Sequence({ trace: { programs, rows }, known }) {
-  const words = socketTexts();
+  const texts = socketTexts();
   const names = programs.map(({ name }) => name);
-  const old = rows.filter(({ move }) => move < known).length;
+  const oldRowCount = rows.filter(({ move }) => move < known).length;
   const list = useRef(/** @type {HTMLElement | null} */ (null));
   useLayoutEffect(() => void list.current?.scrollTo(0, list.current.scrollHeight), [rows.length]);
   return html`<div class="card wire" style=${{ "--lanes": names.length }}>
-    <ol class="wire-programs">${programs.map(({ name, sockets }) => html`<li><b>${name === "reference" ? words.reference : name}</b>${sockets && html`<code>${sockets}</code>`}</li>`)}</ol>
-    <ol class="wire-rows" ref=${list} tabindex="0" aria-label=${words.events}>
-      ${rows.map((row, place) => html`<${Line} key=${place} row=${row} names=${names} turn=${place - old} />`)}</ol>
+    <ol class="wire-programs">${programs.map(({ name, sockets }) => html`<li><b>${name === "reference" ? texts.reference : name}</b>${sockets && html`<code>${sockets}</code>`}</li>`)}</ol>
+    <ol class="wire-rows" ref=${list} tabindex="0" aria-label=${texts.events}>
+      ${rows.map((row, index) => html`<${Line} key=${index} row=${row} names=${names} turn=${index - oldRowCount} />`)}</ol>
     <ol class="wire-holdings">${programs.map((program) => html`<${Holding} program=${program} />`)}</ol>
   </div>`;
 }

@@ -29,32 +29,32 @@ function timeIn({ reading: { time, refused } }) {
 
 /** The time in the answer minus the timestamp of the request. @param {Decoded} request */
 function difference(request) {
-  const [asked, told] = [request.reading.time, answerTo(request)?.reading.time];
-  if (asked === undefined || told === undefined) return "?";
-  const isRounded = Number.isInteger(asked) || Number.isInteger(told);
-  if (isRounded && Math.abs(told - asked) < 1) return tapLensTexts().clocks.underOneSecond;
-  return (told > asked ? "+" : "") + duration(told - asked);
+  const [requestTime, replyTime] = [request.reading.time, answerTo(request)?.reading.time];
+  if (requestTime === undefined || replyTime === undefined) return "?";
+  const isRounded = Number.isInteger(requestTime) || Number.isInteger(replyTime);
+  if (isRounded && Math.abs(replyTime - requestTime) < 1) return tapLensTexts().clocks.underOneSecond;
+  return (replyTime > requestTime ? "+" : "") + duration(replyTime - requestTime);
 }
 
 /** @param {{ request: Decoded }} props */
 function Exchange({ request }) {
-  const { clocks: words, noAnswer } = tapLensTexts();
+  const { clocks: texts, noAnswer } = tapLensTexts();
   const answer = answerTo(request);
-  const chosen = shownMessage();
-  /** @param {Decoded} message @param {string} side @param {string} about */
+  const selectedMessage = shownMessage();
+  /** @param {Decoded} message @param {string} side @param {string} label */
   const arrow = (
     message,
     side,
-    about,
-  ) => html`<button aria-pressed=${message === chosen} onClick=${() => open(message)}>
+    label,
+  ) => html`<button aria-pressed=${message === selectedMessage} onClick=${() => open(message)}>
     <span class="tap-arrows ${message.pattern}"><i class=${side} />
-      <span>${message.kind} · ${about}: <b>${timeIn(message)}</b></span></span></button>`;
+      <span>${message.kind} · ${label}: <b>${timeIn(message)}</b></span></span></button>`;
   return html`<div class="card tap-exchange">
     <b>${request.source}</b>
-    <div>${arrow(request, "right", request.pattern === "request" ? words.timestamp : words.carried)}
-      ${answer ? arrow(answer, "left", words.told) : request.pattern === "request" && html`<p class="warn strong">${noAnswer}</p>`}</div>
+    <div>${arrow(request, "right", request.pattern === "request" ? texts.timestamp : texts.carried)}
+      ${answer ? arrow(answer, "left", texts.told) : request.pattern === "request" && html`<p class="warn strong">${noAnswer}</p>`}</div>
     <b>${listOf(receiversOf(request))}</b>
-    ${answer && html`<p>${words.roundTrip}: <b>${duration(answer.time - request.time)}</b> · ${words.difference}: <b>${difference(request)}</b></p>`}
+    ${answer && html`<p>${texts.roundTrip}: <b>${duration(answer.time - request.time)}</b> · ${texts.difference}: <b>${difference(request)}</b></p>`}
   </div>`;
 }
 
@@ -64,20 +64,20 @@ function Askers({ all }) {
   return html`<table class="tap-askers">
     <thead><tr>${tapLensTexts().clocks.columns.map((title) => html`<th>${title}</th>`)}</tr></thead>
     <tbody>${[...names].map((name) => {
-      const own = all.filter(({ source }) => source === name);
-      const last = own.at(-1);
+      const ownRequests = all.filter(({ source }) => source === name);
+      const lastRequest = ownRequests.at(-1);
       return html`<tr><th scope="row">${name}${name === page.state.coordinator && html` <span class="guess">${tapLensTexts().coordinator}</span>`}</th>
-        <td>${own.length}</td><td>${last && last.pattern !== "request" ? "–" : own.filter(answerTo).length}</td>
-        <td>${last ? `${listOf(receiversOf(last))} · ${timeOfDay(last.time)}` : "–"}</td></tr>`;
+        <td>${ownRequests.length}</td><td>${lastRequest && lastRequest.pattern !== "request" ? "–" : ownRequests.filter(answerTo).length}</td>
+        <td>${lastRequest ? `${listOf(receiversOf(lastRequest))} · ${timeOfDay(lastRequest.time)}` : "–"}</td></tr>`;
     })}</tbody>
   </table>`;
 }
 
 /** @param {{ all: Decoded[], chosen: Decoded }} props */
 function Latest({ all, chosen }) {
-  const { clocks: words, noAnswer } = tapLensTexts();
+  const { clocks: texts, noAnswer } = tapLensTexts();
   return html`<table class="tap-requests">
-    <thead><tr><th>${words.latest}</th><th>${words.told}</th><th>${words.roundTrip}</th><th>${words.difference}</th></tr></thead>
+    <thead><tr><th>${texts.latest}</th><th>${texts.told}</th><th>${texts.roundTrip}</th><th>${texts.difference}</th></tr></thead>
     <tbody>${all
       .slice(-LISTED_MAX)
       .reverse()
@@ -96,20 +96,20 @@ function Latest({ all, chosen }) {
 
 /** A publication has no answer, and may as well tell the time as ask for it. @param {Decoded} message */
 function headline(message) {
-  const words = tapLensTexts().clocks;
-  if (message.pattern !== "request") return words.tells(message.source, message.kind);
-  return words.asks(message.source, listOf(receiversOf(message)));
+  const texts = tapLensTexts().clocks;
+  if (message.pattern !== "request") return texts.tells(message.source, message.kind);
+  return texts.asks(message.source, listOf(receiversOf(message)));
 }
 
 export function TappedClocks() {
-  const words = tapLensTexts().clocks;
-  const all = requests();
+  const texts = tapLensTexts().clocks;
+  const allRequests = requests();
   const shown = shownMessage();
-  const chosen = all.findLast((request) => shown && (request === shown || request.reply === shown)) ?? all.at(-1);
-  return html`<div class="headline"><h1>${chosen ? headline(chosen) : words.none}</h1></div>
+  const chosen = allRequests.findLast((request) => shown && (request === shown || request.reply === shown)) ?? allRequests.at(-1);
+  return html`<div class="headline"><h1>${chosen ? headline(chosen) : texts.none}</h1></div>
     ${chosen && html`<${Exchange} request=${chosen} />`}
-    <div class="card tap-sheet" tabindex="0" role="region" aria-label=${words.latest}>
-      <${Askers} all=${all} />${chosen && html`<${Latest} all=${all} chosen=${chosen} />`}
+    <div class="card tap-sheet" tabindex="0" role="region" aria-label=${texts.latest}>
+      <${Askers} all=${allRequests} />${chosen && html`<${Latest} all=${allRequests} chosen=${chosen} />`}
     </div>
-    <p class="soft tap-limit">${words.limit}</p>`;
+    <p class="soft tap-limit">${texts.limit}</p>`;
 }

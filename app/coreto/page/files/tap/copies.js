@@ -30,35 +30,35 @@ const isSettled = (post) => post.time <= app.player.at - TRAVEL_SECONDS;
 
 /** @param {{ post: Decoded, server: string, chosen?: Decoded }} props */
 function Cell({ post, server, chosen }) {
-  const words = tapLensTexts().copies;
+  const texts = tapLensTexts().copies;
   const hop = arrival(post, server);
   if (!hop)
-    return isSettled(post) ? html`<td class="missing warn">${words.unseen}</td>` : html`<td class="soft">…</td>`;
+    return isSettled(post) ? html`<td class="missing warn">${texts.unseen}</td>` : html`<td class="soft">…</td>`;
   const isOwn = (hop.origin ?? hop) === post && page.state.roles[hop.source]?.kind !== "server";
   return html`<td><button class=${isOwn ? "tap-own" : "tap-copy"} aria-pressed=${hop === chosen} onClick=${() => open(hop)}>
-    ${isOwn ? words.client : words.copy(duration(hop.time - post.time))}</button></td>`;
+    ${isOwn ? texts.client : texts.copy(duration(hop.time - post.time))}</button></td>`;
 }
 
 export function TappedCopies() {
-  const words = tapLensTexts().copies;
+  const texts = tapLensTexts().copies;
   const [onlyMissing, setOnlyMissing] = useState(false);
   const columns = servers(page.state);
-  const all = posts();
+  const allPosts = posts();
   /** @param {Decoded} post */
   const isEverywhere = (post) => columns.length > 0 && columns.every(({ name }) => arrival(post, name));
-  const counted = all.filter((post) => isSettled(post) || isEverywhere(post));
-  const missing = counted.filter((post) => !isEverywhere(post));
-  const headline = missing.length ? words.some(missing.length, counted.length) : words.all(counted.length);
+  const settledPosts = allPosts.filter((post) => isSettled(post) || isEverywhere(post));
+  const missing = settledPosts.filter((post) => !isEverywhere(post));
+  const headline = missing.length ? texts.some(missing.length, settledPosts.length) : texts.all(settledPosts.length);
   const chosen = shownMessage();
-  return html`<div class="headline"><h1>${counted.length ? `≈ ${headline}` : words.none}</h1>
-      <label class="row"><input type="checkbox" checked=${onlyMissing} onChange=${() => setOnlyMissing(!onlyMissing)} />${words.onlyMissing}</label></div>
-    <div class="card tap-sheet tap-copies" tabindex="0" role="region" aria-label=${words.tab}><table>
-      <thead><tr><th>${words.message}</th>${columns.map(
+  return html`<div class="headline"><h1>${settledPosts.length ? `≈ ${headline}` : texts.none}</h1>
+      <label class="row"><input type="checkbox" checked=${onlyMissing} onChange=${() => setOnlyMissing(!onlyMissing)} />${texts.onlyMissing}</label></div>
+    <div class="card tap-sheet tap-copies" tabindex="0" role="region" aria-label=${texts.tab}><table>
+      <thead><tr><th>${texts.message}</th>${columns.map(
         (role) => html`<th data-server=${role.name}>${role.name}
-          <span class="soft">${words.of(counted.filter((post) => arrival(post, role.name)).length, counted.length)}</span>
+          <span class="soft">${texts.of(settledPosts.filter((post) => arrival(post, role.name)).length, settledPosts.length)}</span>
           ${role.life !== "up" && html`<span class=${partLook(role)}>${partOf(role)}</span>`}</th>`,
       )}</tr></thead>
-      <tbody>${(onlyMissing ? missing : all)
+      <tbody>${(onlyMissing ? missing : allPosts)
         .slice(-LISTED_MAX)
         .reverse()
         .map(
@@ -68,5 +68,5 @@ export function TappedCopies() {
             ${columns.map(({ name }) => html`<${Cell} post=${post} server=${name} chosen=${chosen} />`)}</tr>`,
         )}</tbody>
     </table></div>
-    <p class="soft tap-limit">${words.limit}</p>`;
+    <p class="soft tap-limit">${texts.limit}</p>`;
 }

@@ -33,9 +33,9 @@ function rowsNow() {
   const told = app.player.toldUntil().filter(({ event }) => concernsElection(event));
   return [
     ...calls.map((message) => ({ time: message.time, message })),
-    ...told.map((one) => ({ time: one.event.time, told: one, message: tap.store.byId.get(one.event.message) })),
+    ...told.map((stateEvent) => ({ time: stateEvent.event.time, told: stateEvent, message: tap.store.byId.get(stateEvent.event.message) })),
   ]
-    .sort((one, other) => one.time - other.time)
+    .sort((first, second) => first.time - second.time)
     .slice(-ROWS_MAX);
 }
 
@@ -43,80 +43,80 @@ export const latestOfElection = () => rowsNow().findLast(({ message }) => messag
 
 /** The latest election, from the fault that came before it. */
 export function electionSteps() {
-  const all = rowsNow();
-  const rows = all.slice(0, all.findLastIndex(({ message, told }) => message ?? told?.event.coordinator) + 1);
-  const beginsOne = (/** @type {Row} */ row, /** @type {number} */ place) =>
-    place > 0 && rows[place - 1].told?.event.coordinator && row.time - rows[place - 1].time > PAUSE_SECONDS;
-  const latest = rows.slice(Math.max(0, rows.findLastIndex(beginsOne))).slice(-STEPS_MAX);
-  return latest.map(({ time }, place) => ({ time, phase: place + 1 }));
+  const allRows = rowsNow();
+  const rows = allRows.slice(0, allRows.findLastIndex(({ message, told }) => message ?? told?.event.coordinator) + 1);
+  const beginsElection = (/** @type {Row} */ row, /** @type {number} */ index) =>
+    index > 0 && rows[index - 1].told?.event.coordinator && row.time - rows[index - 1].time > PAUSE_SECONDS;
+  const latest = rows.slice(Math.max(0, rows.findLastIndex(beginsElection))).slice(-STEPS_MAX);
+  return latest.map(({ time }, index) => ({ time, phase: index + 1 }));
 }
 
 /** @param {Row} row */
 function describe({ message, told }) {
-  const words = tapLensTexts().election;
+  const texts = tapLensTexts().election;
   if (told || !message) return told ? `${sentenceOf(told)}.` : "";
-  const others = listOf(receiversOf(message)) || words.nobody;
-  return (message.pattern === "reply" ? words.answers : words.calls)(message.source, others, message.kind);
+  const others = listOf(receiversOf(message)) || texts.nobody;
+  return (message.pattern === "reply" ? texts.answers : texts.calls)(message.source, others, message.kind);
 }
 
 /** @param {Row[]} rows @param {string[]} named */
 function headline(rows, named) {
-  const words = tapLensTexts().election;
+  const texts = tapLensTexts().election;
   if (currentStep() && rows.length) return describe(rows[rows.length - 1]);
-  if (named.length) return named.length > 1 ? words.several(named) : words.one(named[0]);
-  const last = app.player.toldUntil().findLast(({ event }) => event.coordinator);
-  return last ? words.gone(last.event.coordinator) : words.none;
+  if (named.length) return named.length > 1 ? texts.several(named) : texts.one(named[0]);
+  const lastAnnouncement = app.player.toldUntil().findLast(({ event }) => event.coordinator);
+  return lastAnnouncement ? texts.gone(lastAnnouncement.event.coordinator) : texts.none;
 }
 
 /** @param {{ role: import("../model/types.js").Role, isNamed: boolean }} props */
 function Head({ role, isNamed }) {
-  const words = tapLensTexts();
-  const ranked = tap.store.until("rank", moment()).findLast((reply) => receiversOf(reply).includes(role.name));
+  const texts = tapLensTexts();
+  const rankReply = tap.store.until("rank", moment()).findLast((reply) => receiversOf(reply).includes(role.name));
   return html`<li class=${role.life} data-server=${role.name}>
     <button class="server" title=${role.name} aria-pressed=${page.selected === role.name} onClick=${() => toggleRole(role.name)}><b>${role.name}</b></button>
-    ${ranked && html`<span class="soft">≈ rank ${ranked.reading.rank}</span>`}
+    ${rankReply && html`<span class="soft">≈ rank ${rankReply.reading.rank}</span>`}
     ${role.life !== "up" && html`<span class=${partLook(role)}>${partOf(role)}</span>`}
-    ${isNamed && html`<${Roof} /><span class="guess">${words.coordinator}</span>`}
+    ${isNamed && html`<${Roof} /><span class="guess">${texts.coordinator}</span>`}
   </li>`;
 }
 
 /** An arrow from the sender to each receiver. @param {{ row: Row, columns: string[] }} props */
 function Arrows({ row: { message, told }, columns }) {
-  const words = tapLensTexts();
-  const middle = (/** @type {string} */ name) => (100 * (columns.indexOf(name) + 0.5)) / columns.length;
+  const texts = tapLensTexts();
+  const centreOfColumn = (/** @type {string} */ name) => (100 * (columns.indexOf(name) + 0.5)) / columns.length;
   const source = message?.source ?? told?.event.name;
-  const from = middle(source);
-  const ends = (message ? receiversOf(message) : []).filter((name) => name !== source && columns.includes(name));
-  const places = [from, ...ends.map(middle)];
+  const from = centreOfColumn(source);
+  const receivers = (message ? receiversOf(message) : []).filter((name) => name !== source && columns.includes(name));
+  const positions = [from, ...receivers.map(centreOfColumn)];
   const isOpen = message?.pattern === "request" && !message.reply;
-  const label = told ? `≈ ${words.election.named(told.event.coordinator)}` : message?.kind;
-  const centre = (Math.min(...places) + Math.max(...places)) / 2;
+  const label = told ? `≈ ${texts.election.named(told.event.coordinator)}` : message?.kind;
+  const centre = (Math.min(...positions) + Math.max(...positions)) / 2;
   return html`<span class="tap-arrows ${told ? "announcement" : message?.pattern}" aria-hidden="true">
-    ${ends.map(middle).map((to) => html`<i class=${to < from ? "left" : "right"} style=${{ left: `${Math.min(from, to)}%`, width: `${Math.abs(to - from)}%` }} />`)}
+    ${receivers.map(centreOfColumn).map((to) => html`<i class=${to < from ? "left" : "right"} style=${{ left: `${Math.min(from, to)}%`, width: `${Math.abs(to - from)}%` }} />`)}
     <i class="from" style=${{ left: `${from}%` }} />
-    <span style=${{ left: `${centre}%`, translate: `-${centre}%` }}>${label}${isOpen && html` <b class="warn">${words.noAnswer}</b>`}</span>
+    <span style=${{ left: `${centre}%`, translate: `-${centre}%` }}>${label}${isOpen && html` <b class="warn">${texts.noAnswer}</b>`}</span>
   </span>`;
 }
 
 /** @param {{ rows: Row[], columns: string[] }} props */
 function Rows({ rows, columns }) {
-  const words = tapLensTexts().election;
-  const chosen = shownMessage();
-  return rows.map((row, place) => {
-    const pause = place ? row.time - rows[place - 1].time : 0;
+  const texts = tapLensTexts().election;
+  const selectedMessage = shownMessage();
+  return rows.map((row, index) => {
+    const pause = index ? row.time - rows[index - 1].time : 0;
     const time = html`<time>${timeOfDay(row.time, true)}</time>`;
-    return html`${pause > PAUSE_SECONDS && html`<li class="pause soft">${words.later(duration(pause))}</li>`}
+    return html`${pause > PAUSE_SECONDS && html`<li class="pause soft">${texts.later(duration(pause))}</li>`}
       <li>${
         row.told && !row.told.event.coordinator
           ? html`<p>${time}<span class="tap-across ${row.told.event.event}">${sentenceOf(row.told)}</span></p>`
-          : html`<button aria-pressed=${Boolean(chosen) && row.message === chosen} onClick=${() => open(row.message)}>
+          : html`<button aria-pressed=${Boolean(selectedMessage) && row.message === selectedMessage} onClick=${() => open(row.message)}>
               ${time}<span class="unseen">${describe(row)}</span><${Arrows} row=${row} columns=${columns} /></button>`
       }</li>`;
   });
 }
 
 export function TappedElection() {
-  const words = tapLensTexts().election;
+  const texts = tapLensTexts().election;
   const box = useRef(/** @type {Element | null} */ (null));
   const rows = rowsNow();
   const named = namedCoordinators();
@@ -125,12 +125,12 @@ export function TappedElection() {
     message?.source,
     ...(message && message.pattern !== "publication" ? receiversOf(message) : []),
   ]);
-  const shown = rolesOf(page.state).filter(({ kind, name }) => kind === "server" || involved.includes(name));
+  const columnRoles = rolesOf(page.state).filter(({ kind, name }) => kind === "server" || involved.includes(name));
   useLayoutEffect(() => void box.current?.scrollTo(0, box.current.scrollHeight), [rows.at(-1)?.time]);
   return html`<div class="headline"><h1 aria-live="polite">${headline(rows, named)}</h1><${NextButton} begin=${electionTexts().begin} /></div>
-    <div class="card tap-sheet tap-election" ref=${box} tabindex="0" role="region" aria-label=${words.title} style=${{ "--columns": String(shown.length || 1) }}>
-      <ul>${shown.map((role) => html`<${Head} role=${role} isNamed=${named.includes(role.name)} />`)}</ul>
-      <ol><${Rows} rows=${rows} columns=${shown.map(({ name }) => name)} /></ol>
+    <div class="card tap-sheet tap-election" ref=${box} tabindex="0" role="region" aria-label=${texts.title} style=${{ "--columns": String(columnRoles.length || 1) }}>
+      <ul>${columnRoles.map((role) => html`<${Head} role=${role} isNamed=${named.includes(role.name)} />`)}</ul>
+      <ol><${Rows} rows=${rows} columns=${columnRoles.map(({ name }) => name)} /></ol>
     </div>
-    <p class="soft tap-limit">${words.limit}</p>`;
+    <p class="soft tap-limit">${texts.limit}</p>`;
 }

@@ -27,9 +27,9 @@ function examined() {
   const { counts, hasActs } = tap.store;
   const announcements = app.player.history.told.filter(({ event }) => event.event === "coordinator_named").length;
   /** @type {Record<string, number>} */
-  const all = { ...counts, announcements };
-  const known = Object.entries(tapTexts().sorts).filter(([sort]) => hasActs || sort !== "heartbeats");
-  return known.map(([sort, name]) => [name, all[sort]]);
+  const countBySort = { ...counts, announcements };
+  const countedSorts = Object.entries(tapTexts().sorts).filter(([sort]) => hasActs || sort !== "heartbeats");
+  return countedSorts.map(([sort, name]) => [name, countBySort[sort]]);
 }
 
 /** Sentences on what the traffic cannot show. */

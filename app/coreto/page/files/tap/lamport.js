@@ -20,21 +20,21 @@ const [LANES_MIN, LANES_MAX] = [3, 6];
 const AROUND_REM = 6.5;
 
 /** What the viewer has chosen. Without `lanes`, they are those of the latest messages. */
-const chosen = { selected: "", lanes: /** @type {string[] | null} */ (null) };
+const selection = { selected: "", lanes: /** @type {string[] | null} */ (null) };
 
 /** @param {import("./store.js").Entry} entry @returns {entry is Decoded} */
 const isOwn = (entry) =>
   isMessage(entry) && !entry.isForwarded && entry.pattern !== "subscription" && !passesOn(entry.source);
 
-/** The latest messages between the chosen programs, or between at most so many. @param {number} most */
-function latestMessages(most) {
-  const lanes = new Set(chosen.lanes ?? []);
+/** The latest messages between the chosen programs, or between at most so many. @param {number} laneCount */
+function latestMessages(laneCount) {
+  const lanes = new Set(selection.lanes ?? []);
   const messages = tap.store.last(moment(), MESSAGES_MAX, (entry) => {
     if (!isOwn(entry)) return false;
-    const others = receiversOf(entry, moment()).filter((name) => name !== entry.source);
-    const both = [entry.source, others.find((name) => lanes.has(name)) ?? others[0]];
-    if (!others.length || new Set([...lanes, ...both]).size > (chosen.lanes?.length ?? most)) return false;
-    both.forEach((name) => lanes.add(name));
+    const receivers = receiversOf(entry, moment()).filter((name) => name !== entry.source);
+    const endpoints = [entry.source, receivers.find((name) => lanes.has(name)) ?? receivers[0]];
+    if (!receivers.length || new Set([...lanes, ...endpoints]).size > (selection.lanes?.length ?? laneCount)) return false;
+    endpoints.forEach((name) => lanes.add(name));
     return true;
   });
   return { messages: messages.filter(isMessage), lanes: [...lanes].sort(inOrder) };
@@ -58,7 +58,7 @@ function eventsOf(messages, lanes) {
       })),
     ];
   });
-  happenings.sort((one, other) => one.time - other.time);
+  happenings.sort((first, second) => first.time - second.time);
   const events = count(happenings, "wire");
   for (const event of events) {
     const stamp = tap.store.byId.get(event.message)?.stamp ?? null;
@@ -69,37 +69,37 @@ function eventsOf(messages, lanes) {
 
 /** What the program of an event sent and received around it. @param {{ event: Counted, message: Decoded }} props */
 function ValueCard({ event: { who, type, label, shown, id }, message }) {
-  const words = tapLensTexts().lamport;
+  const texts = tapLensTexts().lamport;
   const { time } = tap.store.byId.get(id.replace(">", "")) ?? message;
   /** @param {import("./store.js").Entry} entry */
   const isItsOwn = (entry) => isOwn(entry) && entry.source === who && entry !== message && entry.stamp !== null;
   const [before] = tap.store.last(time, 1, isItsOwn).filter(isMessage);
-  const since = tap.store.between(before?.time ?? 0, time).filter(isMessage);
-  const arrived = since.flatMap(({ target, stamp }) => (target === who && stamp !== null ? [stamp] : []));
+  const messagesSince = tap.store.between(before?.time ?? 0, time).filter(isMessage);
+  const receivedStamps = messagesSince.flatMap(({ target, stamp }) => (target === who && stamp !== null ? [stamp] : []));
   const after = tap.store.between(time, Infinity).filter(isMessage).find(isItsOwn);
-  const greatest = arrived.length ? Math.max(...arrived) : undefined;
+  const greatest = receivedStamps.length ? Math.max(...receivedStamps) : undefined;
   const isLow = type === "send" && message.stamp !== null && greatest !== undefined && message.stamp <= greatest;
   const facts = [
-    [words.before, before?.stamp],
-    type === "send" ? [words.greatest, greatest] : [words.after, after?.stamp],
+    [texts.before, before?.stamp],
+    type === "send" ? [texts.greatest, greatest] : [texts.after, after?.stamp],
   ];
-  return html`<div class="card selected"><h2>${(type === "send" ? words.sends : words.receives)(who, label)}</h2>
+  return html`<div class="card selected"><h2>${(type === "send" ? texts.sends : texts.receives)(who, label)}</h2>
     <p class="sum">${shown}</p>
-    ${message.stamp === null ? html`<p>${words.unknown}</p>` : type === "receive" && html`<p>${words.atLeast}</p>`}
+    ${message.stamp === null ? html`<p>${texts.unknown}</p>` : type === "receive" && html`<p>${texts.atLeast}</p>`}
     ${facts.map(([name, value]) => value !== undefined && html`<p>${name}: <b>${value}</b></p>`)}
-    ${isLow && html`<p class="warn">${words.tooLow(greatest)}</p>`}
+    ${isLow && html`<p class="warn">${texts.tooLow(greatest)}</p>`}
   </div>`;
 }
 
 export function TappedLamport() {
-  const words = tapLensTexts().lamport;
+  const texts = tapLensTexts().lamport;
   const { zones, pastHelp, concurrentHelp } = lamportTexts();
   const { ref, height, rem } = useSize();
-  const most = Math.min(LANES_MAX, Math.max(LANES_MIN, Math.floor((height / rem - AROUND_REM) / LANE_MIN)));
-  const { messages, lanes } = latestMessages(most);
+  const laneCount = Math.min(LANES_MAX, Math.max(LANES_MIN, Math.floor((height / rem - AROUND_REM) / LANE_MIN)));
+  const { messages, lanes } = latestMessages(laneCount);
   const events = eventsOf(messages, lanes);
   const selected =
-    events.find(({ id }) => id === chosen.selected) ??
+    events.find(({ id }) => id === selection.selected) ??
     events.findLast(({ type, shown }) => type === "send" && shown !== "?") ??
     events.at(-1);
   const message = tap.store.byId.get(selected?.message ?? "");
@@ -107,26 +107,26 @@ export function TappedLamport() {
   const field = message?.stampField || guess?.value;
   /** @param {string} id */
   const select = (id) => {
-    chosen.selected = id;
+    selection.selected = id;
     hold();
     app.draw();
   };
   /** @param {string} name */
   const toggle = (name) => {
-    const others = lanes.filter((other) => other !== name);
-    const next = others.length < lanes.length ? others : [...lanes.slice(1 - LANES_MAX), name];
-    chosen.lanes = next.length ? next : null;
+    const otherLanes = lanes.filter((other) => other !== name);
+    const newLanes = otherLanes.length < lanes.length ? otherLanes : [...lanes.slice(1 - LANES_MAX), name];
+    selection.lanes = newLanes.length ? newLanes : null;
     change({});
   };
-  return html`<div class="headline"><h1>${field ? words.headline(guess?.corrected ? field : `≈ ${field}`) : words.noField}</h1></div>
+  return html`<div class="headline"><h1>${field ? texts.headline(guess?.corrected ? field : `≈ ${field}`) : texts.noField}</h1></div>
     <div class="with-cards tap-lamport" ref=${ref}>
       <div class="card diagram">
-        <div class="tap-names" role="group" aria-label=${words.programs}>${rolesOf(page.state).map(
+        <div class="tap-names" role="group" aria-label=${texts.programs}>${rolesOf(page.state).map(
           ({ name }) =>
             !passesOn(name) &&
             html`<button class="hue0" aria-pressed=${lanes.includes(name)} onClick=${() => toggle(name)}>${name}</button>`,
         )}</div>
-        ${!events.length && html`<p class="soft">${words.empty}</p>`}
+        ${!events.length && html`<p class="soft">${texts.empty}</p>`}
         <${Lanes} events=${events} lanes=${lanes} selected=${selected} rule="wire" select=${select} />
         <ul class="legend zones"><li><i class="past" /><b class="act">${zones.past}</b> ${pastHelp}</li><li><i class="future" /><b class="ok">${zones.future}</b></li>
           <li><i class="hatched" /><b>${zones.concurrent}</b> ${concurrentHelp}</li></ul>
