@@ -7,7 +7,7 @@ import pytest
 from aiohttp import web
 
 from coreto.page.web import request_filter as gate_module
-from coreto.page.web.access_keys import KEY_HEADER, ACCESS_LEVELS, TAB_HEADER, Keys
+from coreto.page.web.access_keys import ACCESS_LEVELS, KEY_HEADER, TAB_HEADER, Keys
 from coreto.page.web.connection_limit import is_local
 from coreto.page.web.request_filter import HEADERS, RequestFilter
 from coreto.page.web.routes import RouteCall, StatusError

@@ -92,7 +92,9 @@ def test_write_at_the_port_of_a_follower_violates_no_rule_and_can_be_explained()
             lambda: direct in [words for _event, words in why_order(events_about_entry(events(), index), index)[1]],
             direct,
         )
-        assert "confirmed" in [step["kind"] for step in message_path(events_about_entry(events(), index), index)["steps"]]
+        assert "confirmed" in [
+            step["kind"] for step in message_path(events_about_entry(events(), index), index)["steps"]
+        ]
         assert cluster.violations == []
 
 

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from coreto.page.teaching import protocol_scripts
-from coreto.page.teaching.protocol_scripts import END, MOVES_MAX, NEXT, ScriptRequest, ProtocolScripts, answer
+from coreto.page.teaching.protocol_scripts import END, MOVES_MAX, NEXT, ProtocolScripts, ScriptRequest, answer
 from coreto.simulator.script_player import read_lessons
 
 KNOWN = {lesson.name: lesson for lesson in read_lessons() if lesson.is_lesson}

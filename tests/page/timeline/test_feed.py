@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from coreto.journal.election_events import RoleChanged
 from coreto.page.timeline.feed import BEHIND_MAX, BLOCK_FRAMES, RECENT_FRAMES, Feed
-from coreto.page.timeline.frames import Frame, Sample, MessageFlow, with_description
+from coreto.page.timeline.frames import Frame, MessageFlow, Sample, with_description
 from coreto.page.timeline.message_archive import MessageArchive
 from tests.support.journals import BEGUN, sent
 
@@ -18,7 +18,9 @@ def frame(number, *told):
 
 
 def decided(epoch):
-    return with_description(RoleChanged(role="server", lane="s1", name="s1", state="coordinator", epoch=epoch, reason=""))
+    return with_description(
+        RoleChanged(role="server", lane="s1", name="s1", state="coordinator", epoch=epoch, reason="")
+    )
 
 
 def numbers(lines):
@@ -45,7 +47,10 @@ def test_old_frames_without_events_are_sent_only_to_the_teacher():
 
 
 def test_older_frames_are_compressed():
-    feed, ways = Feed(), [MessageFlow(f"s{one}", f"s{two}", "append", 100) for one in range(1, 5) for two in range(1, 5)]
+    feed, ways = (
+        Feed(),
+        [MessageFlow(f"s{one}", f"s{two}", "append", 100) for one in range(1, 5) for two in range(1, 5)],
+    )
     numbers = itertools.count(1)
 
     def add(count):

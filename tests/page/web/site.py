@@ -53,7 +53,9 @@ class Site:
         self.people = FakePeople()
         self.troubles: list[str] = []
         feed = feed or RecordedFeed(real("kill-3.jsonl"))
-        self.server = PageServer(feed, self.keys, self.people, parts=parts, host_names=[PROXY], report_error=self.troubles.append)
+        self.server = PageServer(
+            feed, self.keys, self.people, parts=parts, host_names=[PROXY], report_error=self.troubles.append
+        )
         self.host = f"127.0.0.1:{self.server.start(listen('127.0.0.1', 0))}"
 
     def ask(self, path, *, right="teach", method="GET", body=None, machine="127.0.0.1", **changes):

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from coreto.launcher.admin.control_client import ControlClient
-from coreto.page.web.access_keys import COMMANDS, ACCESS_LEVELS, Keys, AccessLevel, allows
+from coreto.page.web.access_keys import ACCESS_LEVELS, COMMANDS, AccessLevel, Keys, allows
 from coreto.page.web.prompt_route import TabPrompts
 from coreto.prompt.commands import COMMANDS as TABLE
 from tests.prompt.conftest import FakeChat

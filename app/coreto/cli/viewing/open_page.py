@@ -50,7 +50,7 @@ def _serve_journal(path: Path, options: argparse.Namespace) -> int:
     from coreto.cli.printing import fail, say
     from coreto.journal.file import JournalError, read_beginning
     from coreto.net.own_address import LOOPBACK
-    from coreto.page.hosting.journal_page import replace_recording, warn_if_truncated, serve_recording
+    from coreto.page.hosting.journal_page import replace_recording, serve_recording, warn_if_truncated
     from coreto.page.web.open_browser import open_browser
 
     first_events = read_beginning(path)

@@ -1,6 +1,6 @@
 """The commands that are typed in the browser's chat. They are read by the prompt's parser.
 
-The browser carries out a chat command itself, with the same requests as a touch. It sends any other to `/run`.
+The browser carries out a chat command itself, with the same requests as its buttons. It sends any other to `/run`.
 """
 
 from __future__ import annotations
@@ -22,7 +22,11 @@ BROWSER_COMMANDS = COMMANDS["chat"] | {"help", "ignore", "show", "protect"}
 
 def available_commands(access_level: AccessLevel) -> list[dict[str, Any]]:
     """Return the commands of an access level, for completion and /help."""
-    return [_command_data(command) for command in ALL if command.name in BROWSER_COMMANDS or allows(access_level, command.name)]
+    return [
+        _command_data(command)
+        for command in ALL
+        if command.name in BROWSER_COMMANDS or allows(access_level, command.name)
+    ]
 
 
 def _command_data(command: PromptCommand) -> dict[str, Any]:
@@ -31,7 +35,13 @@ def _command_data(command: PromptCommand) -> dict[str, Any]:
         for argument in command.arguments
     ]
     documentation = {"usage": command.usage, "help": _(command.help), "example": command.example}
-    return {"name": command.name, "aliases": command.aliases, "group": command.group, "arguments": arguments, **documentation}
+    return {
+        "name": command.name,
+        "aliases": command.aliases,
+        "group": command.group,
+        "arguments": arguments,
+        **documentation,
+    }
 
 
 def parse_command(line: str, access_level: AccessLevel) -> dict[str, Any]:

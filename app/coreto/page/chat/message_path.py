@@ -1,4 +1,4 @@
-"""Tells how one message was stored: which server took it, which disks had it, and when it was confirmed."""
+"""Finds how one message was stored: which server took it, which disks had it, and when it was confirmed."""
 
 from __future__ import annotations
 
@@ -12,22 +12,31 @@ from coreto.journal.traffic_events import STREAM
 
 
 def message_path(entry_events: Sequence[Event], index: int) -> dict[str, Any]:
-    """Return the steps of a log entry in the order of time. `entry_events`: its events (see `journal.entry_lookup.story_of`).
+    """Return the steps of a log entry in the order of time. `entry_events` comes from `journal.entry_lookup`.
 
     There are no steps if the journal no longer has the entry.
     """
     applied_events = [event for event in entry_events if isinstance(event, ev.Applied)]
     # A coordinator's `index` is that of its first entry, so the last one before our entry wrote it.
-    earlier_role_changes = [event for event in entry_events if isinstance(event, ev.RoleChanged) and event.index < index]
+    earlier_role_changes = [
+        event for event in entry_events if isinstance(event, ev.RoleChanged) and event.index < index
+    ]
     if not applied_events or not earlier_role_changes:
         return {"steps": []}
     coordinator = max(earlier_role_changes, key=lambda event: (event.epoch, event.time))
-    events_of_epoch = sorted((event for event in entry_events if event.time > coordinator.time), key=lambda event: event.time)
+    events_of_epoch = sorted(
+        (event for event in entry_events if event.time > coordinator.time), key=lambda event: event.time
+    )
     sent_events = [event for event in events_of_epoch if isinstance(event, ev.Sent)]
     appends = [event for event in sent_events if event.kind == "append" and event.lane == coordinator.name]
-    storage_steps = _stream_steps(events_of_epoch) if any(event.peer == STREAM for event in appends) else _disk_steps(events_of_epoch, coordinator)
-    first_event = min([*appends, *(event for _kind, event in storage_steps), *applied_events], key=lambda event: event.time)
-    confirmation_steps = [("confirmed", event) for event in sent_events if event.kind == "answers" or is_acknowledgement(event)][:1]
+    if any(event.peer == STREAM for event in appends):
+        storage_steps = _stream_steps(events_of_epoch)
+    else:
+        storage_steps = _disk_steps(events_of_epoch, coordinator)
+    storage_events = [event for _kind, event in storage_steps]
+    first_event = min([*appends, *storage_events, *applied_events], key=lambda event: event.time)
+    confirmations = [event for event in sent_events if event.kind == "answers" or is_acknowledgement(event)]
+    confirmation_steps = [("confirmed", event) for event in confirmations[:1]]
     stamp = entry_at(applied_events[0], index).stamp
     steps = [{"kind": "taken", "server": coordinator.name, "seconds": 0.0, "clock": stamp}]
     steps += [

@@ -1,4 +1,4 @@
-"""The requests of the browser's chat. Each function runs in a thread of the tab's seat, and may raise `ClientError`."""
+"""The requests of the browser's chat. Each function runs in a thread of its tab, and may raise `ClientError`."""
 
 from __future__ import annotations
 
@@ -44,14 +44,18 @@ class LoginRequest(ChatRequest):
 def log_in(tab: TabSession, request: LoginRequest) -> JsonObject:
     chat = tab.chat
     _refuse_stray_code(request.user, request.name_code)
+    has_code = request.protect
     try:
-        reply, has_code = chat.ask("protect" if request.protect else "login", user=request.user), request.protect
+        reply = chat.ask("protect" if request.protect else "login", user=request.user)
     except RefusedError as refusal:
         if not request.protect or refusal.rule != "name_protected":
             raise
-        reply, has_code = chat.login(request.user), False  # the teacher's browser needs no code for the teacher's name
+        reply = chat.login(request.user)  # the teacher's browser needs no code for the teacher's name
+        has_code = False
     user = str(reply["user"])
-    if not any(conversation.joined and not conversation.place.startswith("@") for conversation in chat.places(user).places):
+    if not any(
+        conversation.joined and not conversation.place.startswith("@") for conversation in chat.places(user).places
+    ):
         if HOME_CHANNEL not in chat.channels():  # a refused request would be an entry in the log too
             with suppress(RefusedError):  # somebody else was faster
                 chat.create_channel(HOME_CHANNEL)
@@ -98,10 +102,18 @@ def list_conversations(tab: TabSession, request: ConversationsRequest) -> JsonOb
     # This is read first, so that a direct message is counted in the list, or received, or both.
     last_direct_messages = [] if tab.user == request.user else client.history(user=request.user, limit=1)
     overview = client.places(request.user, ignored=request.ignored)
-    channels = {conversation.place: conversation.seq for conversation in overview.places if conversation.joined and not conversation.place.startswith("@")}
+    channels = {
+        conversation.place: conversation.seq
+        for conversation in overview.places
+        if conversation.joined and not conversation.place.startswith("@")
+    }
     tab.follow(request.user, {**channels, request.user: last_direct_messages[-1].seq if last_direct_messages else 0})
     conversations = [conversation for conversation in overview.places if conversation.joined or conversation.unread]
-    return {"index": overview.index, "places": conversations, "active": [active_user.user for active_user in overview.active]}
+    return {
+        "index": overview.index,
+        "places": conversations,
+        "active": [active_user.user for active_user in overview.active],
+    }
 
 
 class HistoryRequest(ChatRequest):
@@ -119,7 +131,9 @@ def read_history(tab: TabSession, request: HistoryRequest) -> JsonObject:
     is_direct = request.place.startswith("@")
     conversation_fields = {"user": request.user, "peer": request.place[1:]} if is_direct else {"channel": request.place}
     # `Client.history` does not say whether there is more, and a page of long messages is short.
-    page = tab.chat.background.ask("history", **conversation_fields, before=request.before, after=request.after, limit=PAGE_MESSAGES)
+    page = tab.chat.background.ask(
+        "history", **conversation_fields, before=request.before, after=request.after, limit=PAGE_MESSAGES
+    )
     translated_rows = map(with_translated_note, page["messages"])
     rows = [read_history_row(row.get("dst", request.place), row, direct=is_direct) for row in translated_rows]
     return {"messages": [message_data(row, request.user) for row in rows], "more": page["more"]}
@@ -154,7 +168,9 @@ class MarkRequest(ChatRequest):
 
 
 def mark_conversation(tab: TabSession, request: MarkRequest) -> JsonObject:
-    return {"index": tab.chat.mark_place(request.user, request.place, read=request.read, joined=request.joined)["index"]}
+    return {
+        "index": tab.chat.mark_place(request.user, request.place, read=request.read, joined=request.joined)["index"]
+    }
 
 
 class ChannelRequest(ChatRequest):
@@ -207,6 +223,5 @@ def moderate(tab: TabSession, request: ModerationRequest) -> JsonObject:
     if request.action == "code":
         return {"name_code": tab.chat.renew_code(request.whom)}
     reply = tab.chat.moderate(request.action, user=request.whom, number=request.amount)
-    return {"machine": ""} | {
-        key: reply[key] for key in ("machine", "user", "name_muted", "affected", "admitted") if key in reply
-    }
+    known_keys = ("machine", "user", "name_muted", "affected", "admitted")
+    return {"machine": ""} | {key: reply[key] for key in known_keys if key in reply}

@@ -1,4 +1,4 @@
-"""The routes and the news of the browser's chat."""
+"""The routes of the browser's chat, and the updates that it sends to each tab."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ from coreto.client.errors import ClientError
 from coreto.launcher.admin.control_client import JournalClient
 from coreto.page.chat import commands, requests
 from coreto.page.chat.message_path import message_path
-from coreto.page.chat.requests import JsonObject, Index, ChatRequest
+from coreto.page.chat.requests import ChatRequest, Index, JsonObject
 from coreto.page.chat.shared_state import SharedState
 from coreto.page.chat.tab_connections import Lane, TabSession, TabSessions
 from coreto.page.web.access_keys import AccessLevel
-from coreto.page.web.routes import Answer, RouteCall, ServerPart, Route, lines_on_change, json_line
+from coreto.page.web.routes import Answer, Route, RouteCall, ServerPart, json_line, lines_on_change
 from coreto.prompt.errors import ChatError
 from coreto.texts import speaking
 from coreto.wire.name_codes import new_code
 
 PATH_CACHE_SECONDS = 2.0
-"""A journey is read from the journal at most once in this many seconds; a server may get the entry later."""
+"""A message's path is read from the journal at most once in this many seconds; a server may get the entry later."""
 PATH_CACHE_SIZE = 64
 RequestType = TypeVar("RequestType", bound=ChatRequest)
 
@@ -36,7 +36,7 @@ class CommandRequest(ChatRequest):
 
 
 class MessagePathRequest(ChatRequest):
-    """A request for the journey of the message at a log index."""
+    """A request for the path of the message at a log index."""
 
     index: Index
 
@@ -50,7 +50,9 @@ class ChatRoutes(ServerPart):
         self._shared_state = SharedState(connect(""), self._tabs)
         self._journal_thread = ThreadPoolExecutor(1, "coreto-journeys")
         """One thread, because reading the journal takes time from the servers."""
-        self._cached_path = lru_cache(PATH_CACHE_SIZE)(lambda index, _period: message_path(journal.events(index=index), index))
+        self._cached_path = lru_cache(PATH_CACHE_SIZE)(
+            lambda index, _period: message_path(journal.events(index=index), index)
+        )
 
     def routes(self) -> Iterator[Route]:
         yield self._route("enter", "write", requests.LoginRequest, self._log_in)
@@ -72,16 +74,21 @@ class ChatRoutes(ServerPart):
     def stream_updates(self, call: RouteCall) -> Iterator[bytes]:
         shared_state = self._shared_state
         shared_state.poll_soon()
-        state_changes = lines_on_change("lobby", lambda: shared_state.state)
-        text_changes = iter(()) if call.access_level == "chat" else lines_on_change("texts", lambda: shared_state.texts)
-        name_request_changes = lines_on_change("name_requests", lambda: shared_state.name_requests) if call.access_level == "teach" else iter(())
+        sources = [lines_on_change("lobby", lambda: shared_state.state)]
+        if call.access_level != "chat":
+            sources.append(lines_on_change("texts", lambda: shared_state.texts))
+        if call.access_level == "teach":
+            sources.append(lines_on_change("name_requests", lambda: shared_state.name_requests))
         while True:
             shared_state.state_requested_at = time.monotonic()
             if call.access_level != "chat":
                 shared_state.texts_requested_at = shared_state.state_requested_at
             tab = self._tabs.find(call.tab, call.machine)
             updates = tab.take_updates() if tab else []
-            yield next(state_changes) + next(text_changes, b"") + next(name_request_changes, b"") + (json_line({"chat": updates}) if updates else b"")
+            lines = [next(source) for source in sources]
+            if updates:
+                lines.append(json_line({"chat": updates}))
+            yield b"".join(lines)
 
     def close(self) -> None:
         self._shared_state.close()
@@ -89,7 +96,12 @@ class ChatRoutes(ServerPart):
         self._journal_thread.shutdown(wait=False, cancel_futures=True)
 
     def _route(
-        self, name: str, lane: Lane, request_type: type[RequestType], answer: Callable[[TabSession, RequestType], JsonObject], min_access_level: AccessLevel = "chat"
+        self,
+        name: str,
+        lane: Lane,
+        request_type: type[RequestType],
+        answer: Callable[[TabSession, RequestType], JsonObject],
+        min_access_level: AccessLevel = "chat",
     ) -> Route:
         def answer_with_code(tab: TabSession, request: RequestType) -> JsonObject:
             tab.use_code(lane, request.user, request.name_code)
@@ -100,7 +112,9 @@ class ChatRoutes(ServerPart):
             try:
                 with speaking(request.lang):
                     tab = self._tabs.find_or_create(call.tab, call.machine)
-                    future = tab.submit(lane, partial(_answer_or_error, request, partial(answer_with_code, tab, request)))
+                    future = tab.submit(
+                        lane, partial(_answer_or_error, request, partial(answer_with_code, tab, request))
+                    )
             except ClientError as error:
                 return _error_answer(error)
             # Without the shield, a broken connection would cancel a message that still waits for its turn.
@@ -145,8 +159,10 @@ class ChatRoutes(ServerPart):
             self._notify_tabs({"names": True})
         return answer
 
-    def _notify_tabs(self, update: JsonObject, sender: ChatRequest | None = None, except_tab: TabSession | None = None) -> None:
-        """Send news to the tabs of a request's sender, or to all tabs."""
+    def _notify_tabs(
+        self, update: JsonObject, sender: ChatRequest | None = None, except_tab: TabSession | None = None
+    ) -> None:
+        """Send an update to the tabs of a request's sender, or to all tabs."""
         for tab in self._tabs.all():
             if tab is not except_tab and (sender is None or tab.belongs_to(sender.user, sender.name_code)):
                 tab.notify(update)
@@ -163,7 +179,9 @@ async def _new_code(_call: RouteCall) -> Answer:
 
 
 async def _list_commands(call: RouteCall) -> Answer:
-    return _answer_or_error(call.body(ChatRequest), lambda: {"commands": commands.available_commands(call.access_level)})
+    return _answer_or_error(
+        call.body(ChatRequest), lambda: {"commands": commands.available_commands(call.access_level)}
+    )
 
 
 async def _parse_command(call: RouteCall) -> Answer:

@@ -14,27 +14,37 @@ from coreto.net.threads import ThreadGroup
 from coreto.page.chat.tab_connections import ONLINE_SECONDS, TabSessions
 
 POLL_SECONDS = 2.0
-"""Seconds between two looks at the cluster, while a browser is connected."""
+"""Seconds between two polls of the cluster, while a browser is connected."""
 POLL_SECONDS_MIN = 0.2
-"""Minimum seconds between two looks."""
+"""Minimum seconds between two polls."""
 CHANNELS_MAX = 250
 """Maximum channels that the browser lists. Others can be joined by name."""
 USERS_MAX = 2_000
 """Maximum users that the browser lists. Others can be reached by name."""
-TEXT_CHANNELS_MAX, TEXTS_MAX = 8, 12
+TEXT_CHANNELS_MAX = 8
+TEXTS_MAX = 12
 """The lenses get the latest `TEXTS_MAX` messages of this many channels: as many as the Log lens shows."""
 HOME_CHANNEL = "geral"
 
 
 class SharedState:
-    """A thread that looks at the cluster. `state` and `texts` are replaced as a whole."""
+    """A thread that polls the cluster. `state` and `texts` are replaced as a whole."""
 
     def __init__(self, chat: NetworkChat, tabs: TabSessions) -> None:
         self._chat = chat
         self._tabs = tabs
-        self.state: dict[str, Any] = {"health": "unknown", "rules": {}, "topics": {}}
-        self.state |= {"voters": [], "channels": [], "here": [], "protected": [], "teachers": []}
-        self.state |= {"admitted": [], "authors": {}}
+        self.state: dict[str, Any] = {
+            "health": "unknown",
+            "rules": {},
+            "topics": {},
+            "voters": [],
+            "channels": [],
+            "here": [],
+            "protected": [],
+            "teachers": [],
+            "admitted": [],
+            "authors": {},
+        }
         self.name_requests: list[dict[str, Any]] = []
         """The open requests for protected names. They are for the teacher only."""
         self._visible_users: set[str] | None = None
@@ -51,7 +61,7 @@ class SharedState:
         self._thread.start("lobby", self._run)
 
     def poll_soon(self) -> None:
-        """Look again soon, because something has changed."""
+        """Poll again soon, because something has changed."""
         self._poll_requested.set()
 
     def close(self) -> None:
@@ -85,19 +95,23 @@ class SharedState:
         has_viewers = time.monotonic() < self.texts_requested_at + ONLINE_SECONDS
         log_position = status.get("cluster"), status.get("applied"), has_viewers
         if log_position != self._last_log_position:
-            with suppress(ClientError):  # the next look tries again
+            with suppress(ClientError):  # the next poll tries again
                 channel_page = self._chat.background.ask("channels", limit=CHANNELS_MAX)
                 users = self._chat.background.ask("users", limit=USERS_MAX if rules["closed"] else 1)
                 self._visible_users = set(users["users"]) if rules["closed"] else None
                 names = {key: users.get(key, []) for key in ("protected", "teachers", "admitted")}
                 topics = {key: channel_page.get(key, {}) for key in ("topics", "authors")}
-                self.state = state | names | topics | {"channels": channel_page["channels"], "here": self._online_users()}
+                self.state = (
+                    state | names | topics | {"channels": channel_page["channels"], "here": self._online_users()}
+                )
                 if has_viewers:
                     self._read_texts(channel_page["channels"])
                 self._last_log_position = log_position
 
     def _online_users(self) -> list[str]:
-        return [user for user in self._tabs.online_users() if self._visible_users is None or user in self._visible_users]
+        return [
+            user for user in self._tabs.online_users() if self._visible_users is None or user in self._visible_users
+        ]
 
     def _read_texts(self, channels: list[str]) -> None:
         first_channels = sorted(channels, key=lambda name: name != HOME_CHANNEL)[:TEXT_CHANNELS_MAX]

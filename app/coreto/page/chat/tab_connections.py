@@ -25,11 +25,11 @@ TABS_MAX = 200
 PENDING_MAX = 16
 """Maximum unanswered requests of one tab in each lane."""
 ONLINE_SECONDS = 5.0
-"""A tab counts as here for this many seconds after its stream has ended."""
+"""A tab counts as online for this many seconds after its stream has ended."""
 IDLE_SECONDS = 120.0
-"""The seat of a tab is closed this many seconds after its stream has ended."""
+"""The session of a tab is closed this many seconds after its stream has ended."""
 NOTIFICATIONS_MAX = 100
-"""Maximum news for a tab, besides subscribed messages, that wait for its stream."""
+"""Maximum notifications for a tab, besides subscribed messages, that wait for its stream."""
 
 Lane = Literal["write", "read"]
 """Writes keep their order, and may wait for a majority. Reads do not wait for them."""
@@ -39,7 +39,10 @@ Result = TypeVar("Result")
 def message_data(message: Publication | Received, reader: str) -> dict[str, Any]:
     """Return a message as the browser of the user `reader` gets it."""
     is_own = message.user == reader
-    conversation = f"@{message.topic if is_own else message.user}" if message.direct else message.topic
+    if not message.direct:
+        conversation = message.topic
+    else:
+        conversation = "@" + (message.topic if is_own else message.user)
     return {
         "place": conversation,
         "index": message.index,
@@ -60,7 +63,7 @@ class TabSession:
 
     def __init__(self, chat: NetworkChat) -> None:
         self.chat = chat
-        chat.codes = Codes()  # each lane has its own; subscriptions use those of `aside`
+        chat.codes = Codes()  # each lane has its own; subscriptions use those of `chat.background`
         self.last_seen_at = time.monotonic()
         self.user = ""
         """The user whose messages this tab receives."""
@@ -75,7 +78,8 @@ class TabSession:
         pending = self._pending[lane] = [future for future in self._pending[lane] if not future.done()]
         if len(pending) >= PENDING_MAX:
             raise RefusedError(_("Too many requests are waiting: try again in a moment."), "overloaded")
-        pending.append(future := self._threads[lane].submit(work))
+        future = self._threads[lane].submit(work)
+        pending.append(future)
         return future
 
     def use_code(self, lane: Lane, user: str, code: str) -> None:
@@ -87,7 +91,7 @@ class TabSession:
         return self.user == user and hash_of(self.chat.background.codes.of(user)) == hash_of(code)
 
     def follow(self, user: str, last_seq_by_topic: Mapping[str, int]) -> None:
-        """Receive exactly these topics. `last_seq_by_topic`: the number of the last message that the tab knows in each."""
+        """Receive exactly these topics, each from the message after the last one that the tab knows."""
         with self._lock:
             unchanged_topics = self._topics & set(last_seq_by_topic) if user == self.user else set()
             for topic in self._topics - unchanged_topics:
@@ -132,21 +136,21 @@ class TabSession:
 
 
 class TabSessions:
-    """The seats of all tabs; may be used from any thread."""
+    """The sessions of all tabs; may be used from any thread."""
 
     def __init__(self, connect: Callable[[str], NetworkChat]) -> None:
         """`connect` creates a client for the browser on a computer (see `Call.machine`)."""
         self._connect = connect
         self._sessions: dict[tuple[str, str], TabSession] = {}
         self._evicted: list[TabSession] = []
-        """Seats that `close_idle` will close."""
+        """Sessions that `close_idle` will close."""
         self._lock = threading.Lock()
 
     def find(self, tab: str, machine: str) -> TabSession | None:
         return self._sessions.get((tab, machine))
 
     def find_or_create(self, tab: str, machine: str) -> TabSession:
-        """Return the seat of a tab. If all are taken, the tab that has been away longest loses its seat."""
+        """Return the session of a tab. If there are too many, the one that has been idle longest is closed."""
         with self._lock:
             session = self._sessions.get((tab, machine))
             if session is None:
@@ -165,11 +169,15 @@ class TabSessions:
         return sorted({session.user for session in self.all() if session.user and session.last_seen_at > cutoff})
 
     def close_idle(self, seconds: float = IDLE_SECONDS) -> None:
-        """Close the seats of the tabs that have been away for this long."""
+        """Close the sessions of the tabs that have been idle for this long."""
         cutoff = time.monotonic() - seconds
         with self._lock:
             idle_sessions, self._evicted = self._evicted, []
-            idle_sessions += [self._sessions.pop(key) for key, session in tuple(self._sessions.items()) if session.last_seen_at <= cutoff]
+            idle_sessions += [
+                self._sessions.pop(key)
+                for key, session in tuple(self._sessions.items())
+                if session.last_seen_at <= cutoff
+            ]
         for session in idle_sessions:
             session.give_up()
         for session in idle_sessions:

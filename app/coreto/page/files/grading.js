@@ -105,7 +105,8 @@ async function loadView() {
 const rowOf = (event) => /** @type {HTMLElement} */ (event.target).closest("[data-rules]");
 
 document.addEventListener("click", (event) => {
-  const [button, row] = [event.target, rowOf(event)];
+  const button = event.target;
+  const row = rowOf(event);
   if (!(button instanceof HTMLButtonElement)) return;
   if (button.dataset.download) void download(button.dataset.download);
   else if (button.dataset.row) correct(button);

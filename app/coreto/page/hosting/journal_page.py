@@ -48,7 +48,8 @@ def page_parts(events: Sequence[Event], title: str = "") -> Iterator[str]:
 
     Its Content-Security-Policy allows only its own scripts, so text in a journal cannot run as code.
     """
-    details, events = _details(events), retimed(events)
+    details = _details(events)
+    events = retimed(events)
     replay = Replay(events, title)
     recording = replay.recording
     hello = {"right": "watch", "live": False, "play": "", "show": 0}
@@ -56,7 +57,8 @@ def page_parts(events: Sequence[Event], title: str = "") -> Iterator[str]:
     script, style = bundle("main.js"), bundle("main.css")
     head = standalone_head(script, style)
     yield html_start(f"{recording.title} · Coreto" if recording.title else "Coreto", head, lang="en", translate=False)
-    yield f'<script type="application/json" id="recording">{as_script_data(msgspec.json.encode(first_lines)[:-1])}\n'
+    open_list = msgspec.json.encode(first_lines).removesuffix(b"]")
+    yield f'<script type="application/json" id="recording">{as_script_data(open_list)}\n'
     for block in replay.blocks():
         yield as_script_data(b"," + block[:-1].replace(b"\n", b",") + b"\n")
     for line in details.lines():

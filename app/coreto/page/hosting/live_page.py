@@ -31,7 +31,7 @@ from coreto.launcher.supervision.spawn import STOP_SECONDS, ChildProcess
 from coreto.net.own_address import LOOPBACK
 from coreto.net.owner_secret import OwnerSecret
 from coreto.net.threads import ThreadError, ThreadGroup
-from coreto.page.hosting.process_pipes import STATE_EVENTS_MAX, EventQueue, Fetch, Setup, share_socket, listen
+from coreto.page.hosting.process_pipes import STATE_EVENTS_MAX, EventQueue, Fetch, Setup, listen, share_socket
 from coreto.page.web.access_keys import KEY_HEADER, Keys
 from coreto.page.web.open_browser import open_browser
 from coreto.texts import _, language
@@ -68,8 +68,8 @@ class LivePage:
     ) -> str:
         """Start listening for browsers. Return the address for the user at this computer; its key allows everything.
 
-        If other computers can reach the cluster, they can also reach the page. `report_error` shows an error message to the
-        user.
+        If other computers can reach the cluster, they can also reach the page. `report_error` shows an error message
+        to the user.
         """
         host = addresses.host if addresses.is_open else LOOPBACK
         try:
@@ -140,7 +140,11 @@ class LivePage:
         """Ask the web server to make the page available to other computers."""
         import http.client  # only a class needs it
 
-        headers = {"Content-Type": "application/json", "Origin": f"http://{self._host_and_port}", KEY_HEADER: self._keys.teach}
+        headers = {
+            "Content-Type": "application/json",
+            "Origin": f"http://{self._host_and_port}",
+            KEY_HEADER: self._keys.teach,
+        }
         try:
             with closing(http.client.HTTPConnection(self._host_and_port, timeout=SHARE_SECONDS)) as connection:
                 connection.request("POST", "/share", msgspec.json.encode({"room": self._cluster.room()}), headers)

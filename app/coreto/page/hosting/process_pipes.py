@@ -26,7 +26,8 @@ from coreto.page.web.access_keys import Keys
 
 CONNECTIONS_MAX = 400
 """Maximum connections to the page."""
-STATE_EVENTS_MAX, MESSAGES_MAX = 10_000, 5_000
+STATE_EVENTS_MAX = 10_000
+MESSAGES_MAX = 5_000
 """Maximum events that wait for the next frame; the oldest are dropped first."""
 
 

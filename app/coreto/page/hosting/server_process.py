@@ -62,12 +62,17 @@ def serve_live(folder: Path, requests: IO[bytes], answers: IO[bytes]) -> None:
     context = make_context()
     endpoints = setup.endpoints
     inbox = InboxWorker(
-        context, endpoints.proxy, endpoints.broker, reference=endpoints.reference, directory=Directory.of_servers(endpoints.servers)
+        context,
+        endpoints.proxy,
+        endpoints.broker,
+        reference=endpoints.reference,
+        directory=Directory.of_servers(endpoints.servers),
     )
     inbox.start()
     feed = Feed()
     feed.keep_in(folder)
-    connect, control = partial(_connect, setup, context, inbox), ControlClient(Path(setup.control))
+    connect = partial(_connect, setup, context, inbox)
+    control = ControlClient(Path(setup.control))
     bots = Bots(context, endpoints.broker, endpoints.proxy)
     events = _EventSource(requests, answers, feed)
     server = PageServer(
@@ -100,7 +105,9 @@ def serve_live(folder: Path, requests: IO[bytes], answers: IO[bytes]) -> None:
     end_context(context)
 
 
-def _follow_network_access(server: PageServer, control: ControlClient, directory: Directory, ended: threading.Event) -> None:
+def _follow_network_access(
+    server: PageServer, control: ControlClient, directory: Directory, ended: threading.Event
+) -> None:
     while not ended.is_set():
         with suppress(ClientError):
             network_access = control.open()

@@ -21,7 +21,7 @@ from msgspec.structs import asdict, replace
 from coreto.launcher.data.folder import PEOPLE
 from coreto.page.teaching.progress import FOLDER, ProgressFile, SolvedPuzzle
 from coreto.page.teaching.votes import Votes, votes_csv
-from coreto.page.web.routes import Answer, RouteCall, Content, Language, ServerPart, Route, StatusError, lines_on_change
+from coreto.page.web.routes import Answer, Content, Language, Route, RouteCall, ServerPart, StatusError, lines_on_change
 from coreto.prompt.chat.saved_users import FileMemory
 from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE
 from coreto.texts import LANGUAGES, speaking
@@ -131,11 +131,17 @@ class _Presentation:
         previous_state = self.card_states.get(state.card, state)
         if state.is_answered and not state.cast:
             state = replace(
-                state, outcomes=state.outcomes or previous_state.outcomes, surprises=previous_state.surprises, acted=previous_state.acted
+                state,
+                outcomes=state.outcomes or previous_state.outcomes,
+                surprises=previous_state.surprises,
+                acted=previous_state.acted,
+                moment=previous_state.moment,
+                condition=previous_state.condition,
             )
-            state = replace(state, moment=previous_state.moment, condition=previous_state.condition)
         if state.acted > previous_state.acted:  # the later cards were answered without this action
-            self.card_states = {index: card_state for index, card_state in self.card_states.items() if index < state.card}
+            self.card_states = {
+                index: card_state for index, card_state in self.card_states.items() if index < state.card
+            }
         self.card_states[state.card] = replace(state, cast=state.cast or previous_state.cast)
         return self.card_states[state.card]
 
@@ -143,7 +149,8 @@ class _Presentation:
         """Return a card with the names of the servers that it was shown with. After a surprise it has no answer."""
         from coreto.page.teaching.lesson_fit import card_with_names
 
-        lesson, state = self.lesson_by_language[lang], self.card_states.get(index, CardState())
+        lesson = self.lesson_by_language[lang]
+        state = self.card_states.get(index, CardState())
         card = lesson.cards[index]
         if lesson.format > 1:
             with speaking(lang):
@@ -161,18 +168,23 @@ class _Presentation:
         from coreto.page.teaching.lesson_fit import vacant_roles
 
         lesson = self.lesson_by_language["en"]
-        return (
-            vacant_roles(lesson.cards[index], self.card_states[index].cast or DEFAULT_SERVERS_BY_ROLE)
-            if lesson.format > 1
-            else []
-        )
+        if lesson.format == 1:  # it names servers, not roles
+            return []
+        return vacant_roles(lesson.cards[index], self.card_states[index].cast or DEFAULT_SERVERS_BY_ROLE)
+
+    @property
+    def card_count(self) -> int:
+        return len(self.lesson_by_language["en"].cards)
+
+    @property
+    def has_votes(self) -> bool:
+        return any(votes.most_from_one for votes in self.votes.values())
 
 
 class Classroom(ServerPart):
-    """Used only in the event loop."""
+    """The routes that list and present lessons, and count votes. Used only in the event loop."""
 
     def __init__(self, data_folder: Path) -> None:
-        """`data_folder` is the data folder of the cluster."""
         self._folder = data_folder / FOLDER
         self._progress = ProgressFile(self._folder)
         self._current = CardState()
@@ -197,8 +209,13 @@ class Classroom(ServerPart):
     def stream_updates(self, call: RouteCall) -> Iterator[bytes]:
         if call.access_level == "chat":
             return lines_on_change("poll", lambda: self._phone_poll)
-        lesson = lines_on_change("lesson", lambda: presentation.lesson_by_language if (presentation := self._presentations.get(self._current.lesson)) else None)
-        return map(bytes.__add__, lesson, lines_on_change("card", lambda: self._projector_data))
+        lesson_changes = lines_on_change("lesson", self._current_lesson)
+        card_changes = lines_on_change("card", lambda: self._projector_data)
+        return (lesson + card for lesson, card in zip(lesson_changes, card_changes, strict=True))
+
+    def _current_lesson(self) -> dict[str, Lesson] | None:
+        presentation = self._presentations.get(self._current.lesson)
+        return presentation.lesson_by_language if presentation else None
 
     async def _list_lessons(self, call: RouteCall) -> Answer:
         """Return the lessons in each language. Only the teacher gets the own ones, and what is wrong with them.
@@ -207,14 +224,19 @@ class Classroom(ServerPart):
         """
         lang = call.names.get("lang", "")
         built_in = await asyncio.to_thread(_built_in_plans)
-        answer: dict[str, Any] = {lang: [plan.lesson for plan in plan_by_name.values()] for lang, plan_by_name in built_in.items()}
+        answer: dict[str, Any] = {
+            lang: [plan.lesson for plan in plan_by_name.values()] for lang, plan_by_name in built_in.items()
+        }
         if "roles" not in call.names:
             answer = {lang: [_with_usual_names(lesson, lang) for lesson in lessons] for lang, lessons in answer.items()}
         if call.access_level != "teach":
             return answer
         own_plans, problems = await asyncio.to_thread(self._read_own, lang if lang in LANGUAGES else "en")
-        lessons_with_votes = [name for name, presentation in self._presentations.items() if any(votes.most_from_one for votes in presentation.votes.values())]
-        answer |= {"own": [plan.lesson for plan in own_plans], "notes": {plan.lesson.name: plan.notes for plan in own_plans}}
+        lessons_with_votes = [name for name, presentation in self._presentations.items() if presentation.has_votes]
+        answer |= {
+            "own": [plan.lesson for plan in own_plans],
+            "notes": {plan.lesson.name: plan.notes for plan in own_plans},
+        }
         answer["progress"] = await asyncio.to_thread(self._progress.read)
         answer["user"] = await asyncio.to_thread(FileMemory(self._folder.with_name(PEOPLE)).current)
         return answer | {"problems": problems, "folder": str(self._folder), "voted": lessons_with_votes}
@@ -248,7 +270,8 @@ class Classroom(ServerPart):
         """Return a lesson in each language, or nothing if there is no such lesson."""
         if name in _built_in_plans()["en"]:
             return {lang: plan_by_name[name] for lang, plan_by_name in _built_in_plans().items()}
-        own_plan = next((plan for plan in self._own_lessons().read()[0] if plan.lesson.name == name), None)
+        own_plans, _problems = self._own_lessons().read()
+        own_plan = next((plan for plan in own_plans if plan.lesson.name == name), None)
         return {} if own_plan is None else dict.fromkeys(LANGUAGES, own_plan)
 
     def _start_presentation(self, name: str) -> _Presentation | None:
@@ -269,9 +292,12 @@ class Classroom(ServerPart):
     async def _show_card(self, call: RouteCall) -> Answer:
         state = call.body(CardState)
         if state.lesson:
-            is_running = state.lesson == self._current.lesson
-            presentation = self._presentations[state.lesson] if is_running else await asyncio.to_thread(self._start_presentation, state.lesson)
-            if presentation is None or state.card > len(presentation.lesson_by_language["en"].cards):
+            presentation: _Presentation | None
+            if state.lesson == self._current.lesson:
+                presentation = self._presentations[state.lesson]
+            else:
+                presentation = await asyncio.to_thread(self._start_presentation, state.lesson)
+            if presentation is None or state.card > presentation.card_count:
                 raise StatusError(400)
             self._presentations[state.lesson] = presentation
             state = presentation.update_card(state)
@@ -279,44 +305,60 @@ class Classroom(ServerPart):
         self._publish()
         screen = self._projector_data
         if state.lesson and state.is_alone:
-            is_last = state.card == len(self._presentations[state.lesson].lesson_by_language["en"].cards)
+            is_last = state.card == self._presentations[state.lesson].card_count
             save_position = partial(self._progress.note, is_finished=is_last, is_solved=state.is_solved)
             await asyncio.to_thread(save_position, state.lesson, state.card)
         return {"card": screen}
 
     async def _vote(self, call: RouteCall) -> Answer:
-        vote, poll = call.body(Vote), self._phone_poll
+        vote = call.body(Vote)
+        poll = self._phone_poll
         if poll is None or poll["round"] != vote.round or self._current.is_answered:
             return {"error": "closed"}
         if vote.choice >= len(poll["texts"]["en"]["choices"]):
             raise StatusError(400)
-        if not self._presentations[self._current.lesson].votes[self._current.card].cast(vote.voter, call.remote, vote.choice):
+        votes = self._presentations[self._current.lesson].votes[self._current.card]
+        if not votes.cast(vote.voter, call.remote, vote.choice):
             return {"error": "full"}
         self._publish()
         return {"choice": vote.choice}
 
     async def _votes_table(self, call: RouteCall) -> Answer:
-        presentation, lang = self._presentations.get(call.names.get("lesson", "")), call.names.get("lang", "")
+        presentation = self._presentations.get(call.names.get("lesson", ""))
+        lang = call.names.get("lang", "")
         if presentation is None or lang not in LANGUAGES:
             raise StatusError(400)
         lesson = presentation.lesson_by_language[lang]
-        presented_lesson = replace(lesson, cards=tuple(presentation.card(index, lang) for index in range(len(lesson.cards))))
+        presented_lesson = replace(
+            lesson, cards=tuple(presentation.card(index, lang) for index in range(len(lesson.cards)))
+        )
         with speaking(lang):
             return Content(votes_csv(presented_lesson, presentation.votes, lang).encode(), "text/csv")
 
     def _publish(self) -> None:
-        current, index = self._current, self._current.card
+        """Compute what the projector and the phones get for the current card."""
+        current = self._current
+        index = current.card
         self._projector_data = self._phone_poll = None
         if not current.lesson:
             return
         presentation = self._presentations[current.lesson]
-        cards = {lang: presentation.card(index, lang) for lang, lesson in presentation.lesson_by_language.items() if index < len(lesson.cards)}
-        card, votes = cards.get("en"), presentation.votes[index]
-        earlier_states = [presentation.card_states[number] for number in range(index) if number in presentation.card_states]
+        cards = {
+            lang: presentation.card(index, lang)
+            for lang, lesson in presentation.lesson_by_language.items()
+            if index < len(lesson.cards)
+        }
+        card = cards.get("en")  # None after the last card
+        votes = presentation.votes[index]
+        earlier_states = [
+            presentation.card_states[number] for number in range(index) if number in presentation.card_states
+        ]
         self._projector_data = {
             **asdict(current),
             "texts": cards,
-            "challenge": {} if card else {lang: presentation.challenge(index, lang) for lang in presentation.lesson_by_language},
+            "challenge": {}
+            if card
+            else {lang: presentation.challenge(index, lang) for lang in presentation.lesson_by_language},
             "vacant": presentation.vacant_roles(index) if card else [],
             "began": presentation.began_at,
             "answered": [number for number, state in presentation.card_states.items() if state.is_answered],
@@ -332,10 +374,14 @@ class Classroom(ServerPart):
         if card and card.choices:
             self._phone_poll = {
                 "round": f"{presentation.name}.{index}",
-                "texts": {lang: {"question": translation.sentence, "choices": translation.choices} for lang, translation in cards.items()},
+                "texts": {
+                    lang: {"question": translation.sentence, "choices": translation.choices}
+                    for lang, translation in cards.items()
+                },
                 "answer": card.answer if current.is_answered else None,
-                **({"is_void": True} if current.surprises else {}),
             }
+            if current.surprises:
+                self._phone_poll["is_void"] = True
 
 
 async def _current_time(_call: RouteCall) -> Answer:
@@ -377,4 +423,6 @@ def _with_usual_names(lesson: Lesson, lang: str) -> Lesson:
     }  # a card restarts the servers that earlier ones killed
     with speaking(lang):
         cards = tuple(card_with_names(card, servers_by_role) for card in lesson.cards)
-        return replace(lesson, cards=cards, challenge=lesson.challenge and card_with_names(lesson.challenge, servers_by_role))
+        return replace(
+            lesson, cards=cards, challenge=lesson.challenge and card_with_names(lesson.challenge, servers_by_role)
+        )

@@ -74,12 +74,20 @@ def _expand_action(line: str, servers_by_role: ServersByRole) -> list[str]:
 def obstacles(plan: Plan, programs: Sequence[str], voters: int) -> list[str]:
     """Return a sentence for each reason why a lesson cannot run on a cluster with these programs."""
     has_roles = plan.lesson.format > 1
-    reason_by_line = {line_number: _why_line_cannot_run(line, programs, has_roles=has_roles) for line_number, line in plan.actions if is_command(line)}
+    reason_by_line = {
+        line_number: _why_line_cannot_run(line, programs, has_roles=has_roles)
+        for line_number, line in plan.actions
+        if is_command(line)
+    }
     for line_number, fact in plan.facts:
         if fact.kind in FACTS_ABOUT_SERVERS:
             names = PLACEHOLDER.sub("", fact.value).replace(",", " ").split()
             reason_by_line[line_number] = _unknown_program_error(set(names) - {"none"}, programs)
-    sentences = [_("line {line}: {reason}", line=line, reason=reason) for line, reason in sorted(reason_by_line.items()) if reason]
+    sentences = [
+        _("line {line}: {reason}", line=line, reason=reason)
+        for line, reason in sorted(reason_by_line.items())
+        if reason
+    ]
     roles = {role for _line_number, line in plan.actions for role in roles_in(line)}
     if has_roles and voters < VOTERS_MIN and roles - ROLES_OF_ANY_CLUSTER:
         sentence = _(
@@ -98,7 +106,9 @@ def _why_line_cannot_run(line: str, programs: Sequence[str], *, has_roles: bool)
     # These names overlap as the roles do, and cannot be mistaken for names that the line itself has.
     placeholders = {role: [f"<{name}>" for name in names or ("down",)] for role, names in DEFAULT_SERVERS_BY_ROLE.items()}
     try:
-        named_programs = {name for command in _expand_action(line, placeholders) for name in _programs_named_in(command)}
+        named_programs = {
+            name for command in _expand_action(line, placeholders) for name in _programs_named_in(command)
+        }
     except ChatError as error:
         return str(error)
     return _unknown_program_error(named_programs.difference(*placeholders.values()), programs)
@@ -109,7 +119,10 @@ def _programs_named_in(line: str) -> set[str]:
     parsed = parse(line)
     match request_of(parsed.command.name, parsed.arguments):
         case Inject(faults):
-            return {endpoint for fault in faults for endpoint in (fault.source, fault.target)} - {"clients", *COORDINATOR}
+            return {endpoint for fault in faults for endpoint in (fault.source, fault.target)} - {
+                "clients",
+                *COORDINATOR,
+            }
         case Heal(links):
             return {endpoint for link in links for endpoint in link} - {"clients", *COORDINATOR}
         case RoleFault() as fault:

@@ -59,18 +59,21 @@ class ProgressFile:
             return self._load() or Progress(FORMAT)
 
     def note(self, lesson: str, card: int, *, is_finished: bool, is_solved: bool) -> None:
-        """Store the place."""
+        """Store the lesson and the card that the learner has reached."""
 
         def with_position(old_progress: Progress) -> Progress:
             finished = _with_name(old_progress.finished, lesson) if is_finished else old_progress.finished
-            return Progress(
-                FORMAT, lesson, card, finished, _with_name(old_progress.solved, lesson) if is_solved else old_progress.solved
-            )
+            solved = _with_name(old_progress.solved, lesson) if is_solved else old_progress.solved
+            return Progress(FORMAT, lesson, card, finished, solved)
 
         self._update(with_position)
 
     def mark_puzzle_solved(self, name: str) -> None:
-        self._update(lambda old_progress: msgspec.structs.replace(old_progress, solved=_with_name(old_progress.solved, PUZZLE_PREFIX + name)))
+        self._update(
+            lambda old_progress: msgspec.structs.replace(
+                old_progress, solved=_with_name(old_progress.solved, PUZZLE_PREFIX + name)
+            )
+        )
 
     def note_exercise(self, name: str) -> None:
         self._update(lambda old: msgspec.structs.replace(old, solved=_with_name(old.solved, EXERCISE + name)))

@@ -123,7 +123,10 @@ def answer(lessons: dict[str, ScriptPlayer], request_line: bytes, games: PuzzleG
         if request.puzzle:
             return (games or PuzzleGames()).answer(request.puzzle, request.moves, request.known)
         if not request.lesson:
-            return {"lessons": [_summary(script, request.lang) for script in lessons.values()], "puzzles": list_puzzles(request.lang)}
+            return {
+                "lessons": [_summary(script, request.lang) for script in lessons.values()],
+                "puzzles": list_puzzles(request.lang),
+            }
         lesson = lessons.get(request.lesson)
         if lesson is None or len(request.moves) > MOVES_MAX:
             return {"error": _("There is no such script.")}
@@ -159,7 +162,9 @@ def _play(game: Game, move: str) -> None:
 
 
 def _frames(game: Game) -> list[Frame]:
-    frame_builder, step_frames, time = FrameBuilder(), list[Frame](), 0.0
+    frame_builder = FrameBuilder()
+    step_frames: list[Frame] = []
+    time = 0.0
     for step in game.steps:
         events = with_own_times(step.events, after=time)
         time = (events[-1].time if events else time) + EVENT_SECONDS
@@ -182,10 +187,11 @@ def _story(game: Game, lang: str) -> str:
     if not game.is_scripted:
         return ""
     chapter_start = max((index for index, step in enumerate(game.steps) if step.story.en), default=None)
-    is_true = chapter_start is not None and (
-        not game.lacks_rule or bool(game.lesson.parts[chapter_start].story_without.en) or _is_as_with_rule(game)
-    )
-    texts = [game.steps[chapter_start].story] if chapter_start is not None and is_true else []
+    texts = []
+    if chapter_start is not None:
+        has_text_without_rule = bool(game.lesson.parts[chapter_start].story_without.en) if game.lacks_rule else False
+        if not game.lacks_rule or has_text_without_rule or _is_as_with_rule(game):
+            texts.append(game.steps[chapter_start].story)
     return "\n".join(filter(None, (text.in_language(lang) for text in [*texts, game.ending])))
 
 
@@ -197,7 +203,11 @@ def _is_as_with_rule(game: Game) -> bool:
     for _step in game.steps:
         game_with_rule.next()
     step_without_rule, step_with_rule = game.steps[-1], game_with_rule.steps[-1]
-    return (step_without_rule.servers, step_without_rule.messages, step_without_rule.broken) == (step_with_rule.servers, step_with_rule.messages, step_with_rule.broken)
+    return (step_without_rule.servers, step_without_rule.messages, step_without_rule.broken) == (
+        step_with_rule.servers,
+        step_with_rule.messages,
+        step_with_rule.broken,
+    )
 
 
 def _summary(lesson: ScriptPlayer, lang: str) -> dict[str, str]:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import msgspec
 import zmq
 
-from coreto.page.web.routes import Answer, RouteCall, Language, ServerPart, Route
+from coreto.page.web.routes import Answer, Language, Route, RouteCall, ServerPart
 from coreto.texts import _, speaking
 from coreto.texts.user_text import UnreadableError
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from coreto.output.spreadsheet import table_csv
 from coreto.page.web.connection_limit import HOST_CONNECTIONS_MAX
@@ -24,12 +24,17 @@ ADDRESS_VOTERS_MAX = HOST_CONNECTIONS_MAX
 """Maximum votes on one card from one address: as many as it can have phones."""
 
 
+class _Vote(NamedTuple):
+    address: str
+    choice: int
+
+
 class Votes:
     """The votes on one card."""
 
     def __init__(self) -> None:
-        self._votes: dict[str, tuple[str, int]] = {}
-        """The address and the choice of each voter; the latest vote is last."""
+        self._votes: dict[str, _Vote] = {}
+        """The vote of each voter; the latest vote is last."""
 
     def cast(self, voter: str, address: str, choice: int) -> bool:
         """Count a vote, instead of the voter's earlier one. Return False if there is no room for it."""
@@ -41,14 +46,17 @@ class Votes:
                 ((busiest_address, busiest_count),) = counts.most_common(1)
                 if busiest_count <= counts[address] + 1:
                     return False
-                del self._votes[next(other_voter for other_voter, vote in reversed(self._votes.items()) if vote[0] == busiest_address)]
-        self._votes[voter] = address, choice
+                busiest_voters = [name for name, vote in self._votes.items() if vote.address == busiest_address]
+                del self._votes[busiest_voters[-1]]
+        self._votes[voter] = _Vote(address, choice)
         return True
 
     def counts(self, choice_count: int, *, is_one_each: bool) -> list[int]:
         """Return the votes for each choice. With `is_one_each`, only the latest vote from each address counts."""
-        counted_votes = dict(self._votes.values()).items() if is_one_each else self._votes.values()
-        counts = Counter(choice for _address, choice in counted_votes)
+        votes = list(self._votes.values())
+        if is_one_each:
+            votes = list({vote.address: vote for vote in votes}.values())
+        counts = Counter(vote.choice for vote in votes)
         return [counts[choice] for choice in range(choice_count)]
 
     @property
@@ -57,7 +65,7 @@ class Votes:
         return max(self._count_by_address().values(), default=0)
 
     def _count_by_address(self) -> Counter[str]:
-        return Counter(address for address, _choice in self._votes.values())
+        return Counter(vote.address for vote in self._votes.values())
 
 
 def votes_csv(lesson: Lesson, votes: Mapping[int, Votes], lang: str) -> str:
@@ -72,8 +80,16 @@ def _rows(lesson: Lesson, votes: Mapping[int, Votes]) -> Iterator[list[str | flo
     yield [_("lesson"), _("card"), _("question"), _("choice"), _("is right"), _("votes"), _("votes, one per address")]
     for card_index, card in enumerate(lesson.cards):
         card_votes = votes.get(card_index, Votes())
-        all_counts, counts_per_address = (card_votes.counts(len(card.choices), is_one_each=wanted) for wanted in (False, True))
+        all_counts = card_votes.counts(len(card.choices), is_one_each=False)
+        counts_per_address = card_votes.counts(len(card.choices), is_one_each=True)
         for choice_index, choice in enumerate(card.choices):
             # With its letter in front, a choice such as 1/2 or 10:00 does not become a date.
             choice_cells = f"{LETTERS[choice_index]}: {choice}", int(choice_index == card.answer)
-            yield [lesson.title, card_index + 1, card.sentence, *choice_cells, all_counts[choice_index], counts_per_address[choice_index]]
+            yield [
+                lesson.title,
+                card_index + 1,
+                card.sentence,
+                *choice_cells,
+                all_counts[choice_index],
+                counts_per_address[choice_index],
+            ]

@@ -64,11 +64,14 @@ def describe_recording(events: Sequence[Event], title: str, frame_count: int) ->
 def _describe_tapped(sorted_events: Sequence[Event], end: float, title: str, frame_count: int) -> Recording:
     """The page opens at the first fault, or else at the end. If there are too many chapters, faults come first."""
     # The end of the container follows, and is the chapter.
-    chapter_events = _chapter_events([event for event in sorted_events if not (isinstance(event, ev.FaultChanged) and event.fault == "kill")])
+    chapter_events = _chapter_events(
+        [event for event in sorted_events if not (isinstance(event, ev.FaultChanged) and event.fault == "kill")]
+    )
     faults = [event for event in chapter_events if _is_fault(event)]
     servers = {host.name for host in hosts_of(sorted_events).values() if host.role == "server"}
     chapters = [
-        Chapter(event.time, _titles(event), "election" if _targets_any(event, servers) else "overview") for event in faults
+        Chapter(event.time, _titles(event), "election" if _targets_any(event, servers) else "overview")
+        for event in faults
     ]
     first_fault = chapters[:1]
     elections = [Chapter(change.time, _titles(change), "election") for change in changes_of_coordinator(sorted_events)]
@@ -77,10 +80,14 @@ def _describe_tapped(sorted_events: Sequence[Event], end: float, title: str, fra
         for finding in findings_of(sorted_events)
         if finding.finding != "exited"  # the end of its container is a chapter already
     ]
-    other_chapters = [other_chapter for pair in zip_longest(elections, findings) for other_chapter in pair if other_chapter]
+    other_chapters = [
+        other_chapter for pair in zip_longest(elections, findings) for other_chapter in pair if other_chapter
+    ]
     chapters = sorted([*chapters, *other_chapters][: CHAPTERS_MAX - 1], key=lambda chapter: chapter.time)
     chapters.append(Chapter(end, _end_titles(), "overview"))
-    return Recording(title[:TITLE_MAX], chapters, chapters.index(first_fault[0]) if first_fault else len(chapters) - 1, frame_count)
+    return Recording(
+        title[:TITLE_MAX], chapters, chapters.index(first_fault[0]) if first_fault else len(chapters) - 1, frame_count
+    )
 
 
 def _targets_any(fault: Event, servers: set[str]) -> bool:
@@ -92,7 +99,11 @@ def _chapter_events(events: Sequence[Event]) -> list[Event]:
     chapter_events: list[Event] = []
     for event in events:
         if _is_fault(event):
-            if not (chapter_events and _is_fault(chapter_events[-1]) and event.time - chapter_events[-1].time < ONE_COMMAND_SECONDS):
+            if not (
+                chapter_events
+                and _is_fault(chapter_events[-1])
+                and event.time - chapter_events[-1].time < ONE_COMMAND_SECONDS
+            ):
                 chapter_events.append(event)
         elif isinstance(event, ev.Violated | ev.Explained | ev.RoleStarted) or _is_new_coordinator(event):
             chapter_events.append(event)

@@ -17,7 +17,8 @@ DIAGRAMS_MAX = 12
 """Maximum diagrams of chapters in an exported page."""
 TIME_MAX = 2.0**34
 """A later time, in Unix seconds, comes from a damaged journal and may not be a date at all."""
-BEFORE_SECONDS, AFTER_SECONDS = 0.1, 3.0
+BEFORE_SECONDS = 0.1
+AFTER_SECONDS = 3.0
 """The diagram of a chapter covers this time around the chapter's beginning."""
 AFTER_EVENTS = 5_000
 """In a large journal it ends earlier, after about this many events: fifty times what a diagram shows."""
@@ -59,9 +60,9 @@ def draw_chapters(events: Sequence[Event], chapters: Sequence[Chapter]) -> dict[
     try:
         times = [chapter.time for chapter in chapters[:DIAGRAMS_MAX] if 0 <= chapter.time < TIME_MAX]
         windows = [(time, Window(time - BEFORE_SECONDS, _end_of_chapter(events, time))) for time in times]
-        diagrams = [
-            diagram(*each) for each in (windows if windows and len(chapters) > 1 else [(0.0, default_window(events))])
-        ]
+        if not windows or len(chapters) <= 1:
+            windows = [(0.0, default_window(events))]
+        diagrams = [diagram(time, window) for time, window in windows]
         readings = None if is_tapped(events) else Readings(events)
         return {"lanes": diagrams, "plots": [_in_each_language(0.0, lambda: plot_svg(events, readings=readings))]}
     except NothingToShowError:

@@ -25,7 +25,7 @@ import msgspec
 from coreto.journal import events as ev
 from coreto.journal.event import Event
 from coreto.page.hosting.process_pipes import EventQueue
-from coreto.page.timeline.frames import Frame, FrameBuilder, DescribedEvent
+from coreto.page.timeline.frames import DescribedEvent, Frame, FrameBuilder
 from coreto.page.timeline.message_archive import MessageArchive
 
 RECENT_FRAMES = 600
@@ -117,7 +117,9 @@ class Feed:
     def events(self, since: float, until: float) -> Sequence[Event]:
         """Return the messages between two times, and the latest state events, all ordered by time. May be called from
         any thread."""
-        return list(heapq.merge(sorted(self._past_state_events, key=_time_of), self._archive.read(since, until), key=_time_of))
+        return list(
+            heapq.merge(sorted(self._past_state_events, key=_time_of), self._archive.read(since, until), key=_time_of)
+        )
 
     def keep_in(self, folder: Path) -> None:
         """Keep messages in a folder, so that earlier events can still be drawn (see `MessageArchive`)."""
@@ -125,12 +127,14 @@ class Feed:
 
     def standing(self) -> list[DescribedEvent]:
         """Return the latest dropped state event of each kind for each role and each fault, oldest first."""
-        return sorted(self._standing.values(), key=lambda described_event: float(described_event.event.get("time", 0.0)))
+        return sorted(
+            self._standing.values(), key=lambda described_event: float(described_event.event.get("time", 0.0))
+        )
 
     def read(self, *, has_all: bool = False) -> Iterator[bytes]:
         """Yield the frames that a browser has not received yet, in blocks. A block is empty if there is nothing new.
 
-        If `has_all` is false, frames before the latest `RECENT_FRAMES` ones are included only if they have state events.
+        If `has_all` is false, frames before the latest `RECENT_FRAMES` are included only if they have state events.
         """
         self._readers += 1
         self._queue.takes_messages = True
@@ -158,15 +162,18 @@ class Feed:
         self._archive.close()
 
     def _frames_after(self, last_sent: int, *, needs_all: bool) -> Iterator[EncodedFrame]:
-        """Yield the frames after frame `last_sent`. If `needs_all` is false, compressed frames are included only if they
-        have state events."""
+        """Yield the frames after frame `last_sent`. If `needs_all` is false, compressed frames are included only if
+        they have state events."""
         count = min(len(self._recent_frames), self._recent_frames[-1].number - last_sent) if self._recent_frames else 0
         recent_frames = [self._recent_frames[index] for index in range(-count, 0)]
         blocks = tuple(self._blocks) if count == len(self._recent_frames) else ()
         for block in blocks:
             if block.last > last_sent:
                 frames = _decompress(block.with_state_events) + (_decompress(block.summaries) if needs_all else [])
-                yield from sorted((encoded_frame for encoded_frame in frames if encoded_frame.number > last_sent), key=attrgetter("number"))
+                yield from sorted(
+                    (encoded_frame for encoded_frame in frames if encoded_frame.number > last_sent),
+                    key=attrgetter("number"),
+                )
         yield from recent_frames
 
     def _drop(self, block: CompressedBlock) -> None:
@@ -192,7 +199,8 @@ def _encode(frame: Frame) -> EncodedFrame:
 
 
 def _compress_block(frames: Sequence[EncodedFrame]) -> CompressedBlock:
-    with_state_events, summaries = ([encoded_frame for encoded_frame in frames if encoded_frame.is_summary is is_summary] for is_summary in (False, True))
+    with_state_events = [frame for frame in frames if not frame.is_summary]
+    summaries = [frame for frame in frames if frame.is_summary]
     return CompressedBlock(frames[-1].number, _compress(with_state_events), _compress(summaries))
 
 

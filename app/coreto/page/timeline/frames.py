@@ -45,7 +45,8 @@ IN_FLIGHT_MAX = 10_000
 """Maximum messages whose receipt is awaited; beyond that the oldest count as received."""
 EVENT_SECONDS = 1e-6
 """The time between two events that a journal gives the same time."""
-RETIMED_MAX, RETIMED_BYTES_MAX = 100_000, 24_000_000
+RETIMED_MAX = 100_000
+RETIMED_BYTES_MAX = 24_000_000
 """Maximum events and bytes of a journal whose events get times of their own."""
 DELIVERIES_MAX = 20
 """Maximum delivered messages that a frame lists one by one."""
@@ -191,15 +192,29 @@ class FrameBuilder:
         self._expire_early_receipts(until)
         for flow in totals.ways.values():
             flow.delay = round(max(0.0, flow.delay), 4)
-        clock_offsets = {lane: round(event.app - event.time, 4) for lane, event in totals.latest_events.items() if event.app}
+        clock_offsets = {
+            lane: round(event.app - event.time, 4) for lane, event in totals.latest_events.items() if event.app
+        }
         return Frame(
-            self._number, until, list(totals.ways.values()), totals.clocks, totals.applied, totals.told,
-            self._snapshots.take(until), totals.heard, clock_offsets, totals.deliveries, self._elections.take(), totals.refused,
-        )  # fmt: skip
+            number=self._number,
+            time=until,
+            ways=list(totals.ways.values()),
+            clocks=totals.clocks,
+            applied=totals.applied,
+            told=totals.told,
+            reports=self._snapshots.take(until),
+            heard=totals.heard,
+            ahead=clock_offsets,
+            deliveries=totals.deliveries,
+            stories=self._elections.take(),
+            refused=totals.refused,
+        )
 
     def _add_all(self, events: Iterable[Event], totals: _FrameTotals) -> None:
         # A large journal spends most of its time here, and in `_add_sent` and `_add_received`: they make few calls.
-        clocks, latest_events, reporting = totals.clocks, totals.latest_events, self._reporting
+        clocks = totals.clocks
+        latest_events = totals.latest_events
+        reporting = self._reporting
         for event in events:
             lane = event.lane
             latest_events[lane] = event
@@ -227,7 +242,8 @@ class FrameBuilder:
             totals.heard[event.lane] = event.time
         in_flight = self._in_flight.pop(event.message, None)
         if in_flight is not None:
-            self._add_delivery(in_flight[0], in_flight[1], event.time, totals)
+            sent, kind = in_flight
+            self._add_delivery(sent, kind, event.time, totals)
         elif event.peer in _NON_REPORTING_SENDERS:
             _count_message(event, totals.flow(event.peer, event.lane, event.kind))
         elif event.message:
@@ -247,7 +263,8 @@ class FrameBuilder:
             self._recent_work.append(event)
         elif kind == "answers" and not event.last and self._refuses_message(event):
             totals.refused = event.time
-        _count_message(event, totals.ways.get((event.lane, event.peer, kind)) or totals.flow(event.lane, event.peer, kind))
+        flow = totals.ways.get((event.lane, event.peer, kind)) or totals.flow(event.lane, event.peer, kind)
+        _count_message(event, flow)
         if message in self._early_receipts:
             self._add_delivery(event, kind, self._early_receipts.pop(message), totals)
         elif message and (event.peer in self._reporting or event.pattern):
@@ -256,21 +273,30 @@ class FrameBuilder:
     def _refuses_message(self, answers: Sent) -> bool:
         refused_clients = {item.who for item in answers.items if item.service == "no_quorum"}
         requests = (item for work in reversed(self._recent_work) for item in work.items)
-        return bool(refused_clients) and any(item.who in refused_clients and item.service in ("publish", "message") for item in requests)
+        return bool(refused_clients) and any(
+            item.who in refused_clients and item.service in ("publish", "message") for item in requests
+        )
 
     def _add_delivery(self, sent: Sent, kind: str, time: float, totals: _FrameTotals) -> None:
-        (totals.ways.get((sent.lane, sent.peer, kind)) or totals.flow(sent.lane, sent.peer, kind)).delay = time - sent.time
+        flow = totals.ways.get((sent.lane, sent.peer, kind)) or totals.flow(sent.lane, sent.peer, kind)
+        flow.delay = time - sent.time
         if len(totals.deliveries) < DELIVERIES_MAX and kind not in ROUTINE_KINDS:
             original = self._originals.get(sent.message, sent)
-            totals.deliveries.append(Delivery(original.lane, sent.peer, kind, original.time, max(time, sent.time), sent.stamp))
+            totals.deliveries.append(
+                Delivery(original.lane, sent.peer, kind, original.time, max(time, sent.time), sent.stamp)
+            )
 
     def _take_lost(self, now: float) -> list[tuple[Sent, str]]:
         """Return each lost message and its kind, oldest first."""
-        lost_ids = list(takewhile(lambda message: now - self._in_flight[message][0].time >= LOST_SECONDS, self._in_flight))
+        lost_ids = list(
+            takewhile(lambda message: now - self._in_flight[message][0].time >= LOST_SECONDS, self._in_flight)
+        )
         return [self._in_flight.pop(message) for message in lost_ids]
 
     def _expire_early_receipts(self, now: float) -> None:
-        for message in list(takewhile(lambda message: now - self._early_receipts[message] >= REPORT_SECONDS, self._early_receipts)):
+        for message in list(
+            takewhile(lambda message: now - self._early_receipts[message] >= REPORT_SECONDS, self._early_receipts)
+        ):
             del self._early_receipts[message]
 
 
@@ -327,12 +353,15 @@ def frames_of_journal(events: Sequence[Event]) -> Iterator[Frame]:
 
 def frames_of(sorted_events: Iterable[Event]) -> Iterator[Frame]:
     """Yield the frames of events that are in the order of time; skip empty ones."""
-    builder, frame_end, frame_events = FrameBuilder(), -math.inf, list[Event]()
+    builder = FrameBuilder()
+    frame_end = -math.inf
+    frame_events: list[Event] = []
     for event in sorted_events:
         if event.time >= frame_end:
             if frame_events:
                 yield builder.frame(frame_events, frame_end)
-            frame_end, frame_events = event.time + FRAME_SECONDS, []
+            frame_end = event.time + FRAME_SECONDS
+            frame_events = []
         frame_events.append(event)
     if frame_events:
         yield builder.frame(frame_events, frame_end)

@@ -88,7 +88,9 @@ class MessageArchive:
     def _add_block(self, block: Block) -> None:
         previous = self._blocks[-1] if self._blocks else None
         if previous is not None and previous.file is block.file and previous.size < BLOCK_BYTES:
-            self._blocks[-1] = Block(previous.file, previous.first_time, block.last_time, previous.offset, previous.size + block.size)
+            self._blocks[-1] = Block(
+                previous.file, previous.first_time, block.last_time, previous.offset, previous.size + block.size
+            )
         else:
             self._blocks.append(block)
 

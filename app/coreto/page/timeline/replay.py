@@ -37,7 +37,9 @@ class Replay:
 
     def __init__(self, events: Sequence[Event], title: str) -> None:
         self._blocks: list[bytes] = []
-        encoder, block, count = msgspec.json.Encoder(), bytearray(), 0
+        encoder = msgspec.json.Encoder()
+        block = bytearray()
+        count = 0
         for frame in frames_of(_events_to_replay(events)):
             if len(block) >= BLOCK_BYTES:
                 self._blocks.append(zlib.compress(block, zlib.Z_BEST_SPEED))

@@ -49,7 +49,9 @@ class ServerStates:
                 self._epochs = [*self._epochs[-EPOCHS_MAX:], event]
             case ev.RoleEnded(name=name, reason="removed"):  # a repeated snapshot would draw the server again
                 self._new_snapshots = [snapshot for snapshot in self._new_snapshots if snapshot.name != name]
-                self._latest_by_subject = {subject: snapshot for subject, snapshot in self._latest_by_subject.items() if snapshot.name != name}
+                self._latest_by_subject = {
+                    subject: snapshot for subject, snapshot in self._latest_by_subject.items() if snapshot.name != name
+                }
             case ev.Applied() if not self._has_logs:
                 applied = self._applied.setdefault(event.name, [])
                 applied.append(event)
@@ -67,7 +69,10 @@ class ServerStates:
         snapshots, self._new_snapshots = self._new_snapshots, []
         if now >= self._next_repeat:
             self._next_repeat = now + REPEAT_SECONDS
-            return [*(snapshot for snapshot in self._latest_by_subject.values() if snapshot not in snapshots), *snapshots]
+            return [
+                *(snapshot for snapshot in self._latest_by_subject.values() if snapshot not in snapshots),
+                *snapshots,
+            ]
         return snapshots
 
     def _add_snapshot(self, snapshot: Snapshot) -> None:
@@ -94,9 +99,15 @@ class ServerStates:
             ]
         )
         return LogChanged(
-            role=event.role, lane=event.lane, time=event.time, name=event.name, last=last_index, durable=last_index, commit=last_index,
+            role=event.role,
+            lane=event.lane,
+            time=event.time,
+            name=event.name,
+            last=last_index,
+            durable=last_index,
+            commit=last_index,
             entries=entries,
-        )  # fmt: skip
+        )
 
     def _epoch_at(self, index: int) -> tuple[int, str]:
         """Return the epoch of a committed entry and its coordinator, or 0 if it began before the journal."""

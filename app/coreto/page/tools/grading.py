@@ -1,6 +1,6 @@
 """Serves the page on which a teacher decides what the check of a class has left open.
 
-It listens on loopback only, behind the same gate as the page of a cluster. Whatever names a group needs the key.
+It listens on loopback only, behind the same request filter as a cluster's page. Whatever names a group needs the key.
 """
 
 from __future__ import annotations
@@ -17,8 +17,8 @@ from coreto.page.hosting.process_pipes import listen
 from coreto.page.tools import grading_views as views
 from coreto.page.web.access_keys import Keys
 from coreto.page.web.bundle import bundle
-from coreto.page.web.request_filter import RequestFilter, Handler
-from coreto.page.web.routes import Answer, RouteCall, Content, ServerPart, Route, StatusError
+from coreto.page.web.request_filter import Handler, RequestFilter
+from coreto.page.web.routes import Answer, Content, Route, RouteCall, ServerPart, StatusError
 from coreto.texts import _
 from coreto.tools.check.classes.decisions import REMARK_MAX, DecisionResult, DecisionsError
 from coreto.tools.check.reports.formats import FormatError
@@ -64,7 +64,9 @@ class GradingRoutes(ServerPart):
 
     async def _view(self, call: RouteCall) -> Answer:
         notice = self._refresh_files()
-        group = next((candidate for candidate in self._gradebook.groups if candidate.name == call.names.get("group")), None)
+        group = next(
+            (candidate for candidate in self._gradebook.groups if candidate.name == call.names.get("group")), None
+        )
         html = views.group_view(self._gradebook, group) if group else views.class_view(self._gradebook)
         return {"html": html, "notice": notice}
 
@@ -84,7 +86,8 @@ class GradingRoutes(ServerPart):
         return {"parts": views.changed_parts(self._gradebook, decision.group, list(decision.remarks)), "notice": notice}
 
     async def _correct(self, call: RouteCall) -> Answer:
-        correction, groups_before = call.body(CorrectionRequest), self._gradebook.groups
+        correction = call.body(CorrectionRequest)
+        groups_before = self._gradebook.groups
         try:
             self._gradebook.correct(correction.group, correction.row, correction.meaning)
         except KeyError:

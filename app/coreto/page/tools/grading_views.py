@@ -25,8 +25,9 @@ def empty_page() -> str:
     refused_text = _("Open the address that Coreto printed.")
     no_answer_text = _("No answer from Coreto, so this was not saved. Run the command with --decide again.")
     body = (
-        f'<header><div data-part="head"></div><p class="notice" role="alert" hidden data-refused="{escape(refused_text)}" '
-        f'data-gone="{escape(no_answer_text)}"></p></header><main></main><script type="module" src="grading.js"></script>'
+        '<header><div data-part="head"></div><p class="notice" role="alert" hidden '
+        f'data-refused="{escape(refused_text)}" data-gone="{escape(no_answer_text)}"></p></header>'
+        '<main></main><script type="module" src="grading.js"></script>'
     )
     head = '<link rel="stylesheet" href="grading.css"><link rel="icon" href="data:,">'
     return pages.document(_("The class"), body, head)
@@ -37,7 +38,10 @@ def class_view(gradebook: Gradebook) -> list[str]:
     parts = [_table(gradebook), *(tag("p", line) for line in gradebook.unused())]
     for group in gradebook.groups:
         grade = group.grade(gradebook.outputs.weights)
-        questions = [pair for pair in _verdicts(group) if pair[0].checked or (grade and pair[0].rule in grade.open)]
+        open_rules = grade.open if grade else ()
+        questions = [
+            (verdict, report) for verdict, report in _verdicts(group) if verdict.checked or verdict.rule in open_rules
+        ]
         if questions or (group.system and any(row.basis in ("group", "teacher") for row in group.system.reading)):
             parts += [_heading(gradebook, group), _reading(group), pages.stops(group.system) if group.system else ""]
             parts += [_card(gradebook, group, verdict, report) for verdict, report in questions]
@@ -81,7 +85,9 @@ def _head(gradebook: Gradebook) -> str:
 
 def _table(gradebook: Gradebook) -> str:
     hint = tag("p", _("To overrule a verdict, click on it in the table."), "soft")
-    return f'<div data-part="table">{pages.class_table(gradebook.groups, gradebook.outputs.weights, _address)}{hint}</div>'
+    return (
+        f'<div data-part="table">{pages.class_table(gradebook.groups, gradebook.outputs.weights, _address)}{hint}</div>'
+    )
 
 
 def _address(group: GroupResults) -> str:
@@ -94,9 +100,12 @@ def _heading(gradebook: Gradebook, group: GroupResults) -> str:
     if grade and len(grade.open) > 1:
         give_all_label = _("Give the points of all {count}", count=len(grade.open))
         withhold_all_label = _("Withhold the points of all {count}", count=len(grade.open))
-        buttons = _button(give_all_label, 'class="ok end" value="ok"') + _button(withhold_all_label, 'class="wrong" value="wrong"')
+        buttons = _button(give_all_label, 'class="ok end" value="ok"') + _button(
+            withhold_all_label, 'class="wrong" value="wrong"'
+        )
     return (
-        f'<div class="row heading" data-part="{escape(group.name)}/" {_decision_attributes(group, grade.open if grade else ())}>'
+        f'<div class="row heading" data-part="{escape(group.name)}/" '
+        f"{_decision_attributes(group, grade.open if grade else ())}>"
         f'<h3><a href="{escape(_address(group))}">{escape(group.name)}</a></h3>'
         f"{tag('span', pages.grade_sentence(grade))}{buttons}</div>"
     )
@@ -106,7 +115,8 @@ def _card(gradebook: Gradebook, group: GroupResults, verdict: AnyVerdict, report
     points = tables.number_text(gradebook.outputs.weights.get(verdict.rule, 0.0))
     buttons = "".join(
         f'<button class="{result}" value="{result}" '
-        f'aria-pressed="{str(bool(verdict.checked) and verdict.result == result).lower()}">{escape(button_label)}</button>'
+        f'aria-pressed="{str(bool(verdict.checked) and verdict.result == result).lower()}">'
+        f"{escape(button_label)}</button>"
         for result, button_label in (
             ("ok", _("Give the points (+{points})", points=points)),
             ("wrong", _("Withhold the points")),
@@ -143,7 +153,8 @@ def _choices(group: GroupResults, row: ReadingRow) -> str:
     buttons = [
         _button(
             reading.meaning_text(row, choice),
-            f'{row_attributes} data-meaning="{escape(choice)}" aria-pressed="{str(is_set and choice == row.meaning).lower()}"',
+            f'{row_attributes} data-meaning="{escape(choice)}" '
+            f'aria-pressed="{str(is_set and choice == row.meaning).lower()}"',
         )
         for choice in row.choices
     ]

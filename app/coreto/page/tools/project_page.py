@@ -13,10 +13,10 @@ from coreto.output.json_data import data_of, error_data
 from coreto.page.hosting.process_pipes import listen
 from coreto.page.timeline.feed import Feed
 from coreto.page.tools.tapped_details import TappedDetails
-from coreto.page.web.access_keys import Keys, AccessLevel
+from coreto.page.web.access_keys import AccessLevel, Keys
 from coreto.page.web.open_browser import open_browser
 from coreto.page.web.prompt_route import ANSWERS_KEPT, REFUSED
-from coreto.page.web.routes import Answer, RouteCall, Content, Route
+from coreto.page.web.routes import Answer, Content, Route, RouteCall
 from coreto.page.web.server import PageServer
 from coreto.prompt.tap.project_commands import TappedProject
 from coreto.texts import ExplainedError, _, speaking
@@ -65,7 +65,9 @@ class _FaultKeys:
         self._answers: dict[tuple[str, str], asyncio.Future[dict[str, Any]]] = {}
         """The latest answers by tab and number: a line that is sent again is executed once."""
 
-    async def run(self, tab: str, access_level: AccessLevel, line: str, lang: str, number: str, machine: str) -> dict[str, Any]:
+    async def run(
+        self, tab: str, access_level: AccessLevel, line: str, lang: str, number: str, machine: str
+    ) -> dict[str, Any]:
         if (tab, number) not in self._answers:
             loop = asyncio.get_running_loop()
             self._answers[tab, number] = loop.run_in_executor(None, self._execute, access_level, line, lang)

@@ -51,22 +51,38 @@ class TappedDetails(ServerPart):
     def record(self, event: Event) -> None:
         row: tuple[object, ...]
         if isinstance(event, Logged):
-            key, row = "lines", (event.time, event.name, event.text)
+            key = "lines"
+            row = (event.time, event.name, event.text)
         elif isinstance(event, Sent) and event.pattern:
             key = "messages"
             is_forwarded = event.forwarded or (event.pattern == "subscription" and event.role == "proxy")
+            stamp = event.stamp if event.stamp or event.stamp_field else None
             row = (
-                event.time, event.lane, event.peer, event.message, event.cause, event.pattern, event.kind, event.topic,
-                event.format, event.payload, event.stamp_field, event.size, is_forwarded,
-                event.stamp if event.stamp or event.stamp_field else None, event.act, event.reading,
-            )  # fmt: skip
+                event.time,
+                event.lane,
+                event.peer,
+                event.message,
+                event.cause,
+                event.pattern,
+                event.kind,
+                event.topic,
+                event.format,
+                event.payload,
+                event.stamp_field,
+                event.size,
+                is_forwarded,
+                stamp,
+                event.act,
+                event.reading,
+            )
         else:
             return
         raw = msgspec.json.encode(row)
         with self._lock:
             if self._free_bytes <= 0:
                 self._blocks.append({"messages": [], "lines": []})
-                self._block_count, self._free_bytes = self._block_count + 1, BLOCK_BYTES
+                self._block_count += 1
+                self._free_bytes = BLOCK_BYTES
             self._blocks[-1][key].append(msgspec.Raw(raw))
             self._free_bytes -= len(raw)
 
@@ -77,16 +93,19 @@ class TappedDetails(ServerPart):
     def stream_updates(self, call: RouteCall) -> Iterator[bytes]:
         if call.access_level == "chat":
             return
-        block_number, rows_sent = 0, {"messages": 0, "lines": 0}
+        block_number = 0
+        rows_sent = {"messages": 0, "lines": 0}
         while True:
             with self._lock:
                 oldest_number = self._block_count - len(self._blocks)
                 if block_number < oldest_number:
-                    block_number, rows_sent = oldest_number, dict.fromkeys(rows_sent, 0)
+                    block_number = oldest_number
+                    rows_sent = dict.fromkeys(rows_sent, 0)
                 block = self._blocks[block_number - oldest_number] if self._blocks else {}
                 new_rows = {key: rows[rows_sent[key] :] for key, rows in block.items()}
                 if block_number < self._block_count - 1:
-                    block_number, rows_sent = block_number + 1, dict.fromkeys(rows_sent, 0)
+                    block_number += 1
+                    rows_sent = dict.fromkeys(rows_sent, 0)
                 else:
                     rows_sent = {key: count + len(new_rows.get(key, ())) for key, count in rows_sent.items()}
             yield json_line({"tapped": new_rows}) if any(new_rows.values()) else b""

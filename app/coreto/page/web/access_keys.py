@@ -88,7 +88,11 @@ class Keys(msgspec.Struct, frozen=True):
 
     def access_level_of(self, key: str) -> AccessLevel | None:
         """Return the access level that a key gives, or None for an unknown key."""
-        matches = [access_level for access_level in ACCESS_LEVELS if hmac.compare_digest(self.key(access_level).encode(), key.encode())]
+        matches = [
+            access_level
+            for access_level in ACCESS_LEVELS
+            if hmac.compare_digest(self.key(access_level).encode(), key.encode())
+        ]
         return matches[0] if matches else None
 
 

@@ -56,7 +56,9 @@ def _add_module(name: str, wrapped_modules: dict[str, str], importers: tuple[str
         return ""
 
     source = text_of(name) if name.endswith(".mjs") else _COMMENT.sub("", text_of(name))  # libraries keep their notices
-    body = _EXPORT_LIST.sub(replace_export_list, _EXPORTED_DECLARATION.sub(replace_declaration, _IMPORT.sub(replace_import, source)))
+    body = _EXPORT_LIST.sub(
+        replace_export_list, _EXPORTED_DECLARATION.sub(replace_declaration, _IMPORT.sub(replace_import, source))
+    )
     if other := _UNSUPPORTED_FORM.search(body):
         raise ValueError(f"{name} cannot be joined with the other modules: {other[0]}")
     wrapped_modules[name] = f'modules["{name}"] = (() => {{\n{body}\nreturn {{ {", ".join(exports)} }};\n}})();\n'

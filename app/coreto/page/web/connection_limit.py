@@ -56,7 +56,10 @@ class ConnectionLimiter:
         if is_local(transport):
             return True
         count_by_host = Counter(_host(other) for other in open_transports if other is not None)
-        return len(open_transports) < CONNECTIONS_MAX - LOCAL_CONNECTIONS_RESERVED and count_by_host[_host(transport)] < HOST_CONNECTIONS_MAX
+        return (
+            len(open_transports) < CONNECTIONS_MAX - LOCAL_CONNECTIONS_RESERVED
+            and count_by_host[_host(transport)] < HOST_CONNECTIONS_MAX
+        )
 
     def _abort_if_unused(self, handler: asyncio.BaseProtocol, transport: asyncio.Transport) -> None:
         if handler in self._unused:
@@ -76,8 +79,9 @@ def is_local(transport: asyncio.BaseTransport | None) -> bool:
     """Whether a connection comes from this computer."""
     if transport is None:
         return False
-    ends = transport.get_extra_info("peername"), transport.get_extra_info("sockname")
-    return None not in ends and ends[0][0] == ends[1][0]
+    peer_address = transport.get_extra_info("peername")
+    own_address = transport.get_extra_info("sockname")
+    return peer_address is not None and own_address is not None and peer_address[0] == own_address[0]
 
 
 def _host(transport: asyncio.BaseTransport) -> str:

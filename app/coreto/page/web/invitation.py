@@ -17,10 +17,11 @@ from coreto.launcher.admin.requests import NetworkAccess
 from coreto.launcher.config.addresses import BASE_PORT, joining_command
 from coreto.net.own_address import is_address, is_loopback, own_addresses, room_host
 from coreto.page.web.access_keys import CODE_CHARACTERS, Keys
-from coreto.page.web.routes import Answer, RouteCall, Content, Language, ServerPart, Route, StatusError
+from coreto.page.web.routes import Answer, Content, Language, Route, RouteCall, ServerPart, StatusError
 from coreto.texts import _, speaking
 
-GUESSES_MAX, ALL_GUESSES_MAX = 30, 300
+GUESSES_MAX = 30
+ALL_GUESSES_MAX = 300
 """Maximum wrong codes in `GUESS_SECONDS`, from one computer and from all. At that rate, a guess takes years."""
 GUESS_SECONDS = 60.0
 
@@ -80,7 +81,9 @@ class Invitation(ServerPart):
         """Return what the teacher's page shows about the room."""
         network_access = self._network_access
         state: dict[str, Any] = {"phone": self.phone, "typed": self.short_address}
-        terminal_command = joining_command("chat", network_access.host, network_access.base_port) if network_access.is_open else ""
+        terminal_command = (
+            joining_command("chat", network_access.host, network_access.base_port) if network_access.is_open else ""
+        )
         optional_fields = {"hosts": self._hosts, "terminal": terminal_command, "awaited": network_access.awaited}
         return state | {key: value for key, value in optional_fields.items() if value}
 
@@ -106,7 +109,9 @@ class Invitation(ServerPart):
         if self.control is None and self.host_and_port:
             return {"phone": self.phone, "typed": self.short_address}
         self.is_wanted = True
-        return self.follow(request.room or self._network_access)  # in no other thread: all of them may be waiting for the cluster
+        return self.follow(
+            request.room or self._network_access
+        )  # in no other thread: all of them may be waiting for the cluster
 
     async def _open_cluster(self, call: RouteCall) -> Answer:
         request = call.body(OpenRequest)

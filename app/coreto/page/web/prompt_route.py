@@ -73,7 +73,9 @@ class TabPrompts:
         self._lock = threading.Lock()
         self._sync_lock = threading.Lock()
 
-    async def run(self, tab: str, access_level: AccessLevel, line: str, lang: str, number: str, machine: str = "") -> dict[str, Any]:
+    async def run(
+        self, tab: str, access_level: AccessLevel, line: str, lang: str, number: str, machine: str = ""
+    ) -> dict[str, Any]:
         """Execute a line for a browser tab. Return the result or the error as data (`prompt.data`).
 
         `machine`: the address of the browser's computer, or an empty string for the teacher's browser. `number`: a line
@@ -158,7 +160,8 @@ class TabPrompts:
                         _("{limit} people are here already: wait until somebody leaves.", limit=TABS_MAX)
                     )
                 session = ChatSession(self._connect(machine), interactive=True)
-                session.is_watched, session.start_channel = False, ""
+                session.is_watched = False
+                session.start_channel = ""
                 try:
                     session.attach(self._control)
                 except ClientError:

@@ -20,9 +20,9 @@ import msgspec
 from aiohttp import web
 
 from coreto.net.own_address import LOOPBACK
-from coreto.page.web.access_keys import KEY_HEADER, ACCESS_LEVELS, TAB_HEADER, Keys, AccessLevel
+from coreto.page.web.access_keys import ACCESS_LEVELS, KEY_HEADER, TAB_HEADER, AccessLevel, Keys
 from coreto.page.web.connection_limit import is_local
-from coreto.page.web.routes import RouteCall, Content, Route, StatusError
+from coreto.page.web.routes import Content, Route, RouteCall, StatusError
 from coreto.texts import _
 
 BODY_SECONDS = 10.0
@@ -46,10 +46,14 @@ class RequestFilter:
     """Applies the guards, and translates between HTTP and the routes."""
 
     def __init__(
-        self, keys: Keys, own_addresses: Collection[str], allowed_names: Collection[str], report_error: Callable[[Exception], None]
+        self,
+        keys: Keys,
+        own_addresses: Collection[str],
+        allowed_names: Collection[str],
+        report_error: Callable[[Exception], None],
     ) -> None:
-        """`own_addresses`: the addresses that the server listens on, with the port; more may be added later. `allowed_names`: the
-        names that the user has allowed, on any port. `report_error` is called with an unexpected error."""
+        """`own_addresses`: those that the server listens on, with the port; more may be added later. `allowed_names`:
+        the names that the user has allowed, on any port. `report_error` is called with an unexpected error."""
         self._keys = keys
         self._own_addresses = own_addresses
         self._allowed_names = allowed_names

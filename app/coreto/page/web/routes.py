@@ -1,4 +1,4 @@
-"""What a part of the page's server is made of: routes, and news for the streams. Parts know nothing about HTTP."""
+"""What a part of the page's server is made of: routes, and updates for the streams. Parts know nothing about HTTP."""
 
 from __future__ import annotations
 
@@ -105,7 +105,7 @@ def json_line(data: Mapping[str, Any]) -> bytes:
 
 def lines_on_change(name: str, get_value: Callable[[], object]) -> Iterator[bytes]:
     """Yield the line `{name: current()}` at first and after each change of the value, and `b""` otherwise."""
-    sent_value: object = lines_on_change
+    sent_value: object = object()  # equal to no value, so the first one is always sent
     while True:
         value = get_value()
         yield b"" if value is sent_value or value == sent_value else json_line({name: value})

@@ -1,6 +1,7 @@
 """The web server of the page, in a separate thread.
 
-This module runs the loop and the streams. `gate` guards every request, and the routes belong to parts (see `routes`).
+This module runs the event loop, and the stream of updates to each tab. `request_filter` checks every request, and the
+routes belong to the server's parts (see `routes`).
 """
 
 from __future__ import annotations
@@ -23,10 +24,19 @@ from coreto.net.threads import ThreadGroup
 from coreto.page.hosting.process_pipes import listen
 from coreto.page.timeline.feed import Feed
 from coreto.page.timeline.frames import FRAME_SECONDS
-from coreto.page.web.access_keys import Keys, AccessLevel
+from coreto.page.web.access_keys import AccessLevel, Keys
 from coreto.page.web.connection_limit import ConnectionLimiter
 from coreto.page.web.invitation import Invitation
-from coreto.page.web.routes import Answer, RouteCall, Language, ServerPart, Route, StatusError, lines_on_change, json_line
+from coreto.page.web.routes import (
+    Answer,
+    Language,
+    Route,
+    RouteCall,
+    ServerPart,
+    StatusError,
+    json_line,
+    lines_on_change,
+)
 from coreto.page.web.streams import Stream
 from coreto.page.web.view_routes import ViewRoutes
 from coreto.prompt.chat.read_position_sync import SYNC_SECONDS
@@ -58,9 +68,11 @@ class RunRequest(msgspec.Struct):
 
 
 class Prompts(Protocol):
-    """Executes the lines that browser tabs send to `/run` (see `people.People`)."""
+    """Executes the lines that browser tabs send to `/run` (see `prompt_route.TabPrompts`)."""
 
-    async def run(self, tab: str, access_level: AccessLevel, line: str, lang: str, number: str, machine: str) -> dict[str, Any]: ...
+    async def run(
+        self, tab: str, access_level: AccessLevel, line: str, lang: str, number: str, machine: str
+    ) -> dict[str, Any]: ...
 
     def received(self, tab: str) -> list[dict[str, Any]]: ...
 
@@ -70,7 +82,7 @@ class Prompts(Protocol):
 
 
 class PageServer:
-    """Serves the page of one cluster, or of one recorded journal. For a journal, `people` is None."""
+    """Serves the page of one cluster, or of one recorded journal. For a journal, `prompts` is None."""
 
     def __init__(
         self,
@@ -85,10 +97,10 @@ class PageServer:
         on_first_teacher: Callable[[], None] = lambda: None,
         report_error: Callable[[str], None] = lambda sentence: None,
     ) -> None:
-        """`parts` add routes and news. `host_names`: other host names under which browsers may reach the page. `folder` is
-        where the messages of scenarios are kept. `refresh` is called before each frame, in another thread, and passes
-        the new events to `feed`. `on_first_teacher` is called when a teacher's page is opened for the first time. `report_error`
-        shows an error message to the user."""
+        """`parts` add routes and updates. `host_names`: other names under which browsers may reach the page. `folder`
+        is where the messages of scenarios are kept. `refresh` is called before each frame, in another thread, and
+        passes the new events to `feed`. `on_first_teacher` is called when a teacher's page is opened for the first
+        time. `report_error` shows an error message to the user."""
         self._feed = feed
         self._keys = keys
         self._prompts = prompts
@@ -113,7 +125,9 @@ class PageServer:
         self._refresher = ThreadPoolExecutor(1, "coreto-refresh")
         """A thread of its own, because all others may be waiting for the cluster."""
 
-    def start(self, listener: socket.socket, public_host: str = "", other_listeners: Iterable[socket.socket] = ()) -> int:
+    def start(
+        self, listener: socket.socket, public_host: str = "", other_listeners: Iterable[socket.socket] = ()
+    ) -> int:
         """Start serving on a socket, and `other_listeners` on others with the same port. Return that port.
 
         `public_host`: the address at which other computers reach this one, or an empty string if they have no access.
@@ -202,7 +216,7 @@ class PageServer:
     def _application(self) -> web.Application:
         from aiohttp import web
 
-        from coreto.page.web.request_filter import RequestFilter, Handler
+        from coreto.page.web.request_filter import Handler, RequestFilter
 
         self._request_filter = RequestFilter(self._keys, self._own_addresses, self._host_names, self._report_crash)
 
@@ -247,7 +261,9 @@ class PageServer:
             for server in self._asyncio_servers:
                 server.close()
             await runner.cleanup()
-            if self._prompts is not None and self._stop.is_set():  # the loop waits for threads that wait for the cluster
+            if (
+                self._prompts is not None and self._stop.is_set()
+            ):  # the loop waits for threads that wait for the cluster
                 await asyncio.to_thread(self._prompts.close)
 
     async def _sync_tabs_regularly(self) -> None:
@@ -273,7 +289,8 @@ class PageServer:
     # The requests.
 
     async def _run_line(self, call: RouteCall) -> Answer:
-        tab, request = call.tab, call.body(RunRequest)
+        tab = call.tab
+        request = call.body(RunRequest)
         if self._prompts is None:
             raise StatusError(400)
         return await self._prompts.run(tab, call.access_level, request.line, request.lang, request.number, call.machine)
@@ -286,7 +303,8 @@ class PageServer:
         from coreto.page.web.request_filter import HEADERS
 
         call = await self._request_filter.admit(request, "chat")
-        scenario, feed = self._view_routes.scenario, self._view_routes.feed
+        scenario = self._view_routes.scenario
+        feed = self._view_routes.feed
         updates = self._updates_for_tab(call, call.tab, feed)
         # The last header asks a proxy to pass each line on at once.
         response = web.StreamResponse(

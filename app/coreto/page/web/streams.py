@@ -1,4 +1,4 @@
-"""The streams that carry all news to the browser tabs, as lines of JSON."""
+"""The streams that carry all updates to the browser tabs, as lines of JSON."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from coreto.page.timeline.feed import SEND_BYTES
 WRITE_SECONDS = 10.0
 """The stream of a browser that reads nothing for this many seconds is closed."""
 QUIET_SECONDS = 3.0
-"""A stream without news gets `ALIVE` after this many seconds: a phone that has lost its network notices no error."""
+"""A stream without updates gets `ALIVE` after this many seconds: a phone that has lost its network notices no error."""
 ALIVE = b'{"alive":true}\n'
 
 
@@ -22,7 +22,7 @@ class Stream:
     """
 
     def __init__(self, transport: asyncio.Transport, updates: Iterator[bytes], *, is_chunked: bool) -> None:
-        """`updates` yields the data that the tab has not received yet, or `b""` if there is none. When `updates` ends, the
+        """`updates` yields the data that the tab has not received yet, or `b""` if there is none. When it ends, the
         stream ends too. `is_chunked` is false for HTTP/1.0, which some proxies speak."""
         self._is_chunked = is_chunked
         self._transport = transport
@@ -45,7 +45,8 @@ class Stream:
                 self.ended.set_exception(error)
                 return
             if chunk or self._drained_at > self._written_at + QUIET_SECONDS:
-                chunk, self._written_at = chunk or ALIVE, self._drained_at
+                chunk = chunk or ALIVE
+                self._written_at = self._drained_at
                 self._transport.write(b"%x\r\n%b\r\n" % (len(chunk), chunk) if self._is_chunked else chunk)
             if len(chunk) < SEND_BYTES:
                 return

@@ -11,11 +11,11 @@ from types import ModuleType
 import msgspec
 
 from coreto.page.teaching import scenarios
-from coreto.page.teaching.protocol_scripts import ScriptRequest, ProtocolScripts
+from coreto.page.teaching.protocol_scripts import ProtocolScripts, ScriptRequest
 from coreto.page.timeline.diagrams import KINDS, draw
 from coreto.page.timeline.feed import Feed
 from coreto.page.web.bundle import BUNDLED_FILES, bundle
-from coreto.page.web.routes import Answer, RouteCall, Content, Language, ServerPart, Route, StatusError
+from coreto.page.web.routes import Answer, Content, Language, Route, RouteCall, ServerPart, StatusError
 from coreto.page.web.static_files import read_file
 from coreto.texts import LANGUAGES
 

@@ -17,11 +17,13 @@ function centreOf(element) {
 }
 
 /** @param {Element} boardElement any element of the board @param {string} name */
-const endpointElement = (boardElement, name) => boardElement.closest(".board")?.querySelector(`[data-place="${CSS.escape(name)}"]`);
+const endpointElement = (boardElement, name) =>
+  boardElement.closest(".board")?.querySelector(`[data-place="${CSS.escape(name)}"]`);
 
 /** A keyframe in which a message is inside a place. @param {Element} letter @param {Element} endpoint */
 function keyframeInside(letter, endpoint) {
-  const [from, to] = [centreOf(letter), centreOf(endpoint)];
+  const from = centreOf(letter);
+  const to = centreOf(endpoint);
   return { translate: `${to.x - from.x}px ${to.y - from.y}px`, scale: 0.01 };
 }
 
@@ -35,7 +37,9 @@ export function seeOff(letter, target) {
   for (const button of copy.querySelectorAll("button")) ["move", "key"].forEach((name) => delete button.dataset[name]);
   Object.assign(copy.style, { position: "fixed", left: `${left}px`, top: `${top}px`, width: `${width}px` });
   letter.closest(".board")?.querySelector(".in-flight")?.append(copy);
-  const lastKeyframe = endpoint ? keyframeInside(letter, endpoint) : { translate: "0 5rem", rotate: "25deg", opacity: 0 };
+  const lastKeyframe = endpoint
+    ? keyframeInside(letter, endpoint)
+    : { translate: "0 5rem", rotate: "25deg", opacity: 0 };
   const flight = copy.animate([{ opacity: 1, scale: 0.9, offset: 0.6 }, lastKeyframe], {
     duration: TRAVEL_MS,
     easing: "ease-in",
@@ -50,7 +54,8 @@ export function Letter({ source, target, look, children }) {
     const letter = ref.current;
     const [sender, receiver] = [source, target].map((name) => letter && endpointElement(letter, name));
     if (!letter || !sender || !receiver) return;
-    const [from, to] = [centreOf(letter), centreOf(receiver)];
+    const from = centreOf(letter);
+    const to = centreOf(receiver);
     letter.style.setProperty("--heading", `${Math.atan2(to.y - from.y, to.x - from.x)}rad`);
     letter.dataset.side = to.x < from.x ? "left" : "right";
     if (prefersReducedMotion()) return;

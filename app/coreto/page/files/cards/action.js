@@ -76,7 +76,8 @@ async function runCardCommand(command, line, card) {
 
 /** Type the lines of a card, up to one that is refused. @param {Card} card */
 async function runCardLines(card) {
-  const [outcomes, commands] = [/** @type {Outcome[]} */ ([]), /** @type {{ command: string, line: string }[]} */ ([])];
+  const outcomes = /** @type {Outcome[]} */ ([]);
+  const commands = /** @type {{ command: string, line: string }[]} */ ([]);
   let error = card.action.every(isCommand) ? "" : await logIn();
   for (const line of card.action) {
     if (error) break;
@@ -104,7 +105,8 @@ export async function perform(card, { vacant, earlier, began }, previousConditio
   if (card.lens.startsWith("sockets")) return { ...unchangedState, surprises: await socketSurprises(card) };
   const { outcomes, typed, error } = await runCardLines(card);
   const message = [...earlier, ...outcomes].at(-1);
-  const currentSurprises = () => (error ? [{ kind: "error", text: error }] : surprisesOf(card, { history, began, message }));
+  const currentSurprises = () =>
+    error ? [{ kind: "error", text: error }] : surprisesOf(card, { history, began, message });
   if (card.action.length + card.facts.length) await catchUp();
   if (!error) await until(() => !currentSurprises().length || currentSurprises().some(isFinal));
   const condition = conditionAfter(previousCondition, typed, history, clockShifts());

@@ -37,15 +37,23 @@ const UNREMARKED_VOTES_MAX = 3; // more votes from one address are pointed out
 /** @param {number[]} votes */
 const totalVotes = (votes) => votes.reduce((sum, count) => sum + count, 0);
 
+/** What the button of a card says before the card is answered. @param {Card} card */
+function labelOfOpenCard({ action, facts, choices }) {
+  const texts = lessonTexts();
+  if (presenter.isWorking && action.length + facts.length) return texts.working;
+  if (!action.length) return texts.showAnswer;
+  return choices.length ? texts.letAnswer : texts.doIt;
+}
+
 /** @param {{ keyName: string }} props */
 function Advance({ keyName }) {
   const texts = lessonTexts();
   const card = cardNow();
   if (!card || !mayPresent()) return null;
   const nextLabel = (presenter.shown?.card ?? 0) + 1 === lessonNow()?.cards.length ? texts.toSheet : texts.next;
-  const actionLabel = !card.action.length ? texts.showAnswer : card.choices.length ? texts.letAnswer : texts.doIt;
-  const openLabel = presenter.isWorking && card.action.length + card.facts.length ? texts.working : actionLabel;
-  const label = isOpen() ? openLabel : isSurprised() ? texts.again : nextLabel;
+  let label = nextLabel;
+  if (isSurprised()) label = texts.again;
+  if (isOpen()) label = labelOfOpenCard(card);
   return html`<div class="lesson-buttons">
     <button class="primary lesson-advance" disabled=${mustWait() || presenter.isWorking} aria-busy=${presenter.isWorking} onClick=${advance}>
       <kbd>${keyName}</kbd>${label}</button>
@@ -167,9 +175,12 @@ function CardHeader({ lesson, shown }) {
 
 export function LargeCard() {
   const texts = lessonTexts();
-  const [lesson, card, { shown }] = [lessonNow(), cardNow(), presenter];
+  const lesson = lessonNow();
+  const card = cardNow();
+  const { shown } = presenter;
   if (!lesson || !shown) return null;
-  const [count, phones] = [totalVotes(shown.votes), page.here.phones ?? 0];
+  const count = totalVotes(shown.votes);
+  const phones = page.here.phones ?? 0;
   const isVote = Boolean(card?.choices.length);
   const invitation = html`<div class="lesson-invitation ${isVote ? "" : "alone"}">${mayPresent() && html`<${CardInvitation} />`}
     ${isVote && html`<p role="status"><b>${texts.voted(count, Math.max(count, phones))}</b></p>`}</div>`;
@@ -190,9 +201,12 @@ export function LargeCard() {
 
 export function Band() {
   const texts = lessonTexts();
-  const [lesson, card, { shown }] = [lessonNow(), cardNow(), presenter];
+  const lesson = lessonNow();
+  const card = cardNow();
+  const { shown } = presenter;
   if (!lesson || !shown) return null;
-  const actionOrResult = card && (isOpen() ? html`<${Action} card=${card} />` : html`<${Result} card=${card} shown=${shown} />`);
+  const actionOrResult =
+    card && (isOpen() ? html`<${Action} card=${card} />` : html`<${Result} card=${card} shown=${shown} />`);
   const hasVerdict = !isOpen() && (isSurprised() || Boolean(card?.choices.length));
   return html`<section class="lesson-band row ${isSurprised() ? "surprised" : ""} ${learner.hasDetails ? "" : "lesson-focus"}" aria-label=${lesson.title} data-card=${shown.card}>
     <div class="lesson-buttons"><button title=${texts.toCard} onClick=${() => showPlain("learn")}><span class="unseen">${texts.toCard} </span>${card ? `${shown.card + 1}/${lesson.cards.length}` : texts.sheet}</button>

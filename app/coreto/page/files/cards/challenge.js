@@ -55,8 +55,9 @@ export async function judge(card, attempt) {
   let lastObjectionAt = Date.now();
   await afterCommand(() => {
     const objections = currentObjections();
-    if (objections.length) lastObjectionAt = Date.now();
-    return objections.length ? objections.some(isFinal) || lastObjectionAt > deadline : Date.now() > lastObjectionAt + STEADY_MS;
+    if (!objections.length) return Date.now() > lastObjectionAt + STEADY_MS;
+    lastObjectionAt = Date.now();
+    return objections.some(isFinal) || lastObjectionAt > deadline;
   });
   return currentObjections();
 }

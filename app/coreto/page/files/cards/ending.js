@@ -89,16 +89,24 @@ function Challenge({ card }) {
     <input aria-label=${texts.line} placeholder=${texts.line} maxlength=${LINE_CHARACTERS_MAX} autocomplete="off" autocapitalize="none" spellcheck=${false} />
     <button disabled=${presenter.isWorking}>${texts.send}</button></form>${!showsCommands && attempt.help < 2 && html`<${TypedLines} />`}`;
   const snippet = card.shown && html`<pre tabindex="0"><code>${card.shown}</code></pre>`;
-  return html`${task}${snippet}${card.moves.length ? card.lens.startsWith("lamport") && html`<p class="soft">${texts.howInSandbox}</p>` : (card.action.length > 0 || !snippet) && form}<div role="status"><${Feedback} /></div><${Help} card=${card} />`;
+  const sandboxHelp = card.lens.startsWith("lamport") && html`<p class="soft">${texts.howInSandbox}</p>`;
+  const takesCommands = card.action.length > 0 || !snippet;
+  const controls = card.moves.length ? sandboxHelp : takesCommands && form;
+  return html`${task}${snippet}${controls}<div role="status"><${Feedback} /></div><${Help} card=${card} />`;
 }
 
 /** @param {{ lesson: Lesson }} props */
 export function EndingPage({ lesson }) {
   const texts = learnerTexts();
-  const [ending, nextEnding] = [player.ending ?? "sheet", player.endingAt(1)];
-  const [card, nextLesson] = [challengeNow(), followingLesson()];
+  const ending = player.ending ?? "sheet";
+  const nextEnding = player.endingAt(1);
+  const card = challengeNow();
+  const nextLesson = followingLesson();
   const isTrying = player.phase === "trying";
-  const nextLabel = nextEnding ? texts.endings[nextEnding] : nextLesson ? texts.nextLesson : lessonTexts().end;
+  let nextLabel = nextLesson ? texts.nextLesson : lessonTexts().end;
+  if (nextEnding) nextLabel = texts.endings[nextEnding];
+  if (isTrying) nextLabel = texts.check;
+  if (presenter.isWorking) nextLabel = texts.working;
   const pages = {
     summary: () => html`<${Summary} lesson=${lesson} />`,
     challenge: () => card && html`<${Challenge} card=${card} />`,
@@ -113,6 +121,6 @@ export function EndingPage({ lesson }) {
       <h1 id="lesson-question">${title}</h1>${pages[ending]()}</div>
     <div class="lesson-buttons">
       <button class="primary lesson-onward" disabled=${presenter.isWorking} aria-busy=${presenter.isWorking} onClick=${goOn}>
-        <kbd>${lessonTexts().space}</kbd>${presenter.isWorking ? texts.working : isTrying ? texts.check : nextLabel}</button>
+        <kbd>${lessonTexts().space}</kbd>${nextLabel}</button>
       ${isTrying && html`<button class="lesson-skip" disabled=${presenter.isWorking} onClick=${() => send("giveUp")}>${texts.skip}</button>`}</div>`;
 }

@@ -58,7 +58,11 @@ export function ignoreSecondClicks() {
 export function bookmark() {
   const { lesson, card, finished } = listing.progress;
   const lessons = listing[language()];
-  const interruptedLesson = [...lessons, ...listing.own].find(({ name, cards }) => name === lesson && card < cards.length);
+  const interruptedLesson = [...lessons, ...listing.own].find(
+    ({ name, cards }) => name === lesson && card < cards.length,
+  );
   const nextLesson = interruptedLesson ?? lessons.find(({ name }) => !finished.includes(name));
-  return nextLesson && { lesson: nextLesson, number: lessons.indexOf(nextLesson) + 1, card: interruptedLesson ? card : 0 };
+  return (
+    nextLesson && { lesson: nextLesson, number: lessons.indexOf(nextLesson) + 1, card: interruptedLesson ? card : 0 }
+  );
 }

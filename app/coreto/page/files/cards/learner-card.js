@@ -51,11 +51,14 @@ function Answered({ card, shown }) {
 
 /** @param {{ card: Card, isLast: boolean }} props */
 function Buttons({ card, isLast }) {
-  const [texts, aloneTexts] = [lessonTexts(), learnerTexts()];
+  const texts = lessonTexts();
+  const aloneTexts = learnerTexts();
   const { isWorking } = presenter;
-  const openLabel = isAsking() ? aloneTexts.justShow : card.action.length ? texts.doIt : texts.showAnswer;
-  const nextLabel = isLast ? aloneTexts.toEnding : texts.next;
-  const label = isWorking && isOpen() ? texts.working : isOpen() ? openLabel : isSurprised() ? texts.again : nextLabel;
+  let label = isLast ? aloneTexts.toEnding : texts.next;
+  if (isSurprised()) label = texts.again;
+  if (isOpen()) label = card.action.length ? texts.doIt : texts.showAnswer;
+  if (isAsking()) label = aloneTexts.justShow;
+  if (isOpen() && isWorking) label = texts.working;
   const isMain = !isAsking() && !player.hasMoreSteps;
   const space = html`<kbd>${texts.space}</kbd>`;
   return html`<div class="lesson-buttons">
@@ -77,8 +80,11 @@ function Body({ card, shown, isLast }) {
 }
 
 export function LearnerCard() {
-  const [texts, aloneTexts] = [lessonTexts(), learnerTexts()];
-  const [lesson, card, { shown }] = [lessonNow(), cardNow(), presenter];
+  const texts = lessonTexts();
+  const aloneTexts = learnerTexts();
+  const lesson = lessonNow();
+  const card = cardNow();
+  const { shown } = presenter;
   if (!lesson || !shown) return null;
   const isBeside = page.tab !== "learn";
   const lessonNumber = listing.en.findIndex(({ name }) => name === lesson.name) + 1;

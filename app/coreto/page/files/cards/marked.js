@@ -15,7 +15,10 @@ export function marked(text) {
   const parts = [];
   let matchEnd = 0;
   for (const { 0: match, 1: code, 2: before = "", 4: stressed, index } of text.matchAll(MARK)) {
-    parts.push(plain(text.slice(matchEnd, index) + before), code ? html`<code>${code}</code>` : html`<em>${stressed}</em>`);
+    parts.push(
+      plain(text.slice(matchEnd, index) + before),
+      code ? html`<code>${code}</code>` : html`<em>${stressed}</em>`,
+    );
     matchEnd = index + match.length;
   }
   return [...parts, plain(text.slice(matchEnd))];

@@ -79,7 +79,9 @@ function refresh() {
   const messages = shown && notes.attempt.began ? { earlier: [], outcomes: notes.attempt.messages.slice(-1) } : shown;
   const previous = { ...displayed };
   displayed.messages = JSON.stringify([messages?.earlier, messages?.outcomes]);
-  displayed.picture = shown ? JSON.stringify([notes.began, notes.place, notes.ending, notes.attempt.began, picture]) : "";
+  displayed.picture = shown
+    ? JSON.stringify([notes.began, notes.place, notes.ending, notes.attempt.began, picture])
+    : "";
   page.isGuided = Boolean(shown) && player.isAlone;
   // The learner's terminal may cover the browser, and what she types there counts.
   app.link.staysOpen = player.isBusy || player.phase === "trying";
@@ -94,7 +96,11 @@ async function rejoin(shown) {
   player.notes = JSON.parse(keptInTab(NOTES_KEY) || "null") ?? player.notes;
   presenter.isLoading = true;
   const lines = player.lesson?.cards.slice(0, shown.card + Number(shown.is_answered)).flatMap(({ action }) => action);
-  await Promise.all([loadLessons(), catchUp(), ...(lines ?? []).filter(isShow).map((line) => runLine(talk, HOME, line))]);
+  await Promise.all([
+    loadLessons(),
+    catchUp(),
+    ...(lines ?? []).filter(isShow).map((line) => runLine(talk, HOME, line)),
+  ]);
   presenter.isLoading = false;
   if (player.shown) showCard();
   app.draw();
@@ -104,7 +110,10 @@ async function rejoin(shown) {
 export function hear(line) {
   if (!["here", "lesson", "card"].some((key) => key in line)) return;
   player.isAlone = isAlone();
-  if ("lesson" in line) [presenter.lesson, player.lesson] = [line.lesson, line.lesson?.en ?? null];
+  if ("lesson" in line) {
+    presenter.lesson = line.lesson;
+    player.lesson = line.lesson?.en ?? null;
+  }
   if ("card" in line) {
     const { place, began } = player.notes;
     if (line.card && !player.shown && !player.isBusy) rejoin(line.card);

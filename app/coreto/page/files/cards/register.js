@@ -32,7 +32,8 @@ function Misfit({ name }) {
 /** How far somebody alone has come in a lesson. @param {{ name: string }} props */
 function ProgressMark({ name }) {
   const texts = learnerTexts();
-  const [{ finished, solved }, savedPosition] = [listing.progress, bookmark()];
+  const { finished, solved } = listing.progress;
+  const savedPosition = bookmark();
   if (savedPosition?.lesson.name === name && savedPosition.card > 0 && mayPresent()) {
     return html`<button class="lesson-resume" disabled=${presenter.isWorking} onClick=${() => start(name, false, savedPosition.card)}>${texts.resume(savedPosition.card + 1)}</button>`;
   }
@@ -100,10 +101,13 @@ const isOnLens = () => isPresented() && page.tab !== "learn";
 const isHeld = () => isOnLens() && page.tab !== "chat" && !app.player.live && app.player.at === page.cardMoment;
 const hasNote = () => isPresented() && isAlone() && !presenter.isWorking && (isHeld() || isForgotten());
 
-addLearnSection({
-  order: 10,
-  View: () => hasLessons() && html`<${lessonNow() ? (isAlone() ? LearnerCard : LargeCard) : LessonList} />`,
-});
+function Lessons() {
+  if (!hasLessons()) return null;
+  if (!lessonNow()) return html`<${LessonList} />`;
+  return html`<${isAlone() ? LearnerCard : LargeCard} />`;
+}
+
+addLearnSection({ order: 10, View: Lessons });
 addLearnSection({ order: 20, View: OwnLessons });
 addPanel({ name: "card", place: "top", isShown: () => isOnLens() && !isAlone(), View: Band });
 addPanel({ name: "learner", place: "side", isShown: () => isOnLens() && isAlone(), View: LearnerCard });

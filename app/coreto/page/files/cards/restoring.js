@@ -13,7 +13,8 @@ const ROUNDS_MAX = 3; // Berkeley's algorithm may turn a clock at the same momen
 
 /** How far each clock is from where it belongs. The machines of a class need not agree on the time. */
 export function clockShifts() {
-  const [history, state] = [clusterHistory(), clusterNow()];
+  const history = clusterHistory();
+  const state = clusterNow();
   if (!player.isAlone || hasSeveralMachines(state)) return shiftsSince(history, player.shown?.began ?? history.last);
   return servers(state)
     .filter(isPresent)
@@ -24,7 +25,9 @@ export function clockShifts() {
 function haveVotersFoundCoordinator() {
   const state = clusterNow();
   const { coordinator, roles } = state;
-  const reachableFollowers = quorum(state).group.filter((name) => name !== coordinator && !isCut(state, name, coordinator));
+  const reachableFollowers = quorum(state).group.filter(
+    (name) => name !== coordinator && !isCut(state, name, coordinator),
+  );
   return isElectionOver() && (!coordinator || reachableFollowers.every((name) => roles[name].follows === coordinator));
 }
 
@@ -37,7 +40,8 @@ export async function restore(condition) {
   ]) {
     for (let round = 0; round < ROUNDS_MAX && commandsNeeded().length && !player.isInterrupted; round += 1) {
       let isChanged = false;
-      for (const line of commandsNeeded()) isChanged = !(await app.link.post("run", { line, lang: "en" })).error || isChanged;
+      for (const line of commandsNeeded())
+        isChanged = !(await app.link.post("run", { line, lang: "en" })).error || isChanged;
       if (isChanged) await afterCommand(haveVotersFoundCoordinator);
     }
   }

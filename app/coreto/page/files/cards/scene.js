@@ -27,7 +27,10 @@ export function pin(shown) {
   const storedMessages = [...earlier, ...outcomes].filter(({ index }) => index);
   const { code = "", text = "" } = outcomes.at(-1) ?? {};
   const refusedText = fateOf({ code }) === "refused" ? text : "";
-  page.pinned = storedMessages.length || refusedText ? { stored: storedMessages, refused: refusedText, isOwn: outcomes.some(({ index }) => index) } : null;
+  page.pinned =
+    storedMessages.length || refusedText
+      ? { stored: storedMessages, refused: refusedText, isOwn: outcomes.some(({ index }) => index) }
+      : null;
 }
 
 /** Show a tab with the running cluster. @param {string} tab */

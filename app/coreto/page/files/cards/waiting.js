@@ -17,7 +17,8 @@ export const isElectionOver = () => isDecided(clusterNow());
 /** The wait ends early if the card is skipped or the lesson is left. @param {() => boolean} condition */
 export async function until(condition, limitMs = WAIT_MS_MAX) {
   const deadline = Date.now() + limitMs;
-  while (!condition() && !player.isInterrupted && Date.now() < deadline) await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  while (!condition() && !player.isInterrupted && Date.now() < deadline)
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
 }
 
 /** Wait until the frames have everything that has happened so far. After a reload they are far behind. */

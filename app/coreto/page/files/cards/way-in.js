@@ -41,7 +41,9 @@ async function begin(name, card = 0) {
 }
 
 function FirstScreen() {
-  const [texts, savedPosition, serverCount] = [learnerTexts(), bookmark(), servers(page.state).length];
+  const texts = learnerTexts();
+  const savedPosition = bookmark();
+  const serverCount = servers(page.state).length;
   const { lesson, number = 0, card = 0 } = savedPosition ?? {};
   const toOverview = () => {
     leaveFirstScreen();

@@ -15,7 +15,8 @@ import { AskTeacher, NameRequests } from "./name-requests.js";
 
 /** Asks for a name, and for its code if it is protected already. @param {{ talk: Talk, notice: unknown }} props */
 export function Login({ talk, notice }) {
-  const [texts, loginTexts] = [nameTexts(), chatTexts()];
+  const texts = nameTexts();
+  const loginTexts = chatTexts();
   const mayProtect = talk.right !== "teach"; // the teacher is asked before the first invitation
   const [typedName, setTypedName] = useState(talk.refused.user);
   const [isTicked, setTicked] = useState(true);

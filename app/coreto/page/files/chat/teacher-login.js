@@ -17,7 +17,9 @@ export async function logInAsTeacher(talk, defaultName, isShared) {
   if (talk.user && !protect) return "";
   const numberedNames = Array.from({ length: SUFFIX_MAX - 1 }, (_, index) => `${defaultName} ${index + 2}`);
   let error = "";
-  for (const name of [talk.user, defaultName, ...numberedNames].filter((candidate) => candidate && !protectedNames.includes(candidate))) {
+  for (const name of [talk.user, defaultName, ...numberedNames].filter(
+    (candidate) => candidate && !protectedNames.includes(candidate),
+  )) {
     const answer = await talk.enter(name, { protect });
     error = answer.error ?? "";
     if (!answer.rule?.startsWith("name_")) break;

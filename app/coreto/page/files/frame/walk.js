@@ -50,14 +50,17 @@ export function NextButton({ begin }) {
   if (!steps.length) return null;
   const texts = frameTexts().walk;
   const lastLabel = page.isLive ? texts.live : texts.done;
-  const label = !page.walk ? begin : page.walk.place + 1 < steps.length ? texts.next : lastLabel;
+  let label = begin;
+  if (page.walk) label = page.walk.place + 1 < steps.length ? texts.next : lastLabel;
   return html`<button class="primary next" onClick=${nextStep}><kbd>${texts.space}</kbd>${label}</button>`;
 }
 
 /** A row of numbered phases; those before `now` (from 1) are done. @param {{ names: string[], now: number }} props */
 export const Phases = ({ names, now }) => html`<ol class="phases">
   ${names.map((name, index) => {
-    const state = index + 1 < now ? "done" : index + 1 === now ? "now" : "";
+    let state = "";
+    if (index + 1 < now) state = "done";
+    if (index + 1 === now) state = "now";
     return html`<li class=${state} aria-current=${state === "now" ? "step" : undefined}><span><i class="num">${state === "done" ? "✓" : index + 1}</i><b>${name}</b></span></li>`;
   })}
 </ol>`;

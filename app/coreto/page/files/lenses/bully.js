@@ -32,7 +32,8 @@ export const bullySteps = () =>
 /** @param {{ name: string, played: Played, follows: string, otherwise: string }} props `otherwise`: its state without a coordinator */
 function Server({ name, played: { down, cut }, follows, otherwise }) {
   const texts = bullyTexts();
-  const roleText = follows === name ? texts.coordinates : follows ? texts.follows(follows) : otherwise;
+  let roleText = otherwise;
+  if (follows) roleText = follows === name ? texts.coordinates : texts.follows(follows);
   return html`<div class="rival ${down.has(name) ? "down" : ""} ${cut.has(name) ? "cut-off" : ""}" data-server=${name}>
     ${follows === name && html`<${Roof} />`}
     <p class="server"><b>${name}</b>${down.has(name) ? html`<span class="bad">${texts.down}</span>` : html`<span>${roleText}</span>`}
@@ -42,10 +43,12 @@ function Server({ name, played: { down, cut }, follows, otherwise }) {
 /** An arrow between the lines of two servers. @param {{ step: import("../model/bully.js").Step, look: string }} props */
 function Arrow({ step: { source, target, kind, arrives }, look }) {
   const texts = bullyTexts();
-  const [from, to] = [RANKED.indexOf(source), RANKED.indexOf(target)];
+  const from = RANKED.indexOf(source);
+  const to = RANKED.indexOf(target);
   const style = { "--first": Math.min(from, to), "--span": Math.abs(to - from) };
   if (kind === "wins") return html`<li class="wins ${look}" style=${style}><b>${texts.wins(source)}</b></li>`;
-  const colour = !arrives ? "lost bad" : kind === "OK" ? "ok" : "act";
+  let colour = kind === "OK" ? "ok" : "act";
+  if (!arrives) colour = "lost bad";
   return html`<li class="${to > from ? "forward" : "backward"} ${colour} ${look}" style=${style}>
     <b><span class="unseen">${source} → ${target}: </span>${kind}${!arrives && ` (${texts.lost})`}</b></li>`;
 }
@@ -54,8 +57,11 @@ function Arrow({ step: { source, target, kind, arrives }, look }) {
 function Sequence({ played, count }) {
   const texts = bullyTexts();
   const followed = played.steps[count - 1]?.followed ?? played.bully;
-  const classAt = (/** @type {number} */ index) =>
-    index + 1 === count ? "now" : count && index >= count ? "later" : "";
+  /** @param {number} index */
+  const classAt = (index) => {
+    if (index + 1 === count) return "now";
+    return count && index >= count ? "later" : "";
+  };
   return html`<section class="card ${coordinatorsOf(followed).length > 1 ? "split" : ""}" data-rule="bully"><h2>${texts.bully}</h2>
     <div class="heads">${RANKED.map((name) => html`<${Server} name=${name} played=${played} follows=${followed[name]} otherwise=${texts.elects} />`)}</div>
     <ol class="sent">${played.steps.map((step, index) => html`<${Arrow} step=${step} look=${classAt(index)} />`)}
@@ -98,7 +104,9 @@ export function BullySandbox() {
   const [bullyCoordinators, majorityCoordinators] = [played.bully, played.majority].map(coordinatorsOf);
   const count = currentStep()?.phase ?? 0;
   const step = played.steps[count - 1];
-  const headline = step ? texts.steps[step.arrives ? step.kind : "lost"](step) : texts.headline(bullyCoordinators, majorityCoordinators);
+  const headline = step
+    ? texts.steps[step.arrives ? step.kind : "lost"](step)
+    : texts.headline(bullyCoordinators, majorityCoordinators);
   return html`<div class="headline"><h1 aria-live="polite">${headline}</h1>
       <button onClick=${() => showBully(null)}>${texts.leave}</button><${NextButton} begin=${texts.begin} /></div>
     <div class="rivals"><${Sequence} played=${played} count=${count} /><${ByMajority} played=${played} /></div>

@@ -19,7 +19,9 @@ export const pinned = () => (page.isScript || page.play ? null : page.pinned);
 
 /** @param {Entry} entry */
 function ownText({ index, user, kind }) {
-  return kind === "publish" && pinned()?.stored.find((message) => message.index === index && message.user === user)?.text;
+  return (
+    kind === "publish" && pinned()?.stored.find((message) => message.index === index && message.user === user)?.text
+  );
 }
 
 /** The text of a public message if the chat knows it, and otherwise the kind of the entry. @param {Entry} entry */

@@ -19,7 +19,8 @@ export function SandboxControls({ lines, set }) {
   const buttons = (player) => html`<span class="row"><b class="tinted ${laneClass(PLAYERS, player)}">${player}</b>
     <button aria-label=${texts.eventOf(player)} title=${texts.event} onClick=${play(`event ${player}`)}>●</button>
     ${PLAYERS.filter((receiver) => receiver !== player).map(
-      (receiver) => html`<button aria-label=${texts.sendTo(player, receiver)} onClick=${play(`send ${player} ${receiver}`)}>→ ${receiver}</button>`,
+      (receiver) =>
+        html`<button aria-label=${texts.sendTo(player, receiver)} onClick=${play(`send ${player} ${receiver}`)}>→ ${receiver}</button>`,
     )}</span>`;
   return html`<div class="sandbox">${PLAYERS.map(buttons)}
     <span class="row transit">

@@ -84,7 +84,10 @@ function drawnEvents() {
   const allEvents = countedEvents();
   const cardIndex = heldIndex();
   const cardPosition = cardIndex ? allEvents.findLastIndex(({ entry }) => entry?.index === cardIndex) : -1;
-  const events = allEvents.slice(0, 1 + (cardPosition >= 0 ? cardPosition : allEvents.findLastIndex(({ time = 0 }) => time <= app.player.at)));
+  const events = allEvents.slice(
+    0,
+    1 + (cardPosition >= 0 ? cardPosition : allEvents.findLastIndex(({ time = 0 }) => time <= app.player.at)),
+  );
   const laneCount = Math.min(LANES.max, Math.max(laneCapacity, source() === "people" ? LANES.people : LANES.programs));
   if (source() === "programs") return latestOf(events, laneCount, ({ sent }) => sent !== undefined);
   const isHuman = (/** @type {Counted} */ { entry }) => entry !== undefined && !isBot(entry);
@@ -126,7 +129,8 @@ function SumCard({ event, events, lanes }) {
       ${rule() === "wire" ? html`<p>${texts.atLeast}</p>` : html`<p>${ownValue} ${texts.wasOnCounter}</p><p>${carriedValue} ${texts.cameWith(sent.who)}</p>`}</div>`;
   }
   if (rule() === "wire") {
-    const note = !value ? texts.noValue : value <= before ? texts.tooLow(before) : texts.carried;
+    let note = value <= before ? texts.tooLow(before) : texts.carried;
+    if (!value) note = texts.noValue;
     return html`<div class="card selected">${title}<p class="sum">${value || "?"}</p><p class=${value && value <= before ? "bad" : ""}>${note}</p></div>`;
   }
   return html`<div class="card selected">${title}<p class="sum">${ownValue}${value > before && ` + 1 = ${value}`}</p>
@@ -163,7 +167,8 @@ function Cards({ events, selected, lanes }) {
 /** Whether a counter grew between two drawn events of a lane. @param {Counted[]} events */
 const hasGaps = (events) =>
   events.some(
-    ({ who, before }, index) => before !== (events.slice(0, index).findLast((earlier) => earlier.who === who)?.value ?? before),
+    ({ who, before }, index) =>
+      before !== (events.slice(0, index).findLast((earlier) => earlier.who === who)?.value ?? before),
   );
 
 function LamportLens() {
@@ -174,7 +179,9 @@ function LamportLens() {
   const step = currentStep();
   const events = step ? allEvents.slice(0, step.phase) : allEvents;
   const cardEvent = events.find(({ type, entry }) => type === "send" && entry && entry.index === heldIndex());
-  const selected = step ? events.at(-1) : (events.find(({ id }) => id === selection.selected) ?? cardEvent ?? events.at(-1));
+  const selected = step
+    ? events.at(-1)
+    : (events.find(({ id }) => id === selection.selected) ?? cardEvent ?? events.at(-1));
   const lanes = source() === "sandbox" ? PLAYERS : [...new Set(allEvents.map(({ who }) => who))].sort(inOrder);
   /** @param {string} id */
   const select = (id) => {

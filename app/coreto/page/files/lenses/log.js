@@ -77,7 +77,8 @@ function Cell({ role, entry, picture }) {
   const { verdict } = standingOf(picture.state, entry);
   const isUnwritten = entry.index > (role.log?.durable ?? 0);
   const isBare = !entry.user && ["open", "noop"].includes(entry.kind);
-  const author = isBare ? entry.kind : page.isScript ? "" : entry.user;
+  let author = page.isScript ? "" : entry.user;
+  if (isBare) author = entry.kind;
   const epoch = entry.epoch ? frameTexts().epoch(epochOf(entry, picture)) : "";
   const label = epochsWithSameNumber(entry, picture).length > 1 ? epochOf(entry, picture) : epoch; // "epoch 4.lab-02" would hide the author
   const classNames = [
@@ -114,7 +115,8 @@ function Row({ role, above, picture }) {
     return html`<td class=${lineAt(index, picture)} data-index=${index}>${entry ? html`<${Cell} role=${role} entry=${entry} picture=${picture} />` : "…"}</td>`;
   };
   const isIsolated = isCutOff(state, role.name);
-  const hasPartitionAbove = above && (isCut(state, above.name, role.name) || isCutOff(state, above.name) !== isIsolated);
+  const hasPartitionAbove =
+    above && (isCut(state, above.name, role.name) || isCutOff(state, above.name) !== isIsolated);
   return html`<tr class="${lookOf(role)} ${hasPartitionAbove ? "parted" : ""} ${isIsolated ? "cut-off" : ""}" data-server=${role.name}>
     <th scope="row"><button class="server" onClick=${() => toggleRole(role.name)} aria-pressed=${page.selected === role.name}>
       <b>${role.name}</b>${wearsRoof(role) && html`<${Roof} />`}<span class=${partLook(role)}>${partOf(role)}</span></button></th>
@@ -130,7 +132,11 @@ function Count({ index, picture }) {
   const { state, marked } = picture;
   // Below a marked entry that is lost, the count of the entry that replaces it would be misread.
   const markedStanding = marked?.index === index ? standingOf(state, marked) : undefined;
-  const isLost = markedStanding !== undefined && markedStanding.verdict !== "committed" && index <= commitOf(state) && markedStanding.disks.length > 0;
+  const isLost =
+    markedStanding !== undefined &&
+    markedStanding.verdict !== "committed" &&
+    index <= commitOf(state) &&
+    markedStanding.disks.length > 0;
   const standing = isLost ? markedStanding : standingAt(state, index);
   const isCommitted = standing?.verdict === "committed";
   return html`<td class="count strong ${isCommitted ? "ok" : "warn"} ${lineAt(index, picture)}" data-index=${index}>
@@ -186,7 +192,9 @@ function Legend({ picture, warning }) {
   const texts = logTexts().legend;
   const { state, indexes, entries, epochs } = picture;
   const verdicts = entries.map((entry) => standingOf(state, entry).verdict);
-  const bareKinds = /** @type {const} */ (["noop", "open"]).filter((kind) => entries.some((entry) => entry.kind === kind));
+  const bareKinds = /** @type {const} */ (["noop", "open"]).filter((kind) =>
+    entries.some((entry) => entry.kind === kind),
+  );
   return html`<ul class="legend">
     ${epochs.map((entry) => entry.epoch > 0 && html`<li class="of-epoch"><i class="entry ${hueOf(entry, picture)}" />${texts.epoch(epochOf(entry, picture), entry.owner)}</li>`)}
     ${verdicts.some((verdict) => verdict !== "committed") && html`<li><i class="entry open" />${texts.uncommitted}</li>`}
@@ -240,7 +248,9 @@ function LogLens() {
   const { ref, width, rem } = useSize();
   const [end, setEnd] = useState(0); // the last index that is shown; 0 follows the log
   const [released, release] = useState(/** @type {object | null} */ (null)); // the pin that the viewer has let go of
-  const columnRem = COLUMN_REM * (page.isScript ? 0.7 : servers(page.state).length > ROOMY_MAX ? 1.2 : 1);
+  let columnRem = COLUMN_REM;
+  if (page.isScript) columnRem *= 0.7;
+  else if (servers(page.state).length > ROOMY_MAX) columnRem *= 1.2;
   const namesRem = HEAD_REM + LETTER_REM * (longestName(page.state) - 2);
   const count = Math.max(2, Math.floor((width / rem - namesRem) / columnRem));
   const followedIndex = currentStep()?.subject ?? 0;

@@ -30,7 +30,8 @@ function elect(names, starters, reaches) {
   const running = new Set(starters);
   for (const name of running) {
     const rank = names.indexOf(name);
-    const [lower, higher] = [names.slice(0, rank), names.slice(rank + 1)];
+    const lower = names.slice(0, rank);
+    const higher = names.slice(rank + 1);
     const answering = higher.filter((other) => reaches(name, other));
     if (higher.length) electionMessages.push(sent(name, "ELECTION", higher, reaches));
     electionMessages.push(...answering.map((other) => sent(other, "OK", [name], reaches)));
@@ -64,7 +65,9 @@ export function playBoth(moves, names = RANKED) {
     if (verb === "heal") cut.clear();
     for (const name of down) bully[name] = "";
     const hasLostCoordinator = (/** @type {string} */ name) => !bully[name] || !reaches(name, bully[name]);
-    const starters = names.filter((name) => !down.has(name) && (hasLostCoordinator(name) || (verb === "call" && name === target)));
+    const starters = names.filter(
+      (name) => !down.has(name) && (hasLostCoordinator(name) || (verb === "call" && name === target)),
+    );
     before = Object.fromEntries(names.map((name) => [name, hasLostCoordinator(name) ? "" : bully[name]]));
     messages = elect(names, starters, reaches);
     for (const { source, targets } of messages.filter(({ kind }) => kind === "COORDINATOR")) {

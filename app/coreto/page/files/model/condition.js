@@ -77,7 +77,8 @@ export function conditionAfter(before, commands, history, shifts) {
 
 /** The commands that give programs and links a condition. @param {Condition} condition @param {History} history */
 export function faultCommands(condition, history) {
-  const [{ faults }, down] = [history.newest, downOrDoomed(history)];
+  const { faults } = history.newest;
+  const down = downOrDoomed(history);
   const surplusFaults = Object.entries(faults).flatMap(([key, fault]) => (key in condition.faults ? [] : [fault]));
   const needsHeal = surplusFaults.some(({ source }) => source);
   const isActive = (/** @type {string} */ key) => key in faults && !(needsHeal && faults[key].source);

@@ -100,7 +100,8 @@ function judgeDisks({ value }, { history, message }) {
 
 /** @type {Judge} */
 function judgeCoordinator({ value }, { history, at = Infinity }) {
-  const [names, allowed] = [claimants(history.stateAt(at)), namesIn(value)];
+  const names = claimants(history.stateAt(at));
+  const allowed = namesIn(value);
   const isAsClaimed = value === "none" ? !names.length : names.length === 1 && allowed.includes(names[0]);
   return isAsClaimed ? null : { kind: "coordinator", names };
 }
@@ -137,7 +138,9 @@ function judgeMissing({ value }, { history, message }) {
   const votersWithoutEntry = votersOf(state).filter((name) => {
     const log = state.roles[name]?.log;
     if (!log) return true;
-    return faultyServers.includes(name) && (log.durable < entry.index || !isSame(entryAt(log, entry.index) ?? entry, entry));
+    return (
+      faultyServers.includes(name) && (log.durable < entry.index || !isSame(entryAt(log, entry.index) ?? entry, entry))
+    );
   });
   return votersWithoutEntry.length >= Number(value) ? null : { kind: "everywhere" };
 }
@@ -197,7 +200,9 @@ function judgeBelievers({ value }, { history, at = Infinity }) {
 function judgeVector({ value }, { moves = [] }) {
   const expectedVector = value.split(",").map(Number).join();
   const events = count(movesOf(moves, ""), "vector", ["ana", "bia", "caio"]);
-  return events.some(({ vector }) => vector.join() === expectedVector) ? null : { kind: "vector", text: expectedVector };
+  return events.some(({ vector }) => vector.join() === expectedVector)
+    ? null
+    : { kind: "vector", text: expectedVector };
 }
 
 /** @type {Judge} */
@@ -210,7 +215,9 @@ function judgeAuthor({ value }, { history, began }) {
 function judgeCut(_fact, { history, at = Infinity }) {
   const state = history.stateAt(at);
   const voters = votersOf(state);
-  return voters.some((voter) => voters.some((otherVoter) => isCut(state, voter, otherVoter))) ? null : { kind: "uncut" };
+  return voters.some((voter) => voters.some((otherVoter) => isCut(state, voter, otherVoter)))
+    ? null
+    : { kind: "uncut" };
 }
 
 /** Clocks that were just turned always differ, so they must stay apart for longer than a round takes. @type {Judge} */

@@ -108,19 +108,27 @@ export function latestOf(events, laneCount, isWanted) {
   const lanes = new Set();
   /** @type {Set<Counted>} */
   const keptEvents = new Set();
-  for (let [index, examinedCount, actionCount] = [events.length - 1, 0, 0]; index >= 0; index -= 1) {
+  let examinedCount = 0;
+  let actionCount = 0;
+  for (let index = events.length - 1; index >= 0; index -= 1) {
     const event = events[index];
     if (!isWanted(event)) continue;
-    if (actionCount === ACTS_MAX || (examinedCount += 1) > LOOKED_AT_MAX) break;
+    examinedCount += 1;
+    if (actionCount === ACTS_MAX || examinedCount > LOOKED_AT_MAX) break;
     const ends = event.sent ? [event.sent, event] : [event];
     if (new Set([...lanes, ...ends.map(({ who }) => who)]).size > laneCount) continue;
-    ends.forEach((endEvent) => (keptEvents.add(endEvent), lanes.add(endEvent.who)));
+    for (const endEvent of ends) {
+      keptEvents.add(endEvent);
+      lanes.add(endEvent.who);
+    }
     actionCount += 1;
   }
   // A path from one drawn event to another may lead through people who have no lane.
   const span = keptEvents.size ? events.slice(events.findIndex((event) => keptEvents.has(event))) : [];
   giveVectors(span, [...lanes]);
-  return span.filter((event) => keptEvents.has(event) || (event.sent && keptEvents.has(event.sent) && lanes.has(event.who)));
+  return span.filter(
+    (event) => keptEvents.has(event) || (event.sent && keptEvents.has(event.sent) && lanes.has(event.who)),
+  );
 }
 
 /** @typedef {Happening & { to?: string }} Move A move in the sandbox. */
@@ -147,7 +155,9 @@ export function movesOf(lines, label) {
     if (verb === "event") moves.push({ ...common, who, type: "local", label });
     if (verb === "send") moves.push({ ...common, who, to, type: "send", label: `m${number}` });
     if (verb !== "deliver") continue;
-    const sent = undelivered(moves).find((message) => message.who === who && message.to === to && message.id === (messageId ?? message.id));
+    const sent = undelivered(moves).find(
+      (message) => message.who === who && message.to === to && message.id === (messageId ?? message.id),
+    );
     if (sent) moves.push({ ...common, who: to, type: "receive", message: sent.id, label: sent.label });
   }
   return moves;

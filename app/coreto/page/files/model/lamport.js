@@ -54,7 +54,8 @@ export class Counter {
   add(happening) {
     const { who, type } = happening;
     const sent = type === "receive" ? this.#sends.get(happening.message) : undefined;
-    const [before, came] = [this.#values.get(who) ?? 0, sent?.value ?? 0];
+    const before = this.#values.get(who) ?? 0;
+    const came = sent?.value ?? 0;
     const increment = type === "send" || this.rule === "book" || this.rule === "vector" ? 1 : 0;
     const value = this.rule === "wire" && type === "send" ? happening.stamp : Math.max(before, came) + increment;
     /** @type {Counted} */
@@ -78,7 +79,8 @@ export function giveVectors(events, lanes) {
   /** Each person's latest vector, and that of each send. @type {Map<string | Counted, number[]>} */
   const vectorBySource = new Map();
   for (const event of events) {
-    const [ownVector, carriedVector] = [vectorBySource.get(event.who), event.sent && vectorBySource.get(event.sent)];
+    const ownVector = vectorBySource.get(event.who);
+    const carriedVector = event.sent && vectorBySource.get(event.sent);
     event.vector = lanes.map(
       (lane, index) => Math.max(ownVector?.[index] ?? 0, carriedVector?.[index] ?? 0) + Number(lane === event.who),
     );
@@ -106,7 +108,8 @@ const leadsTo = (first, second) => first.vector.every((number, index) => number 
 /** @param {Counted} event @param {Counted} selected @returns {"selected" | "past" | "future" | "concurrent"} */
 export function relationOf(event, selected) {
   if (event === selected) return "selected";
-  return leadsTo(event, selected) ? "past" : leadsTo(selected, event) ? "future" : "concurrent";
+  if (leadsTo(event, selected)) return "past";
+  return leadsTo(selected, event) ? "future" : "concurrent";
 }
 
 /** An event that is concurrent with the selected one; if possible one whose number suggests a cause. @param {Counted[]} events @param {Counted} selected @param {Rule} rule */

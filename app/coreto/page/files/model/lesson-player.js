@@ -73,7 +73,8 @@ export class LessonPlayer {
     this.shown = shown;
     if (shown?.began !== this.notes.began) this.notes = freshNotes(shown?.began ?? 0);
     const cardKey = [shown?.card, shown?.is_answered].join();
-    if (cardKey !== this.notes.place) Object.assign(this.notes, { place: cardKey, step: 0, ending: "", attempt: noAttempt() });
+    if (cardKey !== this.notes.place)
+      Object.assign(this.notes, { place: cardKey, step: 0, ending: "", attempt: noAttempt() });
   }
 
   /** Return the first effect of an input, if it begins a flow that has any. @param {string} input @param {any} [value] */
@@ -141,7 +142,10 @@ export class LessonPlayer {
 
   get ending() {
     if (this.card || !this.shown) return undefined;
-    return this.endings.find((ending) => ending === this.notes.ending) ?? this.endings.find((ending) => ending !== "challenge");
+    return (
+      this.endings.find((ending) => ending === this.notes.ending) ??
+      this.endings.find((ending) => ending !== "challenge")
+    );
   }
 
   /** @param {number} distance @returns {Ending | undefined} */
@@ -229,7 +233,8 @@ function* turnTo(player, cardIndex) {
 
 /** A class may have prepared the cluster by hand, so there only `tryAgain` restores it. @param {LessonPlayer} player @param {number} [choice] @returns {Flow} */
 function* answer(player, choice) {
-  const [{ lesson, card: cardIndex }, card] = [shownBy(player), /** @type {Card} */ (player.card)];
+  const { lesson, card: cardIndex } = shownBy(player);
+  const card = /** @type {Card} */ (player.card);
   if (choice === undefined) delete player.notes.predictions[cardIndex];
   else if (choice < card.choices.length) player.notes.predictions[cardIndex] = choice;
   else return;
@@ -297,7 +302,8 @@ function* enter({ notes: { attempt } }, line) {
 
 /** @param {LessonPlayer} player @returns {Flow} */
 function* check(player) {
-  const [{ attempt }, { lesson, card }] = [player.notes, shownBy(player)];
+  const { attempt } = player.notes;
+  const { lesson, card } = shownBy(player);
   attempt.objections = null;
   const objections = yield { kind: "judge" };
   if (!objections.length) yield { kind: "present", wanted: { lesson, card, is_solved: true } };

@@ -11,8 +11,12 @@ export const isLearner = ({ voters, roles }, name) =>
 
 /** The servers of each machine. Voters come first, and so do their machines. @param {State} state @returns {Role[][]} */
 export function machinesOf(state) {
-  const votersFirst = servers(state).sort((first, second) => +isLearner(state, first.name) - +isLearner(state, second.name));
-  return [...new Set(votersFirst.map(({ host }) => host))].map((host) => votersFirst.filter((role) => role.host === host));
+  const votersFirst = servers(state).sort(
+    (first, second) => +isLearner(state, first.name) - +isLearner(state, second.name),
+  );
+  return [...new Set(votersFirst.map(({ host }) => host))].map((host) =>
+    votersFirst.filter((role) => role.host === host),
+  );
 }
 
 /** @param {State} state */

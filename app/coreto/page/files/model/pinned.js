@@ -33,7 +33,8 @@ export function entryOfStored(history, { index, user }) {
 export function pinnedColumns(history, state, messages, count, isNoise = () => false) {
   const messageEntries = messages.map((message) => entryOfStored(history, message));
   const commit = commitOf(state);
-  const [first, last] = [messageEntries[0]?.index ?? commit, messageEntries.at(-1)?.index ?? commit + 1];
+  const first = messageEntries[0]?.index ?? commit;
+  const last = messageEntries.at(-1)?.index ?? commit + 1;
   const noops = noopsOf(history).filter(({ index }) => index >= first && index <= commit);
   const latestFirst = (/** @type {Entry} */ left, /** @type {Entry} */ right) => right.index - left.index;
   const earlierEntries = history.writes.all
@@ -41,9 +42,14 @@ export function pinnedColumns(history, state, messages, count, isNoise = () => f
       ({ entry, committed }) => committed < Infinity && entry.index < last && entry.kind !== "place" && !isNoise(entry),
     )
     .map(({ entry }) => entry);
-  const byPriority = [...messageEntries.slice(-1), ...[...messageEntries, ...noops].sort(latestFirst), ...earlierEntries.sort(latestFirst)];
+  const byPriority = [
+    ...messageEntries.slice(-1),
+    ...[...messageEntries, ...noops].sort(latestFirst),
+    ...earlierEntries.sort(latestFirst),
+  ];
   /** @type {Map<number, Entry>} */
   const settled = new Map();
-  for (const entry of byPriority) if (settled.size < count && !settled.has(entry.index)) settled.set(entry.index, entry);
+  for (const entry of byPriority)
+    if (settled.size < count && !settled.has(entry.index)) settled.set(entry.index, entry);
   return { state: { ...state, settled }, indexes: [...settled.keys()].sort((left, right) => left - right) };
 }

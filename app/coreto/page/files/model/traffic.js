@@ -31,7 +31,15 @@ export function flowAfter(previousFlows, frame) {
   }
   for (const [source, target, kind, count, lost, , delay] of frame.ways) {
     const key = `${source}\n${target}\n${kind}`;
-    const flow = flows[key] ?? { source, target, kind, rate: 0, lost: 0, delay: previousFlows[key]?.delay ?? 0, seen: [] };
+    const flow = flows[key] ?? {
+      source,
+      target,
+      kind,
+      rate: 0,
+      lost: 0,
+      delay: previousFlows[key]?.delay ?? 0,
+      seen: [],
+    };
     if (count || lost) flows[key] = measured(flow, [...flow.seen, [frame.time, count, lost]]);
     if (delay && flows[key]) flows[key] = { ...flows[key], delay };
   }

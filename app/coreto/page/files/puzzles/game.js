@@ -43,7 +43,8 @@ function show(newGame) {
 }
 
 /** @param {string} puzzle @param {string[]} moves @param {number} knownBoards */
-const requestBoards = (puzzle, moves, knownBoards) => app.link.post("lesson", { lang: language(), puzzle, moves, known: knownBoards });
+const requestBoards = (puzzle, moves, knownBoards) =>
+  app.link.post("lesson", { lang: language(), puzzle, moves, known: knownBoards });
 
 /** @param {string} move */
 function animate(move) {
@@ -55,7 +56,12 @@ function animate(move) {
 /** Return the new state, unless it failed or is no longer wanted. @param {Game} oldGame @param {string[]} moves */
 async function advance(oldGame, moves) {
   pendingGame = oldGame;
-  const { boards, ruled = [], code = null, error = "" } = await requestBoards(oldGame.name, moves, oldGame.boards.length);
+  const {
+    boards,
+    ruled = [],
+    code = null,
+    error = "",
+  } = await requestBoards(oldGame.name, moves, oldGame.boards.length);
   if (game !== oldGame) return null;
   if (error) return void show({ ...oldGame, error, isPlayingItself: false });
   animate(moves.at(-1) ?? "");

@@ -20,7 +20,8 @@ const puzzleButton = ({ name, title }, kind) =>
 export function PuzzlesOf({ lesson }) {
   const lessonPuzzles = guide().puzzles.filter((puzzle) => puzzle.lesson === lesson);
   return (
-    lessonPuzzles.length > 0 && html`<p class="row wrapped puzzle-offers">${lessonPuzzles.map((puzzle) => puzzleButton(puzzle, puzzleTexts().kind))}</p>`
+    lessonPuzzles.length > 0 &&
+    html`<p class="row wrapped puzzle-offers">${lessonPuzzles.map((puzzle) => puzzleButton(puzzle, puzzleTexts().kind))}</p>`
   );
 }
 

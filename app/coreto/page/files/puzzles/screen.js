@@ -123,7 +123,9 @@ export function PuzzleScreen() {
       setTimeout(() => opener?.focus());
     };
   }, []);
-  const [texts, game, { puzzles }] = [puzzleTexts(), gameNow(), guide()];
+  const texts = puzzleTexts();
+  const game = gameNow();
+  const { puzzles } = guide();
   const puzzle = puzzles.find(({ name }) => name === game?.name);
   /** @param {(typeof LANGUAGES)[0]} lang */
   const switchLanguage = (lang) => {

@@ -113,14 +113,15 @@ export function Table({ shown }) {
   const links = board.servers.length > 1 ? LINKS : [];
   const lastServer = board.servers.at(-1)?.name;
   const clientLinks = board.servers.map(({ name }) => [CLIENT, name]);
-  const wires = [...links, ...clientLinks.filter((ends) => ends[1] === lastServer || messagesBetween(board, ends).length)].map(
-    (ends) => {
-      const firstMessage = messagesBetween(board, ends)[0]?.content;
-      return firstMessage
-        ? { ends: [firstMessage.source, firstMessage.target], look: "busy" }
-        : { ends, look: isCut(board, ends) ? "severed" : "" };
-    },
-  );
+  const wires = [
+    ...links,
+    ...clientLinks.filter((ends) => ends[1] === lastServer || messagesBetween(board, ends).length),
+  ].map((ends) => {
+    const firstMessage = messagesBetween(board, ends)[0]?.content;
+    return firstMessage
+      ? { ends: [firstMessage.source, firstMessage.target], look: "busy" }
+      : { ends, look: isCut(board, ends) ? "severed" : "" };
+  });
   return html`<div class="board ${links.length ? "triangle" : "pair"}">
     <${Client} shown=${shown} /><${Lane} shown=${shown} ends=${[CLIENT]} />
     ${board.servers.map((_, index) => html`<${Server} shown=${shown} place=${index} />`)}

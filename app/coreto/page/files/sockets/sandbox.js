@@ -65,7 +65,9 @@ export async function socketSurprises({ moves, facts, answer }, isChallenge = fa
     const [name, expectedCount] = value.split(" ");
     const count = trace.programs.find((program) => program.name === name)?.seen[kind]?.length ?? 0;
     const isClaimed = choice === null || choice === answer;
-    return isClaimed && count !== Number(expectedCount) ? [texts.instead(texts.counts[kind](name), count, expectedCount)] : [];
+    return isClaimed && count !== Number(expectedCount)
+      ? [texts.instead(texts.counts[kind](name), count, expectedCount)]
+      : [];
   });
   return sentences.length ? [{ kind: "error", text: sentences.slice(0, 2).join(" ") }] : [];
 }

@@ -29,7 +29,8 @@ function timeIn({ reading: { time, refused } }) {
 
 /** The time in the answer minus the timestamp of the request. @param {Decoded} request */
 function difference(request) {
-  const [requestTime, replyTime] = [request.reading.time, answerTo(request)?.reading.time];
+  const requestTime = request.reading.time;
+  const replyTime = answerTo(request)?.reading.time;
   if (requestTime === undefined || replyTime === undefined) return "?";
   const isRounded = Number.isInteger(requestTime) || Number.isInteger(replyTime);
   if (isRounded && Math.abs(replyTime - requestTime) < 1) return tapLensTexts().clocks.underOneSecond;
@@ -105,7 +106,8 @@ export function TappedClocks() {
   const texts = tapLensTexts().clocks;
   const allRequests = requests();
   const shown = shownMessage();
-  const chosen = allRequests.findLast((request) => shown && (request === shown || request.reply === shown)) ?? allRequests.at(-1);
+  const chosen =
+    allRequests.findLast((request) => shown && (request === shown || request.reply === shown)) ?? allRequests.at(-1);
   return html`<div class="headline"><h1>${chosen ? headline(chosen) : texts.none}</h1></div>
     ${chosen && html`<${Exchange} request=${chosen} />`}
     <div class="card tap-sheet" tabindex="0" role="region" aria-label=${texts.latest}>

@@ -33,7 +33,11 @@ function rowsNow() {
   const told = app.player.toldUntil().filter(({ event }) => concernsElection(event));
   return [
     ...calls.map((message) => ({ time: message.time, message })),
-    ...told.map((stateEvent) => ({ time: stateEvent.event.time, told: stateEvent, message: tap.store.byId.get(stateEvent.event.message) })),
+    ...told.map((stateEvent) => ({
+      time: stateEvent.event.time,
+      told: stateEvent,
+      message: tap.store.byId.get(stateEvent.event.message),
+    })),
   ]
     .sort((first, second) => first.time - second.time)
     .slice(-ROWS_MAX);

@@ -12,13 +12,15 @@ const NAMES_SHOWN = 5;
 
 /** The number of findings; without one, how many messages were examined. */
 export function findingsTitle() {
-  const [texts, count] = [tapTexts(), findings().length];
+  const texts = tapTexts();
+  const count = findings().length;
   return count ? texts.findings(count) : texts.noFinding(tap.store.counts.messages);
 }
 
 /** The same in two words, which stay as they are while messages arrive: a screen reader says each change. */
 export function findingsStatus() {
-  const [texts, count] = [tapTexts(), findings().length];
+  const texts = tapTexts();
+  const count = findings().length;
   return count || tap.store.counts.messages ? texts.findings(count) : texts.noFinding(0);
 }
 
@@ -34,7 +36,8 @@ function examined() {
 
 /** Sentences on what the traffic cannot show. */
 function gaps() {
-  const [texts, { counts, hosts, seconds }] = [tapTexts(), tap.store];
+  const texts = tapTexts();
+  const { counts, hosts, seconds } = tap.store;
   if (!counts.messages) return [texts.nothingExamined];
   const absent = examined().flatMap(([name, count]) => (count ? [] : [name]));
   const idle = rolesOf(page.state).flatMap(({ name }) => (hosts.has(name) ? [] : [name]));

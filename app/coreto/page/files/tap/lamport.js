@@ -15,7 +15,8 @@ import { isMessage } from "./store.js";
 /** @typedef {import("../model/lamport.js").Counted} Counted */
 
 const MESSAGES_MAX = 14;
-const [LANES_MIN, LANES_MAX] = [3, 6];
+const LANES_MIN = 3;
+const LANES_MAX = 6;
 /** The height of the names and the legend around the diagram. */
 const AROUND_REM = 6.5;
 
@@ -33,7 +34,8 @@ function latestMessages(laneCount) {
     if (!isOwn(entry)) return false;
     const receivers = receiversOf(entry, moment()).filter((name) => name !== entry.source);
     const endpoints = [entry.source, receivers.find((name) => lanes.has(name)) ?? receivers[0]];
-    if (!receivers.length || new Set([...lanes, ...endpoints]).size > (selection.lanes?.length ?? laneCount)) return false;
+    if (!receivers.length || new Set([...lanes, ...endpoints]).size > (selection.lanes?.length ?? laneCount))
+      return false;
     endpoints.forEach((name) => lanes.add(name));
     return true;
   });
@@ -62,7 +64,8 @@ function eventsOf(messages, lanes) {
   const events = count(happenings, "wire");
   for (const event of events) {
     const stamp = tap.store.byId.get(event.message)?.stamp ?? null;
-    event.shown = stamp === null ? "?" : event.type === "receive" ? `≥${event.value}` : String(stamp);
+    if (stamp === null) event.shown = "?";
+    else event.shown = event.type === "receive" ? `≥${event.value}` : String(stamp);
   }
   return events;
 }
@@ -75,7 +78,9 @@ function ValueCard({ event: { who, type, label, shown, id }, message }) {
   const isItsOwn = (entry) => isOwn(entry) && entry.source === who && entry !== message && entry.stamp !== null;
   const [before] = tap.store.last(time, 1, isItsOwn).filter(isMessage);
   const messagesSince = tap.store.between(before?.time ?? 0, time).filter(isMessage);
-  const receivedStamps = messagesSince.flatMap(({ target, stamp }) => (target === who && stamp !== null ? [stamp] : []));
+  const receivedStamps = messagesSince.flatMap(({ target, stamp }) =>
+    target === who && stamp !== null ? [stamp] : [],
+  );
   const after = tap.store.between(time, Infinity).filter(isMessage).find(isItsOwn);
   const greatest = receivedStamps.length ? Math.max(...receivedStamps) : undefined;
   const isLow = type === "send" && message.stamp !== null && greatest !== undefined && message.stamp <= greatest;
