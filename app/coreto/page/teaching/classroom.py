@@ -154,7 +154,9 @@ class _Presentation:
         card = lesson.cards[index]
         if lesson.format > 1:
             with speaking(lang):
-                card = card_with_names(card, state.cast or self.card_states.get(0, state).cast or DEFAULT_SERVERS_BY_ROLE)
+                card = card_with_names(
+                    card, state.cast or self.card_states.get(0, state).cast or DEFAULT_SERVERS_BY_ROLE
+                )
         return replace(card, answer=None) if state.surprises else card
 
     def challenge(self, index: int, lang: str) -> Card | None:

@@ -8,15 +8,15 @@ import msgspec
 
 from coreto.exercises.counterexample import ToldStep
 from coreto.page.hosting.journal_page import as_script_data, standalone_head
-from coreto.page.web.bundle import joined
+from coreto.page.web.bundle import bundle
 from coreto.texts import language
 from coreto.texts.html_page import html_start
 
 
 def counterexample_page(*, title: str, sentence: str, place: list[str], command: str, steps: list[ToldStep]) -> str:
     """Return the document. `place` is the line of the learner's file, if one is to blame."""
-    script = joined("counterexample/main.js")
-    style = joined("counterexample.css")
+    script = bundle("counterexample/main.js")
+    style = bundle("counterexample.css")
     counterexample = {
         "language": language(),
         "title": title,

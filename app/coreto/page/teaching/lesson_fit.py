@@ -104,7 +104,9 @@ def _why_line_cannot_run(line: str, programs: Sequence[str], *, has_roles: bool)
     if not has_roles and roles_in(line):
         return _("a role in braces needs `<!-- lesson format 2 -->` in the first line of the file")
     # These names overlap as the roles do, and cannot be mistaken for names that the line itself has.
-    placeholders = {role: [f"<{name}>" for name in names or ("down",)] for role, names in DEFAULT_SERVERS_BY_ROLE.items()}
+    placeholders = {
+        role: [f"<{name}>" for name in names or ("down",)] for role, names in DEFAULT_SERVERS_BY_ROLE.items()
+    }
     try:
         named_programs = {
             name for command in _expand_action(line, placeholders) for name in _programs_named_in(command)

@@ -86,7 +86,12 @@ class ViewRoutes(ServerPart):
         scenario_list = await asyncio.to_thread(scenarios.list_scenarios, request.lang) if self._is_live else []
         scripts_and_puzzles = msgspec.json.decode(await asyncio.to_thread(self._scripts.ask, request))
         chapters = await asyncio.to_thread(_guide_text_module().listed, request.lang)
-        return {"scenarios": scenario_list, "chapters": chapters, "exercises": _reading().exercises(asked.lang), **scripts_and_puzzles}
+        return {
+            "scenarios": scenario_list,
+            "chapters": chapters,
+            "exercises": _guide_text_module().exercises(request.lang),
+            **scripts_and_puzzles,
+        }
 
     async def _lesson(self, call: RouteCall) -> Answer:
         return Content(await asyncio.to_thread(self._scripts.ask, call.body(ScriptRequest)), "application/json")
