@@ -3,6 +3,7 @@
 import shutil
 import sqlite3
 from contextlib import closing
+from types import SimpleNamespace
 
 import pytest
 
@@ -106,9 +107,11 @@ def test_nothing_is_upgraded_if_the_backup_cannot_be_written(data, monkeypatch):
 
 
 @pytest.mark.parametrize("command", ["erase ofensa", "reset"])
-def test_backup_of_the_upgrade_keeps_no_text_that_must_go(data, command):
+def test_backup_of_the_upgrade_keeps_no_text_that_must_go(data, command, monkeypatch):
     upgraded(data)
-    assert main([*command.split(), "--yes", "--data", str(data)]) == 0
+    terminal = SimpleNamespace(isatty=lambda: True, readline=lambda: command.split()[0])
+    monkeypatch.setattr("sys.stdin", terminal)
+    assert main([*command.split(), "--data", str(data)]) == 0
     assert [file for file in data.rglob("*") if file.is_file() and b"ofensa" in file.read_bytes()] == []
 
 

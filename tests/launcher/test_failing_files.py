@@ -5,8 +5,11 @@ import io
 import itertools
 import os
 import random
+import shutil
 import sqlite3
 import threading
+from contextlib import suppress
+from functools import partial
 
 import pytest
 
@@ -14,6 +17,9 @@ from coreto.client.errors import RefusedError
 from coreto.faults.roles import Restart
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.admin.requests import OpenToNetwork
+from coreto.launcher.data.folder import DataFolder
+from coreto.launcher.offline.set_aside import blank_disk
+from tests.support.advice import write_messages
 from tests.support.plain import PlainClient
 from tests.support.repetitions import repetitions
 from tests.support.running import plan, running
@@ -46,6 +52,21 @@ class Disk:
             return operation(*arguments, **named)
 
         return call
+
+    def fails_in(self, number, work):
+        """Do some work in a thread like the control thread, and let its operation `number` fail. Return whether it has
+        so many."""
+
+        def work_until_failure():
+            with suppress(OSError):
+                work()
+
+        self._left, self.cause = number, ""
+        thread = threading.Thread(target=work_until_failure, name="coreto-control")
+        thread.start()
+        thread.join()
+        self._left = -1
+        return bool(self.cause)
 
     def fails(self, number, cluster, request):
         """Send a request whose operation `number` fails, and again if it is refused. Return whether it has so many."""
@@ -84,8 +105,11 @@ def has_replaced_itself(server):
 
 
 def test_blank_disk(context, disk):
+    """Each round waits for a new replica, so only every sixth operation fails here. The next test has all of them."""
     with running(plan()) as cluster:
-        for number in itertools.count(1):
+        for number in itertools.count(1, 6):
+            for copy in cluster.folder.earlier_copies():  # each would add operations to the next round
+                shutil.rmtree(copy)
             if not disk.fails(number, cluster, Restart("s1", blank_disk=True)):
                 break
             # A second loss before the new replica has replaced the old one could cost the majority (replication.md M5).
@@ -94,6 +118,20 @@ def test_blank_disk(context, disk):
         assert_writes(context, cluster)
         wait_applied(server["address"] for server in cluster.info()["servers"])
     assert disk.refusals >= 5
+
+
+def test_only_copy_of_a_message_survives_each_failure_of_a_blank_disk(disk, tmp_path):
+    with running(plan(servers=1, data=tmp_path / "original")) as cluster:
+        write_messages(cluster.info()["broker"])
+    for number in itertools.count(1):
+        folder = DataFolder(shutil.copytree(tmp_path / "original", tmp_path / str(number)))
+        has_failed = disk.fails_in(number, partial(blank_disk, folder, "s1"))
+        backups = [manifest.parent for manifest in folder.path.glob("*/backup.json")]
+        files = [server_file for place in (folder.path, *backups) for server_file in place.glob("servers/s1/server.db")]
+        assert any(b"three" in file.read_bytes() for file in files), number
+        if not has_failed:
+            break
+    assert number > 10
 
 
 def test_invitation(context, disk, monkeypatch):

@@ -43,6 +43,7 @@ from coreto.launcher.lab.own_network import OwnNetwork
 from coreto.launcher.lab.resting_servers import RestingServers
 from coreto.launcher.monitoring.cluster_events import ClusterEvents
 from coreto.launcher.monitoring.notices import awaited_voters_notice
+from coreto.launcher.offline.set_aside import copies_by_number
 from coreto.launcher.supervision.process_runner import ProcessRunner
 from coreto.launcher.supervision.readiness import AWAITED_SECONDS, wait_until_ready
 from coreto.launcher.supervision.runner import Runner, StartError
@@ -317,11 +318,18 @@ class Cluster:
         self._switch_or_notify(self._other_machines.check_take_over(description))
         self._switch_or_notify(self._resting_servers.poll(self.description, now, self._supervisor.is_running))
 
-    def _wake_resting_server(self, request: Restart) -> dict[str, Any]:
-        self._switch_to(self._resting_servers.wake(self.description, request.name))
-        if request.blank_disk:
+    def _restart(self, request: Restart) -> dict[str, Any]:
+        """Restart a role. After a blank disk, the reply says where the server's latest data was set aside."""
+        is_resting = request.name in self.description.resting
+        if is_resting:
+            self._switch_to(self._resting_servers.wake(self.description, request.name))
+        if request.blank_disk or not is_resting:
+            self._supervisor.record_heartbeats()
             self._supervisor.injector.handle(request)
-        return {"done": True}
+        copies = copies_by_number(self.folder.path, request.name) if request.blank_disk else {}
+        if not copies:
+            return {"done": True}
+        return {"done": True, "set_aside": str(copies[max(copies)].absolute())}
 
     def _handle_request(self, request: ControlRequest) -> dict[str, Any]:
         try:
@@ -349,8 +357,8 @@ class Cluster:
                 return self._page.offer(share=share, lesson=lesson)
             case Restart(name=name, blank_disk=True) if name in self._supervisor.joined:
                 raise RequestRefusedError("disk_elsewhere", name=name)
-            case Restart(name=name) if name in self.description.resting:
-                return self._wake_resting_server(request)
+            case Restart():
+                return self._restart(request)
             case _:
                 self._supervisor.record_heartbeats()  # they show what a fault does
                 return self._supervisor.injector.handle(request)

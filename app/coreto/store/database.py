@@ -46,6 +46,10 @@ class StoreError(ExplainedError):
         return str(self)
 
 
+class ForeignFileError(StoreError):
+    """Raised if a database belongs to another program."""
+
+
 class DamagedFileError(StoreError):
     """Raised if one of Coreto's files is damaged. `problem` is a sentence with no full stop at the end, and `remedy`
     says what to do."""
@@ -162,15 +166,6 @@ def unusable(path: Path, error: Exception, remedy: Sentence = SERVER_REMEDY) -> 
     )
 
 
-def delete_database(path: Path) -> None:
-    """Delete a database that is not open, and the files that SQLite keeps beside it. Raise `OSError` if that fails."""
-    # Delete the database first: SQLite would apply a write-ahead log that is left behind to a new database, but ignores
-    # the log while there is none.
-    for suffix in ("", WAL_SUFFIX, "-shm", "-journal"):
-        path.with_name(path.name + suffix).unlink(missing_ok=True)
-        sync_directory(path.parent)
-
-
 def _refuse_damaged_wal(path: Path, remedy: Sentence) -> None:
     frame = find_wal_damage(path)
     if frame is not None:
@@ -192,7 +187,7 @@ def _prepare(
     (version,) = connection.execute("PRAGMA user_version").fetchone()
     (object_count,) = connection.execute("SELECT count(*) FROM sqlite_schema").fetchone()
     if object_count and application_id != APPLICATION_ID:
-        raise StoreError(
+        raise ForeignFileError(
             _(
                 "The file {path} was not made by Coreto and was left unchanged: choose another folder with --data.",
                 path=path,

@@ -9,6 +9,7 @@ import pytest
 
 from coreto.cli import main
 from coreto.client import Client
+from coreto.launcher.data import deletion
 from coreto.launcher.data.folder import DataFolder
 from coreto.launcher.data.folder_contents import read_contents
 from coreto.store.server import ServerStore
@@ -194,7 +195,8 @@ def test_erase_that_is_killed_at_any_step_is_finished_by_the_same_command(origin
 
         with monkeypatch.context() as patch, suppress(Killed):
             patch.setattr(os, "replace", counted(os.replace))
-            patch.setattr(shutil, "rmtree", counted(shutil.rmtree))
+            patch.setattr(os, "rmdir", counted(os.rmdir))
+            patch.setattr(deletion, "delete_database", counted(deletion.delete_database))
             main(["erase", SECRET, "--yes", "--data", str(folder)])
         return steps < 0
 

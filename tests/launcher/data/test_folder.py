@@ -284,3 +284,26 @@ def test_start_finishes_an_interrupted_founding_from_a_restored_server(folder, m
     assert (folder.path / FILE_NAME).exists()
     assert prepared(folder, 3) == identities
     assert not (folder.path / FILE_NAME).exists()
+
+
+@pytest.mark.parametrize("path", ["servers/server1/messages.json", "reference/ranks.json", "history", "control.json"])
+def test_folder_of_another_program_with_our_names_is_refused_and_left_unchanged(folder, path):
+    (folder.path / path).parent.mkdir(parents=True)
+    (folder.path / path).write_text("hers")
+    with pytest.raises(FolderError, match="contains other files"):
+        folder.take()
+    assert list(content(folder.path).values()) == [b"hers"]
+
+
+def test_files_of_the_user_in_our_folder_keep_their_paths_through_every_wipe(folder):
+    assert folder.take()
+    paths = ["servers/s1/notes.txt", "servers/server1/messages.json", "people/ana.json", "reference/ranks.json"]
+    own_files = [folder.path / path for path in paths]
+    for file in own_files:
+        file.parent.mkdir(parents=True)
+        file.write_text("hers")
+    folder.bootstrap_cluster(3)
+    folder.wipe_role(folder.server("s1"))
+    folder.wipe_role(folder.reference)
+    folder.wipe()
+    assert {path for path in folder.path.rglob("*") if path.is_file()} == {*own_files, folder.path / "lock"}

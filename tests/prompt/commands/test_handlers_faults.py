@@ -123,3 +123,23 @@ def test_role_names_are_requested_from_the_cluster(chat, control):
 def test_page_command_requests_the_address_of_the_page(session, control):
     execute(session, "/page")
     assert control.asked == [ShowPage()]
+
+
+@pytest.mark.parametrize(("answer", "requests"), [("yes", [Restart("s1", blank_disk=True)]), ("no", [])])
+def test_person_is_asked_before_a_disk_that_the_majority_needs_is_blanked(session, control, answer, requests):
+    session.name_dialogue.is_with_person = True
+    session.chat.alive = ["s1", "s3"]
+    assert "may have the last copy" in execute(session, "/restart s1 --blank-disk").text
+    assert control.asked == []
+    execute(session, answer)
+    assert control.asked == requests
+
+
+@pytest.mark.parametrize(("is_with_person", "alive"), [(True, ["s1", "s2", "s3"]), (False, ["s1"])])
+def test_disk_is_blanked_without_a_question_if_it_is_spare_or_nobody_can_answer(
+    session, control, is_with_person, alive
+):
+    session.name_dialogue.is_with_person = is_with_person
+    session.chat.alive = alive
+    execute(session, "/restart s1 --blank-disk")
+    assert control.asked == [Restart("s1", blank_disk=True)]

@@ -12,13 +12,14 @@ from coreto.cli.launch.role_options import cluster_folder, server_folder
 from coreto.cli.printing import say, show_data
 from coreto.cli.statuses import DONE, CommandError
 from coreto.launcher.data.folder import DataFolder, cluster_around
-from coreto.launcher.data.folder_contents import read_contents, read_single
-from coreto.launcher.data.start_decision import UsableServer, lab_without_servers
+from coreto.launcher.data.folder_contents import read_contents
+from coreto.launcher.data.start_decision import lab_without_servers
 from coreto.launcher.offline.backup import absent_voters, back_up, read_manifest, restore
 from coreto.launcher.offline.locked_folder import OfflineFolder
 from coreto.launcher.offline.move_log import move_to_disk, move_to_stream
 from coreto.launcher.offline.recovery import recover, survivor
-from coreto.launcher.offline.reset import REFERENCE, chosen_folders, refuse_too_few, reset
+from coreto.launcher.offline.reset import REFERENCE, chosen_folders, is_only_voter, refuse_too_few, reset
+from coreto.launcher.offline.set_aside import how_to_restore
 from coreto.output.control_characters import write_lines
 from coreto.store.server import BootstrapRecord
 from coreto.texts import _
@@ -154,25 +155,23 @@ def _reset(options: argparse.Namespace, data: Path) -> int:
             )
         else:
             warning = _("This wipes all data in {folder}: it will be LOST.", folder=data)
-            if offline.is_single and not _is_only_voter(data):
+            if offline.is_single and not is_only_voter(data):
                 copy_notice = _(
                     "The server will copy everything again from the others, if most of them are intact: wipe only "
                     "one server at a time."
                 )
                 warning = f"{warning} {copy_notice}"
         confirm(options, warning, "reset")
-        wiped_names = reset(offline, options.names)
+        is_confirmed_by_person = not options.yes and sys.stdin.isatty()
+        wiped_names, copy = reset(offline, options.names, keeps_last_copy=not is_confirmed_by_person)
         remaining_contents = None if offline.is_single or not options.names else read_contents(offline.cluster)
     if remaining_contents is not None and remaining_contents.has_lab_files and not remaining_contents.usable:
         say(lab_without_servers(data))
+    if copy is not None:
+        say(how_to_restore(copy))
     wiped_text = ", ".join(options.names or wiped_names) or data.name
     summary = _("{folder}: the data of {names} was wiped.", folder=data, names=wiped_text)
     return print_report(options, {"data": str(data.absolute()), "wiped": wiped_names}, [summary])
-
-
-def _is_only_voter(data: Path) -> bool:
-    server = read_single(data).single
-    return isinstance(server, UsableServer) and server.is_only_voter
 
 
 def _move_log(options: argparse.Namespace, data: Path) -> int:

@@ -9,6 +9,7 @@ from coreto.cli.launch.role_options import cluster_folder, default_folder
 from coreto.cli.operate.backup_and_recovery import ProgressPrinter, confirm, print_report
 from coreto.cli.printing import say
 from coreto.cli.statuses import CommandError
+from coreto.launcher.data.deletion import delete_file
 from coreto.launcher.data.folder import cluster_around
 from coreto.launcher.offline.erase import best_log, erase
 from coreto.launcher.offline.locked_folder import OfflineFolder, change_failed
@@ -136,6 +137,6 @@ def _delete_histories(files: list[Path]) -> None:
     """Delete the lines typed at the prompts. A text can be there in parts, as in `/class hide "…"`, so all must go."""
     for file in files:
         try:
-            file.unlink()
+            delete_file(file)
         except OSError as error:
             raise change_failed(file.parent, error) from None

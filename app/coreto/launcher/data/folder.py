@@ -8,7 +8,7 @@
     servers/stream/  the NATS servers that store the log, if it is in a stream
     servers.new/     servers that are being created or deleted
     servers.next/    complete new servers, which will replace those in servers/
-    servers.old-1/ … servers that were replaced (`coreto recover`)
+    servers.old-1/ … servers that were replaced (`coreto recover`) or wiped (see `offline.set_aside`)
     servers/erased   the id of the cluster that `coreto erase` has replaced, until all its files are deleted
     before-upgrade-7/  a backup in format 7, made before this program changed the format (see `offline.upgrade`)
     retired          the ids of the clusters that `coreto erase` has replaced
@@ -25,22 +25,29 @@ renamed, so a crash in between leaves an empty folder or the old one.
 from __future__ import annotations
 
 import errno
-import os
-import re
 import secrets
-import shutil
 import socket
 import sys
 import threading
+from collections.abc import Collection, Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import IO
 
 from coreto.core.consensus.stream import Bookmark
 from coreto.core.interfaces import DamageError
+from coreto.launcher.data.deletion import (
+    SERVER_NAME,
+    delete_database,
+    delete_file,
+    delete_own_files,
+    is_own_file,
+    is_system_file,
+    replace_folder,
+)
 from coreto.launcher.data.key_file import KEY_FILE, TEACHER_KEY_FILE
 from coreto.launcher.data.lab_state import LAB_FILE
-from coreto.store.database import DamagedFileError, StoreError, delete_database
+from coreto.store.database import DamagedFileError, StoreError
 from coreto.store.files import OWNER_ONLY_FILE, make_folder, make_private, move, sync_directory, write_whole
 from coreto.store.reference import FILE_NAME as REFERENCE_FILE
 from coreto.store.server import FILE_NAME, BootstrapRecord, ServerStore, inspected, opened, read_bootstrap_record
@@ -54,7 +61,7 @@ PEOPLE = "people"
 STREAM = "stream"
 _NEW = "servers.new"
 _NEXT = "servers.next"
-_OLD = "servers.old-"
+OLD_SERVERS = "servers.old-"
 BEFORE_UPGRADE = "before-upgrade-"
 """The name of the backup that an upgrade keeps, without the number of its format."""
 BACKUP_MANIFEST = "backup.json"
@@ -71,7 +78,7 @@ _OWN_NAMES = frozenset(
     {_LOCK, "control.json", "reference", SERVERS, _NEW, _NEXT, _RETIRED, "history", PEOPLE, *_LAB_FILES}
 )
 _OWN_PREFIXES = (
-    _OLD,
+    OLD_SERVERS,
     BEFORE_UPGRADE,
     f".{BEFORE_UPGRADE}",
     _LOCK + _MACHINE_SUFFIX,
@@ -80,12 +87,6 @@ _OWN_PREFIXES = (
     SINGLE_NEW,
     SINGLE_OLD,
 )
-_SYSTEM_FILES = frozenset(
-    {".ds_store", ".localized", ".directory", ".spotlight-v100", ".fseventsd", ".trashes", "__macosx", "icon\r"}
-    | {"thumbs.db", "desktop.ini", "system volume information", "$recycle.bin", "lost+found", "@eadir"}
-)
-"""What systems put into any folder, or at the top of any disk. A folder with only these counts as empty."""
-_SERVER_NAME = re.compile(r"s\d+")
 
 
 class FolderError(ExplainedError):
@@ -138,28 +139,11 @@ class DataFolder:
         cannot be used."""
         try:
             make_folder(self.path)
-            unknown_names = sorted(entry.name for entry in self.path.iterdir() if not _is_own_name(entry.name))
-            unknown_names = [name for name in unknown_names if not _is_system_file(name)]
-            if BACKUP_MANIFEST in unknown_names and not self._lock.path.exists():
-                raise FolderError(
-                    _(
-                        'The folder {folder} is a backup: make a cluster from it with `coreto restore "{folder}" '
-                        "--new-cluster --data NEW`.",
-                        folder=self.path,
-                    )
-                )
-            if unknown_names and not self._lock.path.exists():
-                raise FolderError(
-                    _(
-                        "The folder {folder} contains other files ({name}) and was left unchanged: choose an empty "
-                        "folder with --data.",
-                        folder=self.path,
-                        name=unknown_names[0],
-                    )
-                )
+            if not self._lock.path.exists():
+                self._refuse_other_files()
             has_lock = self._lock.take()
             if has_lock:
-                self.control.unlink(missing_ok=True)  # a killed cluster leaves it behind
+                delete_file(self.control)  # a killed cluster leaves it behind
                 self._make_private()
                 self._finish_replacing()
                 self.has_finished_erasing = self.finish_erasing()
@@ -172,6 +156,40 @@ class DataFolder:
                     error=error.strerror,
                 )
             ) from None
+
+    def _refuse_other_files(self) -> None:
+        """Raise `FolderError` if this folder, which Coreto has never locked, belongs to somebody else."""
+        if (self.path / BACKUP_MANIFEST).exists():
+            raise FolderError(
+                _(
+                    'The folder {folder} is a backup: make a cluster from it with `coreto restore "{folder}" '
+                    "--new-cluster --data NEW`.",
+                    folder=self.path,
+                )
+            )
+        other_file = next(self._other_files(), None)
+        if other_file is not None:
+            raise FolderError(
+                _(
+                    "The folder {folder} contains other files ({name}) and was left unchanged: choose an empty "
+                    "folder with --data.",
+                    folder=self.path,
+                    name=other_file.relative_to(self.path),
+                )
+            )
+
+    def _other_files(self) -> Iterator[Path]:
+        """Yield what Coreto has not put into this folder. Names such as `servers` and `history` are common, so they
+        count as ours only beside the file of a server."""
+        has_server = (self.path / FILE_NAME).exists() or any(self.path.glob(f"{SERVERS}*/*/{FILE_NAME}"))
+        for entry in sorted(self.path.iterdir()):
+            if is_system_file(entry.name):
+                continue
+            if not _is_own_name(entry.name):
+                yield entry
+            elif not has_server:
+                files = (path for path in (entry, *entry.rglob("*")) if path.is_file())
+                yield from (file for file in files if not is_own_file(file) and not is_system_file(file.name))
 
     def is_in_use(self) -> bool:
         """Whether a cluster uses this folder."""
@@ -233,9 +251,7 @@ class DataFolder:
         for identity in identities:
             with opened(staging / identity.name) as store:
                 store.store_bootstrap_record(identity)
-        shutil.rmtree(self.path / SERVERS, ignore_errors=True)
-        move(staging, self.path / SERVERS)
-        sync_directory(self.path)
+        replace_folder(staging, self.path / SERVERS)
         return identities
 
     def create_identity(self, name: str, rank: int, relative: BootstrapRecord) -> BootstrapRecord:
@@ -256,9 +272,10 @@ class DataFolder:
     # Replacing and deleting servers; these methods raise `OSError`.
 
     def clear_staging(self) -> Path:
-        """Delete the folder for new servers, if it exists, and return its path."""
+        """Delete the servers in the folder for new servers, and return its path."""
         staging = self.path / _NEW
-        shutil.rmtree(staging, ignore_errors=True)
+        with suppress(OSError):  # this also runs after a failure, whose error must not be hidden
+            delete_own_files(staging)
         return staging
 
     def replace_servers(self) -> None:
@@ -269,12 +286,12 @@ class DataFolder:
 
     def retire_single_server(self) -> None:
         """Delete the file of a single server, after its log has been copied to the servers in `servers/`."""
-        (self.path / SERVER_LOCK).unlink(missing_ok=True)
+        delete_file(self.path / SERVER_LOCK)
         delete_database(self.path / FILE_NAME)
 
     def earlier_copies(self) -> list[Path]:
-        """Return the folders that `recover`, `move-log` and upgrades have kept, and unfinished new servers."""
-        patterns = (f"{_OLD}*", _NEW, f"{SINGLE_OLD}*", SINGLE_NEW)
+        """Return the folders that `recover`, `move-log`, wipes and upgrades have kept, and unfinished servers."""
+        patterns = (f"{OLD_SERVERS}*", _NEW, f"{SINGLE_OLD}*", SINGLE_NEW)
         copies = upgrade_copies(self.path)
         for pattern in patterns:
             copies.extend(self.path.glob(pattern))
@@ -288,34 +305,31 @@ class DataFolder:
             return False
         write_whole(self.path / _RETIRED, self._retired_cluster_ids() + marker.read_bytes() + b"\n")
         for folder in self.earlier_copies():
-            delete_copy(folder)
+            delete_own_files(folder)
         sync_directory(self.path)
-        marker.unlink()
+        delete_file(marker)
         sync_directory(marker.parent)
         return True
 
     def wipe_role(self, folder: Path) -> None:
         """Delete the data of one server or of the reference."""
-        if folder.is_symlink() or os.path.ismount(folder):  # it is on another disk, and must stay there
-            delete_database(folder / (REFERENCE_FILE if folder == self.reference else FILE_NAME))
-            return
-        staging = self.clear_staging()
-        folder.mkdir(exist_ok=True)
-        move(folder, staging)
         make_folder(folder)
-        sync_directory(folder.parent)
-        shutil.rmtree(staging)
+        delete_database(folder / (REFERENCE_FILE if folder == self.reference else FILE_NAME))
 
-    def wipe(self) -> None:
-        """Delete the data of all roles, the prompt's history, and the files of a lab."""
-        if (self.path / SERVERS).exists():
-            move(self.path / SERVERS, self.clear_staging())
-            sync_directory(self.path)
-        for entry in self.path.iterdir():
-            if entry.name != self._lock.path.name and entry.is_dir() and _is_own_name(entry.name):
-                shutil.rmtree(entry)
+    def wipe(self, spared_copies: Collection[Path] = ()) -> None:
+        """Delete the data of all roles, their earlier copies, what the prompt has saved, and the files of a lab."""
+        servers = self.path / SERVERS
+        staging = self.path / _NEW
+        if servers.exists():
+            replace_folder(servers, staging)  # all servers vanish at once, even if the rest is interrupted
+            delete_own_files(staging)
+            if staging.exists():
+                move(staging, servers)  # the user's own files
+        for entry in list(self.path.iterdir()):
+            if entry.is_dir() and _is_own_name(entry.name) and entry not in spared_copies:
+                delete_own_files(entry)
         for file in (self.prompt_history, *(self.path / name for name in _LAB_FILES)):
-            file.unlink(missing_ok=True)
+            delete_file(file)
 
     def _finish_replacing(self) -> None:
         """If the new servers are complete, replace the old ones with them. This also finishes a replacement that was
@@ -325,9 +339,9 @@ class DataFolder:
         if not new_servers.exists():
             return
         if current_servers.exists():
-            suffixes = [entry.name.removeprefix(_OLD) for entry in self.path.glob(f"{_OLD}*")]
+            suffixes = [entry.name.removeprefix(OLD_SERVERS) for entry in self.path.glob(f"{OLD_SERVERS}*")]
             number = max((int(suffix) for suffix in suffixes if suffix.isdigit()), default=0) + 1
-            move(current_servers, self.path / f"{_OLD}{number}")
+            move(current_servers, self.path / f"{OLD_SERVERS}{number}")
         move(new_servers, current_servers)
         sync_directory(self.path)
 
@@ -335,13 +349,6 @@ class DataFolder:
 def upgrade_copies(folder: Path) -> list[Path]:
     """Return the backups that upgrades have kept in a data folder, also unfinished ones."""
     return sorted([*folder.glob(f"{BEFORE_UPGRADE}*"), *folder.glob(f".{BEFORE_UPGRADE}*")])
-
-
-def delete_copy(folder: Path) -> None:
-    """Delete a folder with earlier files of servers; raise `OSError` if that fails."""
-    for database in folder.glob(f"*/{FILE_NAME}"):  # the folder of a server may be a link to another disk
-        delete_database(database)
-    shutil.rmtree(folder)
 
 
 def cluster_around(folder: Path) -> tuple[Path, str] | None:
@@ -378,15 +385,11 @@ def _may_be_server(entry: Path) -> bool:
 
     File managers and programs that synchronise add their own files and folders.
     """
-    if entry.name.startswith((".", "@", "$")) or entry.name.casefold() in _SYSTEM_FILES:
+    if entry.name.startswith((".", "@", "$")) or is_system_file(entry.name):
         return False
     if entry.is_symlink():
         return True
-    return entry.is_dir() and (_SERVER_NAME.fullmatch(entry.name) is not None or (entry / FILE_NAME).exists())
-
-
-def _is_system_file(name: str) -> bool:
-    return name.casefold() in _SYSTEM_FILES or name.startswith("._")
+    return entry.is_dir() and (SERVER_NAME.fullmatch(entry.name) is not None or (entry / FILE_NAME).exists())
 
 
 def _is_own_name(name: str) -> bool:

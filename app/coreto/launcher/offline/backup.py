@@ -132,8 +132,13 @@ def write_backup(servers: Sequence[FileSummary], target: Path, progress: Progres
         for number, server in enumerate(servers):
             copy = staging / _SERVERS / server.folder.name / FILE_NAME
             copy_file(server.folder / FILE_NAME, copy, part_of(progress, number, len(servers)))
-        write_whole(staging / BACKUP_MANIFEST, msgspec.json.format(msgspec.json.encode(manifest), indent=2))
+        write_manifest(staging, manifest)
     return manifest
+
+
+def write_manifest(backup: Path, manifest: Manifest) -> None:
+    """Complete a backup whose servers have been copied."""
+    write_whole(backup / BACKUP_MANIFEST, msgspec.json.format(msgspec.json.encode(manifest), indent=2))
 
 
 def restore(source: Path, data: Path, progress: Progress) -> tuple[list[BootstrapRecord], int]:

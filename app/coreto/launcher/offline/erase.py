@@ -10,10 +10,11 @@ takes the folder next obeys it. A server on its own has a single file, which is 
 
 from __future__ import annotations
 
-import shutil
+import contextlib
 from pathlib import Path
 
-from coreto.launcher.data.folder import ERASED, SINGLE_NEW, FolderError, delete_copy
+from coreto.launcher.data.deletion import delete_own_files
+from coreto.launcher.data.folder import ERASED, SINGLE_NEW, FolderError
 from coreto.launcher.data.folder_contents import read_contents
 from coreto.launcher.data.start_decision import FolderContents
 from coreto.launcher.offline.locked_folder import (
@@ -79,12 +80,12 @@ def erase(
     """
     staging = offline.path / SINGLE_NEW if offline.is_single else offline.cluster.clear_staging()
     try:
-        shutil.rmtree(staging, ignore_errors=True)
+        delete_own_files(staging)
         write_without(best_server.folder, staging / _REWRITTEN, selects, part_of(progress, 0, 2))
         new_cluster = populate(
             staging, staging / _REWRITTEN / FILE_NAME, part_of(progress, 1, 2), single=offline.is_single
         )
-        shutil.rmtree(staging / _REWRITTEN)
+        delete_own_files(staging / _REWRITTEN)
         if offline.is_single:
             _replace_single(offline, staging)
         else:
@@ -94,7 +95,8 @@ def erase(
     except OSError as error:
         raise change_failed(offline.path, error) from None
     finally:
-        shutil.rmtree(staging, ignore_errors=True)
+        with contextlib.suppress(OSError):
+            delete_own_files(staging)
     return new_cluster
 
 
@@ -104,7 +106,7 @@ def _replace_single(offline: OfflineFolder, staging: Path) -> None:
         raise FolderError(_("The disk that holds {path} is full: free some space there, then try again.", path=folder))
     for copy in offline.cluster.earlier_copies():
         if copy != staging:
-            delete_copy(copy)
+            delete_own_files(copy)
     sync_directory(folder)
     move(staging / FILE_NAME, folder / FILE_NAME)
     sync_directory(folder)

@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import errno
 import os
-import shutil
 from pathlib import Path
 
 import msgspec
 
+from coreto.launcher.data.deletion import delete_own_files
 from coreto.launcher.data.folder import (
     SINGLE_NEW,
     SINGLE_OLD,
@@ -86,7 +86,7 @@ def recover(
 
 def _recover_single(folder: Path, source: Path, progress: Progress) -> tuple[list[BootstrapRecord], int]:
     staging = folder / SINGLE_NEW
-    shutil.rmtree(staging, ignore_errors=True)
+    delete_own_files(staging)
     new_cluster = populate(staging, source, progress, single=True)
     number = 1 + sum(1 for _entry in folder.glob(f"{SINGLE_OLD}*"))
     copy_file(source, folder / f"{SINGLE_OLD}{number}" / FILE_NAME, lambda fraction: None)
@@ -95,5 +95,5 @@ def _recover_single(folder: Path, source: Path, progress: Progress) -> tuple[lis
     sync_directory(folder)
     move(staging / FILE_NAME, source)
     sync_directory(folder)
-    shutil.rmtree(staging, ignore_errors=True)
+    delete_own_files(staging)
     return new_cluster

@@ -4,22 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from pathlib import Path
+from typing import NamedTuple
 
-from coreto.launcher.data.folder import (
-    FolderError,
-    delete_copy,
-    upgrade_copies,
-)
-from coreto.launcher.data.folder_contents import read_contents
+from coreto.launcher.data.deletion import delete_database, delete_own_files
+from coreto.launcher.data.folder import OLD_SERVERS, FolderError, upgrade_copies
+from coreto.launcher.data.folder_contents import read_contents, read_single
 from coreto.launcher.data.lab_state import LAB_FILE
-from coreto.launcher.data.start_decision import lab_without_servers
+from coreto.launcher.data.start_decision import UsableServer, lab_without_servers
 from coreto.launcher.offline.locked_folder import (
     OfflineFolder,
     change_failed,
     no_usable_server_error,
     survey_servers,
 )
-from coreto.store.database import StoreError, delete_database
+from coreto.launcher.offline.set_aside import RESET_LABEL, copies_by_number, set_aside
+from coreto.store.database import ForeignFileError, StoreError
 from coreto.store.reference import FILE_NAME as REFERENCE_FILE
 from coreto.store.server import FILE_NAME, read_bootstrap_record
 from coreto.texts import _
@@ -29,23 +28,64 @@ REFERENCE = "reference"
 """The name that stands for the reference in `reset`. No server can have it."""
 
 
-def reset(offline: OfflineFolder, names: Sequence[str]) -> list[str]:
-    """Delete the data of the servers with these names, or of all servers if no name is given. Return the names of their
-    folders."""
+class ResetResult(NamedTuple):
+    """What `reset` has done."""
+
+    wiped_names: list[str]
+    """The names of the wiped folders."""
+    copy: Path | None
+    """Where the data was set aside, if it was."""
+
+
+def reset(offline: OfflineFolder, names: Sequence[str], *, keeps_last_copy: bool = False) -> ResetResult:
+    """Delete the data of the servers with these names, or of all servers if no name is given.
+
+    `keeps_last_copy`: whether to set the data aside if no other server would be left to copy it from.
+    """
     folders = chosen_folders(offline, names)
+    _refuse_foreign_files(folders)
+    is_last_copy = is_only_voter(offline.path) if offline.is_single else not names
+    copy = None
+    spared_copies: list[Path] = []
     try:
+        if keeps_last_copy and is_last_copy:
+            copy = set_aside(offline.path, folders, label=RESET_LABEL)
+        if keeps_last_copy:
+            spared_copies = list(offline.path.glob(f"{OLD_SERVERS}*"))
         if offline.is_single:
-            for copy in upgrade_copies(offline.path):
-                delete_copy(copy)
-            delete_database(offline.path / (REFERENCE_FILE if offline.is_reference else FILE_NAME))
+            _wipe_single(offline, spared_copies)
         elif names:
             for folder in folders:
                 offline.cluster.wipe_role(folder)
         else:
-            offline.cluster.wipe()
+            offline.cluster.wipe(spared_copies)
     except OSError as error:
         raise change_failed(offline.path, error) from None
-    return [folder.name for folder in folders]
+    return ResetResult([folder.name for folder in folders], copy)
+
+
+def is_only_voter(data: Path) -> bool:
+    """Whether the folder of `coreto server` holds the only voter of its cluster."""
+    server = read_single(data).single
+    return isinstance(server, UsableServer) and server.is_only_voter
+
+
+def _wipe_single(offline: OfflineFolder, spared_copies: Sequence[Path]) -> None:
+    for copy in (*upgrade_copies(offline.path), *copies_by_number(offline.path, RESET_LABEL).values()):
+        if copy not in spared_copies:
+            delete_own_files(copy)
+    delete_database(offline.path / (REFERENCE_FILE if offline.is_reference else FILE_NAME))
+
+
+def _refuse_foreign_files(folders: Sequence[Path]) -> None:
+    """Raise `ForeignFileError` if a `server.db` in one of these folders belongs to another program."""
+    for folder in folders:
+        try:
+            read_bootstrap_record(folder)
+        except ForeignFileError:
+            raise
+        except StoreError:
+            continue  # a damaged file is the usual reason for a reset
 
 
 def chosen_folders(offline: OfflineFolder, names: Sequence[str]) -> list[Path]:

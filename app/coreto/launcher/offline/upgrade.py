@@ -10,7 +10,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
-from coreto.launcher.data.folder import BEFORE_UPGRADE, delete_copy, upgrade_copies
+from coreto.launcher.data.deletion import delete_own_files
+from coreto.launcher.data.folder import BEFORE_UPGRADE, upgrade_copies
 from coreto.launcher.offline.backup import write_backup
 from coreto.launcher.offline.locked_folder import OfflineFolder, change_failed, survey_servers
 from coreto.store.database import StoreError
@@ -71,7 +72,7 @@ def _back_up_old_format(offline: OfflineFolder, formats: dict[Path, int]) -> str
     try:
         for old_backup in upgrade_copies(offline.path):
             if old_backup == target or old_backup.name.startswith("."):  # of an upgrade that never began
-                delete_copy(old_backup)
+                delete_own_files(old_backup)
     except OSError as error:
         raise change_failed(offline.path, error) from None
     write_backup([best_server], target, lambda fraction: None, single=offline.is_single)

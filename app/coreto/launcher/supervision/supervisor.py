@@ -33,6 +33,7 @@ from coreto.launcher.data.folder import DataFolder
 from coreto.launcher.jetstream.nats_server import NatsServer
 from coreto.launcher.lab.joined import JoinedServerHandle
 from coreto.launcher.monitoring.cluster_events import ClusterEvents
+from coreto.launcher.offline.set_aside import blank_disk
 from coreto.launcher.supervision.restarts import Restarts
 from coreto.launcher.supervision.runner import RoleExit, RoleReports, Runner, StartError, not_ready_message
 from coreto.launcher.supervision.spawn import STOP_SECONDS
@@ -314,12 +315,11 @@ class Supervisor:
             self.down_for_good.add(name)
 
     def _wipe(self, name: str) -> None:
-        """Delete the data of a server. The server then rejoins as a new replica with the same name (replication.md
-        M5)."""
+        """Give a server a blank disk. It then rejoins as a new replica with the same name (replication.md M5)."""
         assert self.description.data is not None
         folder = DataFolder(self.description.data)
         old = next(identity for identity in self.description.identities if identity.name == name)
-        folder.wipe_role(folder.server(name))
+        blank_disk(folder, name)
         folder.create_identity(name, old.rank, old)
 
     def _announce_gone(self, name: str) -> None:

@@ -12,6 +12,7 @@ from coreto.faults.links import LINK_FAULTS, AnyLinkFault, Heal, Inject
 from coreto.faults.roles import BLANK_FLAG, ROLE_FAULTS, AnyRoleFault, Restart, Resume
 from coreto.launcher.admin.requests import ShowPage
 from coreto.output.results import Column, Done, Rows
+from coreto.prompt.cluster.blank_disk import ask_before_blanking, is_disk_needed
 from coreto.prompt.commands.prompt import tour
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.command_definition import Argument, Handler, PromptCommand, command, register
@@ -134,6 +135,8 @@ def _register_role_fault(fault: type[AnyRoleFault]) -> None:
             names = _resolve_all(session, fault)
         else:
             names = _resolve_coordinator(session, role)
+        if options == BLANK_FLAG and fault is Restart:
+            return _blank_disk(session, names)
         request = _send_request(session, lambda: read(names, amount, options))
         return Done(request.reply())
 
@@ -145,6 +148,24 @@ def _register_role_fault(fault: type[AnyRoleFault]) -> None:
         _register_fault(fault, inject, read, role, Argument("amount", "amount", fault.argument_label))
     else:
         _register_fault(fault, inject, read, role)
+
+
+def _blank_disk(session: ChatSession, name: str) -> Done:
+    """Restart a server with a blank disk. If the cluster may need that disk, ask a person first, and say how to get the
+    data back."""
+    from coreto.launcher.offline.set_aside import how_to_restore  # it loads the stores, which no other command needs
+
+    control = session.need_control()
+    is_needed = is_disk_needed(session, name)
+    if is_needed and (question := ask_before_blanking(session, name, f"/restart {name} {BLANK_FLAG}")):
+        return question
+    request = _parse_request(lambda: Restart.read(name, BLANK_FLAG))
+    copy = control.ask(request).get("set_aside")
+    session.refresh_faults()
+    if not is_needed or not copy:
+        return Done(request.reply())
+    warning = _("{name} is running again with a blank disk, and may find no majority to copy the log from.", name=name)
+    return Done(f"{warning} {how_to_restore(copy)}")
 
 
 def _register_link_fault(fault: type[AnyLinkFault]) -> None:

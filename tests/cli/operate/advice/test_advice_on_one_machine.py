@@ -105,6 +105,23 @@ def test_cluster_without_an_intact_server_is_restored_from_its_backup(data, back
     has_messages(tmp_path / "new")
 
 
+def test_only_server_that_a_script_blanks_is_restored_from_its_copy(tmp_path, call):
+    data = tmp_path / "my class"
+    with running(plan(data=data, servers=1)) as cluster:
+        write_messages(cluster.info()["broker"])
+        answers = [call("exec", "restart s1 --blank-disk", "--data", data) for _twice in range(2)]
+    assert [answer.returncode for answer in answers] == [0, 0]
+    follow(call, *advised(answers[-1].stdout, "The old data was set aside", NEW=tmp_path / "new"))
+    with running(plan(data=tmp_path / "new", servers=1)) as cluster:
+        wait_for_messages(cluster.info()["broker"])
+
+
+def test_cluster_that_a_script_resets_is_restored_from_its_copy(data, tmp_path, call):
+    answer = follow(call, ["reset", "--data", data])
+    follow(call, *advised(answer.stderr, "The old data was set aside", NEW=tmp_path / "new"))
+    has_messages(tmp_path / "new")
+
+
 def test_older_copy_of_a_server_is_wiped_and_copies_the_messages(data, tmp_path, call):
     older = shutil.copytree(data / "servers/s1", tmp_path / "older")
     for _ in range(2):  # a server stores what it knows of the others with its next write

@@ -1,0 +1,135 @@
+"""Keeps a copy of servers that are about to be wiped, because they may have the last copy of acknowledged messages.
+
+The copy is a backup inside the data folder, so `coreto restore` makes a cluster from it. Unlike `coreto backup`, it
+takes the files as they are, even damaged ones.
+
+    servers.old-s1-1/     s1, before `/restart s1 --blank-disk`
+    servers.old-reset-1/  all servers, before a script ran `coreto reset`
+
+Nobody can know at the moment of a wipe whether the other voters still have their disks. So `blank_disk` always keeps a
+copy, and deletes it only when the next blanking of that server finds the same messages in the server's file again.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Sequence
+from contextlib import suppress
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import NamedTuple
+
+from coreto.core.interfaces import DamageError
+from coreto.launcher.data.deletion import DATABASE_SUFFIXES, delete_own_files
+from coreto.launcher.data.folder import OLD_SERVERS, SERVERS, DataFolder, FolderError
+from coreto.launcher.offline.backup import FORMAT, BackedUpServer, Manifest, read_manifest, write_manifest
+from coreto.store.database import DiskError, StoreError
+from coreto.store.files import is_missing_or_empty, make_folder, make_private, sync_directory
+from coreto.store.server import FILE_NAME, inspected
+from coreto.texts import _
+from coreto.wire.log import POSITION_ZERO, Position
+
+RESET_LABEL = "reset"
+"""The label of the copies that `coreto reset` keeps. Other copies have the name of their server as the label."""
+
+
+class _ServerFile(NamedTuple):
+    """What is known about the file of a stopped server. The defaults describe a file that cannot be read."""
+
+    folder: Path
+    cluster: str = ""
+    last: Position = POSITION_ZERO
+    is_voter: bool = False
+    """Whether its own log names it as a voter. A new replica becomes one only after it has copied the log."""
+    is_blank: bool = False
+
+
+def blank_disk(folder: DataFolder, name: str) -> None:
+    """Set the data of a stopped server aside, and leave its folder empty. Raise `OSError` if that fails."""
+    server_folder = folder.server(name)
+    superseded_copies = _superseded_copies(folder.path, _read_server_file(server_folder))
+    if set_aside(folder.path, [server_folder], label=name):
+        for copy in superseded_copies:
+            delete_own_files(copy)
+    folder.wipe_role(server_folder)
+
+
+def set_aside(data: Path, server_folders: Sequence[Path], *, label: str) -> Path | None:
+    """Copy stopped servers to a new backup in the data folder. Return its path, or None if the servers have no log.
+    Raise `OSError` if that fails."""
+    servers = [server for server in map(_read_server_file, server_folders) if not server.is_blank]
+    if not servers:
+        return None
+    next_number = max(copies_by_number(data, label), default=0) + 1
+    target = data / f"{OLD_SERVERS}{label}-{next_number}"
+    try:
+        entries = tuple(_copy_server(server, target) for server in servers)
+        created_at = datetime.now(UTC).isoformat(timespec="seconds")
+        is_single = list(server_folders) == [data]
+        write_manifest(target, Manifest(FORMAT, created_at, servers[0].cluster, is_single, entries))
+    except OSError:
+        delete_own_files(target)
+        raise
+    return target
+
+
+def copies_by_number(data: Path, label: str) -> dict[int, Path]:
+    """Return the copies with this label in a data folder. The latest has the highest number."""
+    prefix = f"{OLD_SERVERS}{label}-"
+    suffixes = {path.name.removeprefix(prefix): path for path in data.glob(f"{prefix}*")}
+    return {int(suffix): path for suffix, path in suffixes.items() if suffix.isdecimal()}
+
+
+def how_to_restore(copy: Path | str) -> str:
+    """Tell the user where the data was set aside, and how to get it back."""
+    return _(
+        'The old data was set aside. To get its messages back, run `coreto restore "{copy}" --new-cluster --data NEW`.',
+        copy=copy,
+    )
+
+
+def _read_server_file(folder: Path) -> _ServerFile:
+    if is_missing_or_empty(folder / FILE_NAME):
+        return _ServerFile(folder, is_blank=True)
+    with suppress(StoreError, DamageError, DiskError), inspected(folder) as store:
+        identity = store.bootstrap_record()
+        last_batch = store.log.last_batch()
+        if identity is None or last_batch is None:
+            return _ServerFile(folder, is_blank=True)
+        _index, config = [(0, identity.initial_config), *store.log.configs()][-1]
+        is_voter = any(voter.replica == identity.replica for voter in config.voters)
+        return _ServerFile(folder, identity.cluster, last_batch.position, is_voter)
+    return _ServerFile(folder)
+
+
+def _superseded_copies(data: Path, server: _ServerFile) -> list[Path]:
+    """Return the earlier copies of a server whose acknowledged messages are all in its present file."""
+    if not server.is_voter:
+        return []
+    superseded_copies = []
+    for copy in copies_by_number(data, server.folder.name).values():
+        with suppress(FolderError):
+            if read_manifest(copy).cluster == server.cluster:
+                superseded_copies.append(copy)
+    return superseded_copies
+
+
+def _copy_server(server: _ServerFile, backup: Path) -> BackedUpServer:
+    name = server.folder.absolute().name
+    target_folder = backup / SERVERS / name
+    make_folder(target_folder)
+    for suffix in DATABASE_SUFFIXES:
+        file = server.folder / f"{FILE_NAME}{suffix}"
+        if file.is_file():
+            _copy_and_sync(file, target_folder / file.name)
+    sync_directory(target_folder)
+    return BackedUpServer(name, name, server.last.epoch.counter, server.last.epoch.replica, server.last.index)
+
+
+def _copy_and_sync(source: Path, target: Path) -> None:
+    with source.open("rb") as reader, target.open("xb") as writer:
+        make_private(target)
+        shutil.copyfileobj(reader, writer)
+        writer.flush()
+        os.fsync(writer.fileno())

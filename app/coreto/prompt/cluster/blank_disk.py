@@ -1,0 +1,44 @@
+"""The question before `/restart SERVER --blank-disk` wipes a disk that the cluster may need."""
+
+from __future__ import annotations
+
+from coreto.client.errors import ClientError
+from coreto.output.results import Done
+from coreto.prompt.session import ChatSession
+from coreto.texts import _
+
+VOTING_ROLES = ("follower", "candidate", "coordinator")
+"""The roles in a status that prove that a voter has its data. After a wipe it is a learner, until it has the log."""
+
+
+def is_disk_needed(session: ChatSession, name: str) -> bool:
+    """Whether `name` is a voter, and the other voters that are known to have their data are no majority."""
+    voters = session.latest_cluster_view().voters
+    if voters and name not in voters:
+        return False
+    try:
+        reports = session.chat.survey()
+    except ClientError:
+        return True
+    names_with_data = {report.name for report in reports if report.status.get("role") in VOTING_ROLES}
+    other_voters_with_data = [voter for voter in voters or () if voter != name and voter in names_with_data]
+    return 2 * len(other_voters_with_data) <= len(voters or ())
+
+
+def ask_before_blanking(session: ChatSession, name: str, line: str) -> Done | None:
+    """Return the question for a person at a terminal, who confirms `line` with yes. Return None if that person has
+    confirmed it already, or if nobody could answer."""
+    dialogue = session.name_dialogue
+    is_confirmed = dialogue.command_to_confirm == line
+    dialogue.command_to_confirm = ""
+    if is_confirmed or not dialogue.is_with_person:
+        return None
+    session.pending_command = line
+    dialogue.command_to_confirm = line
+    return Done(
+        _(
+            "{name} may have the last copy of acknowledged messages: too few other voters answer and have their data. "
+            "With a blank disk, the chat may stop for good. Type yes to blank it anyway.",
+            name=name,
+        )
+    )

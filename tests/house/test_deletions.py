@@ -1,0 +1,111 @@
+"""Users' data is deleted in one module. Every other place that deletes or overwrites a file is listed here, with the
+reason why that file is not the user's."""
+
+import ast
+import re
+from pathlib import Path
+
+APP = Path(__file__).parents[2] / "app/coreto"
+THE_ONE_PLACE = "launcher/data/deletion.py"
+DESTRUCTIVE_CALL = re.compile(
+    r"""
+      .*\.(unlink|rmdir)\((missing_ok=True)?\)
+    | .*\.(write_text|write_bytes)\(.*
+    | os\.(unlink|remove|rmdir|removedirs|rename|renames|replace|truncate|ftruncate)\(.*
+    | shutil\.(move|copy|copy2|copyfile|copytree)\(.*
+    | move\(.+,.+ | write_whole\(.*
+    | (.*\.)?open\((.*,\ )?(mode=)?'w[bt+]*'.*
+    | os\.open\(.*O_TRUNC.*
+    | (?!msgspec|dataclasses).*\.(replace|rename)\([^,=]+\)  # that of a path has one argument, that of a text two
+    """,
+    re.VERBOSE,
+)
+
+TEMPORARY = "in a temporary folder that this program has created"
+OWN_STATE = "replaces or removes one file of Coreto's own, which holds no messages"
+NAMED_OUTPUT = "a report, in the file or folder that the user has named for it"
+AUDITED = {
+    "benchmark/runs.py": TEMPORARY,
+    "cli/about/guide.py": "writes only into an empty folder",
+    "cli/teaching/exercises.py": NAMED_OUTPUT,
+    "cli/tools/check_class.py": NAMED_OUTPUT,
+    "embedded/cluster_thread.py": TEMPORARY,
+    "journal/new_file.py": "gives an existing file a number first",
+    "launcher/admin/control.py": OWN_STATE,
+    "launcher/data/folder.py": "renames folders of servers to unused names, and replaces its own notes",
+    "launcher/data/key_file.py": "gives an existing key a number first",
+    "launcher/data/lab_state.py": OWN_STATE,
+    "launcher/jetstream/nats.py": "replaces its own settings, and removes the folder that a failed start has created",
+    "launcher/jetstream/nats_server.py": OWN_STATE,
+    "launcher/offline/backup.py": "replaces only an empty folder, from a temporary one",
+    "launcher/offline/erase.py": "replaces a server's file with its copy that lacks the erased texts",
+    "launcher/offline/recovery.py": "replaces a server's file after it has kept a copy",
+    "launcher/program/unpacked.py": "deletes temporary folders that hold Coreto's marker",
+    "page/teaching/own_lessons.py": "replaces the copy of a lesson that the teacher uploads again",
+    "page/teaching/progress.py": OWN_STATE,
+    "prompt/chat/saved_users.py": OWN_STATE,
+    "prompt/commands/prompt.py": OWN_STATE,
+    "prompt/names/saved_codes.py": OWN_STATE,
+    "store/files.py": "defines `move` and `write_whole`",
+    "tools/check/classes/archives.py": TEMPORARY,
+    "tools/check/classes/class_check.py": NAMED_OUTPUT,
+    "tools/check/classes/decisions.py": "rewrites the teacher's file with its old text and a new decision",
+    "tools/check/programs/copies.py": TEMPORARY,
+    "tools/check/programs/runner.py": TEMPORARY,
+    "tools/check/programs/sandbox.py": TEMPORARY,
+    "tools/check/reports/formats.py": NAMED_OUTPUT,
+    "tools/check/system/record.py": TEMPORARY,
+    "tools/compose/build_commands.py": TEMPORARY,
+    "tools/compose/folders.py": TEMPORARY,
+    "tools/compose/project.py": TEMPORARY,
+    "tools/compose/references.py": TEMPORARY,
+    "tools/compose/run.py": TEMPORARY,
+    "tools/compose/workspace.py": TEMPORARY,
+}
+MAY_DELETE_TREES = {
+    THE_ONE_PLACE,
+    "embedded/cluster_thread.py",
+    "launcher/jetstream/nats.py",
+    "launcher/offline/backup.py",
+    "launcher/program/unpacked.py",
+    "tools/compose/workspace.py",
+}
+SUSPICIOUS_WORD = re.compile(r"unlink|rmdir|write_|remove|rename|replace|truncate|shutil|move\(|open\(")
+"""A file without any of these is not parsed."""
+
+
+def outline_of(call):
+    """Return a call as text, with `...` for each argument that is a call or a tuple."""
+    arguments = [
+        "..." if isinstance(argument, ast.Call | ast.Tuple) else ast.unparse(argument)
+        for argument in (*call.args, *call.keywords)
+    ]
+    return f"{ast.unparse(call.func)}({', '.join(arguments)})"
+
+
+def destroys_files(source):
+    if "rmtree" in source:
+        return True
+    if not SUSPICIOUS_WORD.search(source):
+        return False
+    calls = [node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Call)]
+    suspicious_calls = [call for call in calls if SUSPICIOUS_WORD.search(f"{ast.unparse(call.func)}(")]
+    return any(DESTRUCTIVE_CALL.fullmatch(outline_of(call)) for call in suspicious_calls)
+
+
+def files_where(test):
+    return {path.relative_to(APP).as_posix() for path in APP.rglob("*.py") if test(path.read_text("utf-8"))}
+
+
+def test_every_deletion_and_overwrite_is_in_the_one_place_or_audited():
+    assert files_where(destroys_files) == {THE_ONE_PLACE, *AUDITED}
+
+
+def test_whole_folders_are_deleted_only_where_coreto_has_created_them():
+    assert files_where(lambda source: "rmtree" in source) == MAY_DELETE_TREES
+
+
+def test_audit_sees_each_way_to_destroy_a_file():
+    destructive = ["p.unlink()", "f(shutil.rmtree)", "p.replace(q())", "p.open('wb')", "open(p, 'w')", "move(p, q)"]
+    harmless = ["text.replace(a, b)", "p.open('rb')", "p.open('xb')", "names.remove(a)"]
+    assert [line for line in [*destructive, *harmless] if destroys_files(line)] == destructive
