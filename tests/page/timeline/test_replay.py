@@ -77,7 +77,7 @@ def test_plots_of_a_large_journal_need_fewer_readings_and_have_the_same_totals(m
         commits = sum(value for _time, value in panels["commits"].curves[0].pieces[0])
         ends = [piece[-1][1] for curve in panels["log"].curves for piece in curve.pieces]
         kept = pytest.approx(commits, rel=0.05), ends, panels["latency"], [mark.time for mark in panels["clocks"].marks]
-        return len(readings.steps), len(readings.stamps), commits, kept
+        return len(readings.steps), len(readings.lamport_events), commits, kept
 
     steps, stamps, commits, exact = plotted()
     monkeypatch.setattr(series, "EXACT_EVENTS_MAX", 0)

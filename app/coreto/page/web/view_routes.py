@@ -85,7 +85,7 @@ class ViewRoutes(ServerPart):
             raise StatusError(400) from None
         scenario_list = await asyncio.to_thread(scenarios.list_scenarios, request.lang) if self._is_live else []
         scripts_and_puzzles = msgspec.json.decode(await asyncio.to_thread(self._scripts.ask, request))
-        chapters = await asyncio.to_thread(_guide_text_module().listed, request.lang)
+        chapters = await asyncio.to_thread(_guide_text_module().list_chapters, request.lang)
         return {
             "scenarios": scenario_list,
             "chapters": chapters,
@@ -120,7 +120,7 @@ async def _file(name: str) -> Answer:
 
 async def _chapter(call: RouteCall) -> Answer:
     lang, name = call.names["lang"], call.names["name"]
-    text = await asyncio.to_thread(_guide_text_module().text, name, lang) if lang in LANGUAGES else ""
+    text = await asyncio.to_thread(_guide_text_module().chapter_text, name, lang) if lang in LANGUAGES else ""
     if not text:
         raise StatusError(404)
     return Content(text.encode())
@@ -128,6 +128,6 @@ async def _chapter(call: RouteCall) -> Answer:
 
 def _guide_text_module() -> ModuleType:
     """Import the code for the guide only when it is needed, so that the page opens faster."""
-    from coreto.page.teaching import guide_text as reading
+    from coreto.page.teaching import guide_text
 
-    return reading
+    return guide_text
