@@ -11,6 +11,8 @@ from coreto.core.settings import DEFAULTS
 from coreto.faults.roles import Skew
 from coreto.journal.events import ClockCorrected, ClockRound, RoleEnded
 from coreto.launcher.admin.control_client import ControlClient, find_running
+from coreto.launcher.config import addresses as ports
+from coreto.launcher.lab.joined import JoinedServers
 from coreto.net.sockets import AddressError
 from coreto.net.worker import Worker
 from coreto.roles.role import HaltError
@@ -175,6 +177,27 @@ def test_crashed_server_is_restarted_and_reported(monkeypatch, name):
     assert len(said) == 1
     assert name in said[0]
     assert "is being restarted" in said[0]
+
+
+def test_failed_restart_of_the_journals_port_is_repeated(monkeypatch):
+    base = free_base_port()
+    open_port = JoinedServers.open
+    attempts = []
+
+    def open_at_second_attempt(journal):
+        attempts.append(journal)
+        if len(attempts) == 1:
+            raise AddressError("The port is in use.", "--base-port")
+        open_port(journal)
+
+    def crash_once(_journal, _ready, _now):
+        monkeypatch.undo()
+        monkeypatch.setattr(JoinedServers, "open", open_at_second_attempt)
+        raise RuntimeError
+
+    with running(plan("both", base_port=base)):
+        monkeypatch.setattr(JoinedServers, "turn", crash_once)
+        wait_until(lambda: len(attempts) == 2 and accepts(base + ports.JOURNAL), "the port is open again")
 
 
 def test_halted_server_stays_down_and_the_others_continue(monkeypatch):

@@ -6,7 +6,7 @@ import pytest
 import zmq
 
 from coreto.faults.links import Delay, Drop, Duplicate, FaultTable, Partition, Reorder
-from coreto.net.links import Link
+from coreto.net.links import Link, OutgoingLink
 from coreto.net.sockets import bound_socket, connected_socket, send
 from tests.support.sockets import free_address
 from tests.support.waiting import wait_until
@@ -30,7 +30,7 @@ def pair(context):
 
 @pytest.fixture
 def link(pair, faults):
-    return Link(pair[0], faults, "s1", "s2", ADDRESS)
+    return Link(pair[0], faults, "s1", "s2")
 
 
 @pytest.fixture
@@ -127,45 +127,63 @@ def test_link_reports_that_its_peer_is_gone(context, faults):
         assert not Link(alone, faults, "s1", "s2").send(b"x")
 
 
-def test_inproc_link_reconnects_to_a_restarted_peer(context, faults):
+@pytest.fixture
+def outgoing(context, faults):
+    """Creates links with a socket of the given type, and closes them."""
+    links = []
+
+    def make(kind, address):
+        def open_socket(address):
+            socket = connected_socket(context, kind, address)
+            if kind == zmq.SUB:
+                socket.subscribe(b"")
+            return socket
+
+        links.append(OutgoingLink(address, open_socket, zmq.Socket.close, faults, "s1", "s2"))
+        return links[-1]
+
+    yield make
+    for link in links:
+        link.socket.close()
+
+
+def test_inproc_link_reconnects_to_a_restarted_peer(context, outgoing):
     first = bound_socket(context, zmq.ROUTER, ["inproc://router"], "--bind")
-    with connected_socket(context, zmq.DEALER, "inproc://router") as dealer:
-        link = Link(dealer, faults, "s1", "s2", "inproc://router")
-        assert link.send(b"first life")
-        assert first.poll(ARRIVE_MS)
-        first.close()
-        with bound_socket(context, zmq.ROUTER, ["inproc://router"], "--bind") as second:
-            wait_until(lambda: not link.send(b"nobody"), "the first connection is gone, and none comes back by itself")
-            link.reconnect()
-            link.reconnect()
-            assert link.send(b"second life")
-            assert second.poll(ARRIVE_MS)
-            assert second.recv_multipart()[1] == b"second life"
-            assert not second.poll(QUIET_MS)
+    link = outgoing(zmq.DEALER, "inproc://router")
+    assert link.send(b"first life")
+    assert first.poll(ARRIVE_MS)
+    first.close()
+    with bound_socket(context, zmq.ROUTER, ["inproc://router"], "--bind") as second:
+        wait_until(lambda: not link.send(b"nobody"), "the first connection is gone, and none comes back by itself")
+        link.reconnect()
+        link.reconnect()
+        assert link.send(b"second life")
+        assert second.poll(ARRIVE_MS)
+        assert second.recv_multipart()[1] == b"second life"
+        assert not second.poll(QUIET_MS)
 
 
-def test_link_reports_each_send_and_each_reconnect(pair):
-    told: list[zmq.Socket[bytes]] = []
-    link = Link(pair[0], FaultTable(), "s1", "s2", ADDRESS, on_sent=told.append)
+def test_link_reports_each_send(pair):
+    used_sockets: list[zmq.Socket[bytes]] = []
+    link = Link(pair[0], FaultTable(), "s1", "s2", on_sent=used_sockets.append)
     link.send(b"x")
-    link.reconnect()
-    assert told == [pair[0], pair[0]]
+    link.send(b"y")
+    assert used_sockets == [pair[0], pair[0]]
 
 
 @pytest.mark.parametrize("how", ["reconnect", "move"])
 @pytest.mark.parametrize(("kind", "peer"), [(zmq.SUB, zmq.XPUB), (zmq.ROUTER, zmq.DEALER)], ids=["SUB", "ROUTER"])
-def test_link_that_changes_its_connection_after_a_poll_receives_only_whole_messages(context, faults, kind, peer, how):
+def test_link_that_changes_its_connection_after_a_poll_receives_only_whole_messages(context, outgoing, kind, peer, how):
     """If this fails, libzmq may abort the test process."""
     address = ADDRESS if how == "reconnect" else free_address()
-    with bound_socket(context, peer, [address], "--bind") as far, connected_socket(context, kind, address) as near:
-        link, arrived = Link(near, faults, "s1", "proxy", address), []
-        if kind == zmq.SUB:
-            near.subscribe(b"")
+    with bound_socket(context, peer, [address], "--bind") as far:
+        link = outgoing(kind, address)
+        arrived = []
 
         def is_polled():
             for _copy in range(3):
                 send(far, [b"topic", b"before"])
-            return near.poll(0)
+            return link.socket.poll(0)
 
         def is_connected_again():
             send(far, [b"topic", b"after"])

@@ -23,8 +23,8 @@ class IdleServer(Worker):
     def on_message(self, message):
         self.sockets.follow(message.decode())
 
-    def turn(self, ready, now):
-        pass
+    def close(self):
+        self.sockets.close()
 
 
 def test_server_that_publishes_nothing_closes_its_connection_to_the_former_proxy():

@@ -94,7 +94,7 @@ def test_messages_arrive_in_order_if_the_connection_opens_between_them(peers, fa
     peers.connect("new", "s3", address)
     peers.send("new", b"0")
     peers._peers["new"].monitor.poll(WAIT_MS)
-    has_message(peers._peers["new"].dealer)
+    has_message(peers._peers["new"].link.socket)
     peers.send("new", b"1")
     assert heard(peers, socket, 2) == [b"0", b"1"]
 
@@ -105,7 +105,7 @@ def test_kept_messages_are_sent_with_the_next_one_if_no_events_are_read(peers, f
     peers.connect("new", "s3", address)
     peers.send("new", b"0")
     assert peers._peers["new"].monitor.poll(WAIT_MS)
-    assert not has_message(peers._peers["new"].dealer)
+    assert not has_message(peers._peers["new"].link.socket)
     peers.send("new", b"1")
     assert socket.poll(WAIT_MS)
     assert next(frames[-1] for frames in receive_all(socket, DRAIN_MAX)) == b"0"

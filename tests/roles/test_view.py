@@ -8,7 +8,8 @@ import zmq
 
 from coreto.journal.events import Announced, Event
 from coreto.journal.sink import nowhere
-from coreto.net.sockets import AddressError
+from coreto.net.role_commands import RoleRestarted, encode_command
+from coreto.net.sockets import AddressError, connected_socket
 from coreto.roles.libzmq_proxy import ProxyRole
 from coreto.roles.view import ViewRole
 from coreto.wire.dialect import Dialect, Publications
@@ -135,6 +136,21 @@ def test_view_subscribes_only_to_topics_with_subscribers(context, launch, reader
         socket.unsubscribe("geral ana")
         assert proxy.poll(TUNE_SECONDS * 1000)
         assert proxy.recv() == b"\x00geral"
+
+
+def test_view_subscribes_again_at_a_restarted_proxy(context, launch, reader):
+    proxy = launch(ProxyRole(context, [XSUB], [XPUB]))
+    view = launch(made(context, "text", [VIEW]))
+    subscriber = reader(VIEW, "geral")
+    with connected_socket(context, zmq.PUB, XSUB) as publisher:
+        hear(publisher, subscriber, unnumbered())
+    proxy.stop()
+    assert proxy.join()
+    launch(ProxyRole(context, [XSUB], [XPUB]))
+    view.send_command(encode_command(RoleRestarted("proxy")))
+    with connected_socket(context, zmq.PUB, XSUB) as publisher:
+        (line,) = hear(publisher, subscriber, unnumbered(message="de novo"), b"de novo")
+    assert line.startswith(b"geral ana: de novo")
 
 
 def test_a_view_binds_more_than_one_address(publisher, view, reader):

@@ -317,6 +317,7 @@ class Cluster:
         description = self._network.poll(self.description, now)
         self._switch_or_notify(self._other_machines.check_take_over(description))
         self._switch_or_notify(self._resting_servers.poll(self.description, now, self._supervisor.is_running))
+        self._other_machines.retry_journal()
 
     def _restart(self, request: Restart) -> dict[str, Any]:
         """Restart a role. After a blank disk, the reply says where the server's latest data was set aside."""

@@ -1,7 +1,6 @@
-"""Keeps the messages that reach a paused role.
+"""Keeps the messages that reach a role while it does not read them: during a pause, a slow write or a repair.
 
-They cannot wait in ZeroMQ's own queue. If that is full on a socket with heartbeats and the connection breaks, libzmq
-4.3.5 aborts the whole process (its issues 3937 and 4364).
+They cannot wait in ZeroMQ's own queue, because libzmq can abort the process while that is full (architecture.md §5).
 """
 
 from __future__ import annotations
@@ -12,7 +11,7 @@ from typing import NamedTuple
 
 import zmq
 
-from coreto.net.sockets import RECEIVED, Frames, Socket, connection_of
+from coreto.net.sockets import QUEUE_MESSAGES, RECEIVED, Frames, Socket, connection_of, has_message
 
 MESSAGES_MAX = 10_000
 """Maximum messages of one connection; further ones are dropped."""
@@ -23,8 +22,11 @@ FRAME_OVERHEAD = 128
 
 
 def needs_backlog(socket: Socket) -> bool:
-    """An XPUB needs none: it receives only subscriptions, of which none may be dropped."""
-    return bool(socket.heartbeat_ivl) and socket.type != zmq.XPUB
+    """Whether heartbeats may cross a socket's connections: our own, or those of any client of a ROUTER. An XPUB needs
+    no backlog, because its queue is never full (see `sockets._set_limits`)."""
+    if socket.type == zmq.XPUB:
+        return False
+    return socket.type == zmq.ROUTER or bool(socket.heartbeat_ivl)
 
 
 class _Message(NamedTuple):
@@ -48,6 +50,13 @@ class Backlog:
 
     def __len__(self) -> int:
         return len(self._messages)
+
+    def fill(self) -> None:
+        """Read the messages that have arrived; return after one queue of them, even if a flood goes on."""
+        for _ in range(QUEUE_MESSAGES):
+            if not has_message(self._socket):
+                return
+            self.read_one()
 
     def read_one(self) -> None:
         """Read a message that has arrived, and keep it if there is room."""

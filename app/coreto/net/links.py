@@ -6,24 +6,17 @@ both directions. Until a fault is injected, messages bypass the lanes.
 
 from __future__ import annotations
 
-import contextlib
 import time
 from collections.abc import Callable
-
-import zmq
 
 from coreto.faults.links import FaultTable
 from coreto.net.lane import Lane
 from coreto.net.own_address import with_host
 from coreto.net.sockets import Frames, Socket, receive_all, send
 
-_READING_AHEAD = (zmq.SUB, zmq.XSUB, zmq.ROUTER)
-"""A poll of these sockets takes the first frame of a message. If a disconnect then discards the other frames, libzmq
-aborts the process at the next receive. So that message must be read first."""
-
 
 class Link:
-    """Sends and receives the messages between the roles `own` and `peer`."""
+    """Sends and receives the messages between the roles `role` and `peer`."""
 
     def __init__(
         self,
@@ -31,22 +24,14 @@ class Link:
         faults: FaultTable,
         role: str,
         peer: str,
-        address: str = "",
         receive: Callable[[Socket, int], list[Frames]] = receive_all,
         on_sent: Callable[[Socket], None] = lambda socket: None,
-        new_id: Callable[[], bytes] = bytes,
     ) -> None:
-        """`address`: the address to which the socket is connected, or an empty string if the socket is bound.
-
-        `receive` returns the messages that have arrived on the socket; `on_sent` is called after sending or connecting.
-        `new_id` returns the routing id for a new connection, or an empty id if the peer may choose one.
-        """
+        """`receive` returns the messages that have arrived on the socket; `on_sent` is called after sending."""
         self.peer = peer
         self.socket = socket
-        self._address = address
         self._receive = receive
         self._on_sent = on_sent
-        self._new_id = new_id
         self._faults = faults
         self._outgoing = Lane(faults, role, peer)
         self._incoming = Lane(faults, peer, role)
@@ -81,29 +66,42 @@ class Link:
         """Return the time at which the next delayed message is due, or infinity if there is none."""
         return min(self._outgoing.deadline(), self._incoming.deadline())
 
+
+class OutgoingLink(Link):
+    """A link whose socket connects to the peer. For another connection it takes a new socket, because libzmq can abort
+    the process after a `disconnect` (architecture.md §5). The messages in the lanes stay."""
+
+    def __init__(
+        self,
+        address: str,
+        open_socket: Callable[[str], Socket],
+        close_socket: Callable[[Socket], None],
+        faults: FaultTable,
+        role: str,
+        peer: str,
+        receive: Callable[[Socket, int], list[Frames]] = receive_all,
+        on_sent: Callable[[Socket], None] = lambda socket: None,
+    ) -> None:
+        """`open_socket` returns a new socket that is connected to the given address, with its subscriptions."""
+        super().__init__(open_socket(address), faults, role, peer, receive, on_sent)
+        self._address = address
+        self._open_socket = open_socket
+        self._close_socket = close_socket
+
     def move(self, host: str) -> None:
         """Connect to the same port on another computer."""
-        if (address := with_host(self._address, host)) != self._address:
-            self._disconnect()
-            self._address = address
-            self.socket.connect(address)
-            self._on_sent(self.socket)
+        address = with_host(self._address, host)
+        if address != self._address:
+            self._replace_socket(address)
 
     def reconnect(self) -> None:
-        """Connect to a restarted peer."""
+        """Connect to a restarted peer. Over TCP, ZeroMQ does that by itself."""
         if self._address.startswith("inproc:"):
-            # ZeroMQ does not reconnect by itself inside one process.
-            self._disconnect()
-            # Messages may still wait in the old connection. Its routing id proves who sent them, but a new connection
-            # with the same id would take that id over.
-            if routing_id := self._new_id():
-                self.socket.routing_id = routing_id
-            self.socket.connect(self._address)
-            self._on_sent(self.socket)
+            self._replace_socket(self._address)
 
-    def _disconnect(self) -> None:
-        """End the connection; its unread messages may be lost."""
-        if self.socket.type in _READING_AHEAD:
-            receive_all(self.socket, 1)
-        with contextlib.suppress(zmq.ZMQError):  # the old connection may be gone already
-            self.socket.disconnect(self._address)
+    def _replace_socket(self, address: str) -> None:
+        """The unread messages of the old socket are lost."""
+        old_socket = self.socket
+        self.socket = self._open_socket(address)
+        self._address = address
+        self._close_socket(old_socket)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import selectors
 import time
 from collections.abc import Callable
@@ -37,7 +38,7 @@ class Selector:
         self._on_first_frame: dict[Socket, Callable[[zmq.Frame], None]] = {}
         """Functions that receive the first frame of each message, by socket."""
         self._backlogs: dict[Socket, Backlog] = {}
-        """Messages that arrived during a pause. None of these is empty."""
+        """Messages that arrived while the thread was blocked. None of these is empty."""
 
     def add(self, socket: Socket, *, reports_sends: bool) -> None:
         """Start watching a socket. `reports_sends`: whether the caller calls `mark_used` after each send."""
@@ -87,17 +88,29 @@ class Selector:
 
     def wait_only_for(self, control: Socket) -> None:
         """Wait for a message on one socket. Those of the others are kept for later calls of `receive`."""
-        poller = zmq.Poller()
-        backlogged_sockets = set(filter(needs_backlog, self._descriptors))
-        for socket in (control, *backlogged_sockets):
-            poller.register(socket, zmq.POLLIN)
+        poller = self._poller_for_backlogs()
+        poller.register(control, zmq.POLLIN)
         while control not in (ready := dict(poller.poll())):
             for socket in ready:
-                backlog = self._backlogs.get(socket) or Backlog(socket, self._on_first_frame.get(socket))
-                backlog.read_one()
-                if backlog:
-                    self._backlogs[socket] = backlog
-        self._check_next |= backlogged_sockets
+                self._fill_backlog(socket)
+
+    def fill_backlogs(self, seconds: float) -> None:
+        """Wait up to `seconds` for messages, and keep them for later calls of `receive`."""
+        for socket, _events in self._poller_for_backlogs().poll(math.ceil(seconds * 1000)):
+            self._fill_backlog(socket)
+
+    def _poller_for_backlogs(self) -> zmq.Poller:
+        poller = zmq.Poller()
+        for socket in filter(needs_backlog, self._descriptors):
+            poller.register(socket, zmq.POLLIN)
+            self.mark_used(socket)  # a poll consumes its signal
+        return poller
+
+    def _fill_backlog(self, socket: Socket) -> None:
+        backlog = self._backlogs.get(socket) or Backlog(socket, self._on_first_frame.get(socket))
+        backlog.fill()
+        if backlog:
+            self._backlogs[socket] = backlog
 
     def has_unread(self, socket: Socket) -> bool:
         return socket in self._backlogs or has_message(socket)

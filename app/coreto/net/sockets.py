@@ -343,7 +343,9 @@ def _set_limits(socket: Socket, *, from_clients: bool) -> None:
     kind = socket.type
     queue = PUBLICATIONS_QUEUE if kind in (zmq.PUB, zmq.SUB, zmq.XPUB, zmq.XSUB) else QUEUE_MESSAGES
     socket.sndhwm = ANSWERS_QUEUE if from_clients else queue
-    socket.rcvhwm = queue
+    # An XPUB in use moves its subscriptions to a list without a limit anyway. A limit here would fill the queue of a
+    # paused proxy, and then libzmq can abort the process (architecture.md §5).
+    socket.rcvhwm = 0 if kind == zmq.XPUB else queue
     socket.maxmsgsize = FRAME_BYTES_CLIENT if from_clients else FRAME_BYTES_PEER
     socket.reconnect_ivl = RECONNECT_MS
     socket.reconnect_ivl_max = RECONNECT_MAX_MS

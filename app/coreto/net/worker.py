@@ -21,7 +21,7 @@ from coreto.journal.heartbeat_window import HeartbeatWindow
 from coreto.net.client_hosts import ClientHosts
 from coreto.net.connection_limiter import ConnectionLimiter, default_limits
 from coreto.net.crash_log import log_crash
-from coreto.net.links import Link
+from coreto.net.links import Link, OutgoingLink
 from coreto.net.selector import Selector
 from coreto.net.sockets import RECEIVED, Context, Frames, Socket, send
 from coreto.net.spin_guard import SpinGuard
@@ -248,15 +248,28 @@ class Worker:
         self._owned_sockets.append(socket)
         return socket
 
-    def link(self, socket: Socket, peer: str, address: str = "", new_id: Callable[[], bytes] = bytes) -> Link:
-        """Create a link to another role over this socket. For `address` and `new_id`, see `Link`."""
-        link = Link(socket, self.faults, self.name, peer, address, self.receive, self._selector.mark_used, new_id)
+    def link(self, socket: Socket, peer: str) -> Link:
+        """Create a link to another role over a bound socket."""
+        link = Link(socket, self.faults, self.name, peer, self.receive, self.mark_used)
+        self._links.append(link)
+        return link
+
+    def connect(self, peer: str, address: str, open_socket: Callable[[str], Socket]) -> OutgoingLink:
+        """Create a link to the role at an address. `open_socket` must connect a new socket to the given address, and
+        register it with `listen` or `close_on_stop`."""
+        link = OutgoingLink(address, open_socket, self.drop, self.faults, self.name, peer, self.receive, self.mark_used)
         self._links.append(link)
         return link
 
     def unlink(self, link: Link) -> None:
-        """Remove a link, with its delayed messages."""
+        """Remove a link with its delayed messages, and close its socket."""
         self._links.remove(link)
+        self.drop(link.socket)
+
+    def fill_backlogs(self, seconds: float = 0.0) -> None:
+        """Keep the messages that have arrived, or arrive within `seconds`, for later calls of `receive`. A role must
+        call this while it leaves a socket unread (see `net.backlog`)."""
+        self._selector.fill_backlogs(seconds)
 
     def abort(self) -> NoReturn:
         """End the thread immediately; nothing more is stored or sent. Call this only in the thread itself."""
@@ -372,7 +385,8 @@ class Worker:
         deferred_commands = []
         while True:
             self._selector.wait_only_for(control)
-            if (message := control.recv()) == RESUME:
+            message = control.recv()
+            if message == RESUME:
                 break
             if message == STOP or self._stopping.is_set():
                 return False

@@ -9,7 +9,7 @@ import zmq
 
 from coreto.net.request_frames import DELIMITER
 from coreto.net.security import ClusterKey, inner_address
-from coreto.net.sockets import AddressError, Context, Socket, connected_socket, receive_all, send
+from coreto.net.sockets import AddressError, Context, Socket, connected_socket, send
 from coreto.net.worker import Worker
 from coreto.roles.role import DRAIN_MAX
 
@@ -52,7 +52,7 @@ class ExternalPeers:
         for connection in list(self._connections.values()):
             if connection.dealer not in ready:
                 continue
-            for frames in receive_all(connection.dealer, DRAIN_MAX):
+            for frames in self._worker.receive(connection.dealer, DRAIN_MAX):
                 if connection.pending_request_id is not None:
                     yield connection.pending_request_id, frames[-1]
                 connection.pending_request_id = None

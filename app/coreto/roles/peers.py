@@ -9,7 +9,6 @@ from __future__ import annotations
 import struct
 from collections import deque
 from collections.abc import Callable, Collection, Iterator
-from functools import partial
 
 import msgspec
 import zmq
@@ -37,7 +36,6 @@ _EVENT = struct.Struct("=H")
 
 class _Peer(msgspec.Struct):
     name: str
-    dealer: Socket
     monitor: Socket | None
     """The monitor of the socket; None for a peer in this process."""
     link: Link
@@ -72,20 +70,14 @@ class Peers:
         self._evict_if_full()
         try:
             inner = inner_address(address, self._key)
-            new_id = partial(self._owner.new_peer_id, inner) if self._owner else bytes
-            uses_tcp = not inner.startswith("inproc:")
-            monitor_events = MONITOR_EVENTS if uses_tcp else 0
-            dealer = connected_socket(
-                self._context, zmq.DEALER, inner, monitor_events=monitor_events, key=self._key, routing_id=new_id()
-            )
+            link = self._worker.connect(name, inner, self._open_dealer)
         except (AddressError, ValueError):
             # The reference might have a wrong address. The peer is unreachable until the reference has the right one.
             return
-        # Connections inside this process are open immediately and never break.
-        monitor = self._worker.listen(dealer.get_monitor_socket(), reports_sends=True) if uses_tcp else None
-        early_messages: deque[bytes] | None = deque(maxlen=EARLY_MESSAGES_MAX) if uses_tcp else None
-        link = self._worker.link(dealer, name, address, new_id)
-        self._peers[replica] = _Peer(name, dealer, monitor, link, address, self._send_count, early_messages)
+        peer = self._peers[replica] = _Peer(name, None, link, address, self._send_count)
+        if _uses_tcp(inner):  # connections inside this process are open immediately and never break
+            peer.monitor = self._worker.listen(link.socket.get_monitor_socket(), reports_sends=True)
+            peer.early_messages = deque(maxlen=EARLY_MESSAGES_MAX)
 
     def send(self, replica: str, frame: bytes) -> None:
         """Send a message to a peer. While the first connection is being opened, messages are kept. After that, a
@@ -104,7 +96,7 @@ class Peers:
         """Send a message to a peer right before this server stops."""
         peer = self._peers.get(replica)
         if peer is not None:
-            peer.dealer.linger = LINGER_MS
+            peer.link.socket.linger = LINGER_MS
             peer.link.send(frame)
 
     def find(self, name: str) -> str:
@@ -121,7 +113,7 @@ class Peers:
                 continue
             kinds = {_EVENT.unpack_from(frames[0])[0] for frames in receive_all(peer.monitor, DRAIN_MAX)}
             if zmq.EVENT_HANDSHAKE_SUCCEEDED in kinds and peer.early_messages is not None:
-                has_message(peer.dealer)  # makes the socket notice its new connection
+                has_message(peer.link.socket)  # makes the socket notice its new connection
                 _send_early_messages(peer)
             if zmq.EVENT_DISCONNECTED in kinds:
                 yield replica
@@ -129,6 +121,15 @@ class Peers:
     def close(self) -> None:
         for replica in list(self._peers):
             self._disconnect(replica)
+
+    def _open_dealer(self, address: str) -> Socket:
+        # Each socket has its own routing id: messages may still wait in the connection of the one that it replaces.
+        routing_id = self._owner.new_peer_id(address) if self._owner else b""
+        monitor_events = MONITOR_EVENTS if _uses_tcp(address) else 0
+        dealer = connected_socket(
+            self._context, zmq.DEALER, address, monitor_events=monitor_events, key=self._key, routing_id=routing_id
+        )
+        return self._worker.close_on_stop(dealer)
 
     def _evict_if_full(self) -> None:
         """Close the least recently used connection."""
@@ -142,10 +143,13 @@ class Peers:
         peer = self._peers.pop(replica, None)
         if peer is not None:
             if peer.monitor:
-                peer.dealer.disable_monitor()
+                peer.link.socket.disable_monitor()
                 self._worker.drop(peer.monitor)
             self._worker.unlink(peer.link)
-            peer.dealer.close()
+
+
+def _uses_tcp(address: str) -> bool:
+    return not address.startswith("inproc:")
 
 
 def _send_early_messages(peer: _Peer) -> None:

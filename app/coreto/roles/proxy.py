@@ -56,6 +56,10 @@ class GuardedProxyRole(Role):
         """Return the messages that have arrived from publishers."""
         return self.receive(self._publishers, DRAIN_MAX)
 
+    def forward_subscription(self, subscription: bytes) -> None:
+        """Pass a new or cancelled subscription on to the publishers."""
+        send(self._publishers, (subscription,))
+
     def open_subscriber_socket(self, flag: str) -> None:
         """Bind the addresses for subscribers. `flag`: the command-line option that sets them."""
         self._view = View(self._dialect.publications) if self._dialect else None
@@ -73,7 +77,7 @@ class GuardedProxyRole(Role):
         if self.detailed:
             self._reporter.report_sent(len(publications))
         for subscription in self._subscriptions.changes():
-            send(self._publishers, (subscription,))
+            self.forward_subscription(subscription)
 
     def _translate(self, view: View) -> None:
         for subscription in self._subscriptions.changes():
@@ -89,7 +93,7 @@ class GuardedProxyRole(Role):
                 case SendToSubscribers():
                     send(self._subscriptions.socket, effect.frames)
                 case ForwardSubscription(raw):
-                    send(self._publishers, (raw,))
+                    self.forward_subscription(raw)
                 case Report(event):
                     self._recorder.note(event)
 

@@ -20,6 +20,7 @@ from coreto.net.port_pair import bind_port_pair
 from coreto.net.request_frames import UnframedError, split
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Socket, bound_socket, send
+from coreto.net.stall_guard import StallGuard
 from coreto.roles.role import DRAIN_MAX, HaltError, MachineClock, Role, Shared
 from coreto.store.database import DiskError
 from coreto.store.reference import ReferenceStore
@@ -60,6 +61,7 @@ class ReferenceRole(Role):
     def open(self) -> None:
         self._recorder = self._shared.recorder(self, lambda: self._registry.lamport)
         self._store = ReferenceStore(self._folder)
+        self._stall_guard = StallGuard(self)
         clock = MachineClock()
         try:
             ranks = self._store.ranks()
@@ -157,7 +159,8 @@ class ReferenceRole(Role):
 
     def _persist(self, effect: Persist) -> None:
         try:
-            self._store.persist(effect)
+            with self._stall_guard:
+                self._store.persist(effect)
         except DiskError as error:
             self._halt(error)
 
@@ -167,5 +170,7 @@ class ReferenceRole(Role):
         raise HaltError(reason)
 
     def close(self) -> None:
+        if hasattr(self, "_stall_guard"):
+            self._stall_guard.close()
         if hasattr(self, "_store"):
             self._store.close()

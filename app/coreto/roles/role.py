@@ -11,6 +11,7 @@ from coreto.core.settings import DEFAULTS, Settings
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink, nowhere
 from coreto.journal.wall_clock import wall_time
+from coreto.net.links import OutgoingLink
 from coreto.net.role_commands import (
     AnyCommand,
     Mark,
@@ -78,7 +79,7 @@ class Role(Worker):
                 self.faults.replace_all(faults)
             case RoleRestarted(name):
                 for link in self._links:
-                    if link.peer == name:
+                    if link.peer == name and isinstance(link, OutgoingLink):
                         link.reconnect()
             case RoleStopped(name):
                 self.on_role_stopped(name)

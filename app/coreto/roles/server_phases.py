@@ -81,6 +81,7 @@ class Repairing:
         for data in self._sockets.from_reference():
             if isinstance(data.get("list"), list):
                 self._repair.on_list(data["list"])
+        self._sockets.keep_unread()  # requests wait until the repair is over
         self._repair.tick(now)
         effects = list(self._repair.take(now))
         while effects:
@@ -97,7 +98,8 @@ class Repairing:
             case Connect(replica, name, address):
                 self._sockets.connect_peer(replica, name, address)
             case Persist(number):
-                self._store.persist(effect)
+                with self._sockets.stall_guard:
+                    self._store.persist(effect)
                 self._repair.persisted(number, now)
             case Report(event):
                 self._recorder.note(event)
@@ -299,7 +301,8 @@ class Serving:
         self._sockets.peers.send(to, raw)
 
     def _persist(self, effect: Persist, now: float) -> None:
-        self._storage_faults.before_persist(effect)
-        self._store.persist(effect)
+        with self._sockets.stall_guard:
+            self._storage_faults.before_persist(effect)
+            self._store.persist(effect)
         self._storage_faults.after_persist(effect)
         self.node.persisted(effect.number, now)

@@ -16,7 +16,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -24,13 +25,14 @@ import zmq
 
 from coreto.core.effects import Route
 from coreto.core.settings import Settings
-from coreto.net.links import Link
+from coreto.net.links import OutgoingLink
 from coreto.net.own_address import host_of, with_host
 from coreto.net.owner_secret import BROKER, OwnerSecret
 from coreto.net.port_pair import NO_PEER_PORT
 from coreto.net.request_frames import DELIMITER
 from coreto.net.security import PEER_PORT_STEP, ClusterKey, inner_address
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket
+from coreto.net.stall_guard import StallGuard
 from coreto.net.worker import Worker
 from coreto.roles.external_peers import ExternalPeers
 from coreto.roles.peers import Peers
@@ -87,19 +89,19 @@ class ServerSockets:
         if self.address.endswith(":*"):
             self.address = self.address.removesuffix("*") + self.ports.client_port()
 
-        self._broker = self._link_to("broker", addresses.broker, key=addresses.key)
+        self._broker = self._link_to("broker", addresses.broker, partial(self._open, zmq.DEALER, key=addresses.key))
         # An external broker's DEALER treats a connected ROUTER like a REP, but a ROUTER can reply in any order.
-        self._external_broker = self._link_to("foreign broker", addresses.broker_rep, zmq.ROUTER)
+        self._external_broker = self._link_to("foreign broker", addresses.broker_rep, partial(self._open, zmq.ROUTER))
         # If the broker is external, the proxy and the reference are external too, and have no key.
         key = None if addresses.broker_rep else addresses.key
         self.reference_address = _reference_address(addresses.reference, key)
         """The address where this server connects to the reference."""
-        self._reference = self._link_to_reference(key)
-        self._publisher = self._link_to_proxy(addresses.proxy, key)
-        self._subscriber = self._link_to("proxy", addresses.proxy_sub, zmq.SUB)
-        if self._subscriber:
-            self._subscriber.socket.subscribe(SERVERS_TOPIC)
-        self._extra_topics: set[bytes] = set()
+        self._reference = worker.connect(
+            "reference", self.reference_address, partial(self._open, zmq.DEALER, key=key, queue_until_connected=True)
+        )
+        self._publisher = worker.connect("proxy", addresses.proxy, partial(self._open_publisher, key=key))
+        self._topics = {SERVERS_TOPIC.encode()}
+        self._subscriber = self._link_to("proxy", addresses.proxy_sub, self._open_subscriber)
 
         owner = None if addresses.key else addresses.owner  # with a key, the owner's secret is not needed
         self._proof_for_broker = owner.new_peer_id(BROKER) if owner else b""
@@ -108,16 +110,19 @@ class ServerSockets:
         self._external_peers = ExternalPeers(worker, context)
         self._members = ExternalPeers(worker, context, addresses.key)
         """Sends requests to the cluster's servers before this server is a member."""
-        self._frequent_sockets = set(self.ports.sockets)
-        if self._broker:
-            self._frequent_sockets.add(self._broker.socket)
+        self.stall_guard = StallGuard(worker)
+        """Enter this for each write to the disk."""
 
     # Input.
 
     def has_rare_input(self, ready: set[Socket]) -> bool:
         """Whether anything may have arrived on another socket than the ports and the broker's. After an injected fault
         this is always true, because a delayed message may become due at any time."""
-        return not ready <= self._frequent_sockets or self._worker.faults.was_used
+        for socket in ready:
+            is_brokers = self._broker is not None and socket is self._broker.socket
+            if not is_brokers and socket not in self.ports.sockets:
+                return True
+        return self._worker.faults.was_used
 
     def from_broker(self) -> Iterator[AnyBackendMessage]:
         if self._broker is None:
@@ -158,13 +163,17 @@ class ServerSockets:
         """Yield the messages that have arrived on a topic. The first call subscribes to the topic."""
         if self._subscriber is None:
             return
-        if topic not in self._extra_topics:
-            self._extra_topics.add(topic)
+        if topic not in self._topics:
+            self._topics.add(topic)
             self._subscriber.socket.subscribe(topic)
             self._worker.mark_used(self._subscriber.socket)
         for frames in self._subscriber.receive(DRAIN_MAX):
             if len(frames) == 2 and frames[0] == topic:
                 yield frames[1]
+
+    def keep_unread(self) -> None:
+        """Keep the messages that this turn has not read for a later one."""
+        self._worker.fill_backlogs()
 
     # Output.
 
@@ -229,36 +238,31 @@ class ServerSockets:
 
     def close(self) -> None:
         """Close the connections to the peers. Call this before the other sockets are closed."""
+        self.stall_guard.close()
         self.peers.close()
 
-    def _link_to(
-        self, role: str, address: str, socket_type: int = zmq.DEALER, *, key: ClusterKey | None = None
-    ) -> Link | None:
+    def _link_to(self, role: str, address: str, open_socket: Callable[[str], Socket]) -> OutgoingLink | None:
         """Connect to an optional role; return None if `address` is empty."""
-        if not address:
-            return None
-        socket = connected_socket(self._context, socket_type, address, key=key)
-        self._worker.listen(socket, reports_sends=True)
-        return self._worker.link(socket, role, address)
+        return self._worker.connect(role, address, open_socket) if address else None
 
-    def _link_to_reference(self, key: ClusterKey | None) -> Link:
-        address = self.reference_address
-        socket = connected_socket(self._context, zmq.DEALER, address, queue_until_connected=True, key=key)
-        self._worker.listen(socket, reports_sends=True)
-        return self._worker.link(socket, "reference", address)
+    def _open(
+        self, socket_type: int, address: str, *, key: ClusterKey | None = None, queue_until_connected: bool = False
+    ) -> Socket:
+        socket = connected_socket(
+            self._context, socket_type, address, key=key, queue_until_connected=queue_until_connected
+        )
+        return self._worker.listen(socket, reports_sends=True)
 
-    def _link_to_proxy(self, address: str, key: ClusterKey | None) -> Link:
+    def _open_publisher(self, address: str, *, key: ClusterKey | None) -> Socket:
         # Publications are not queued for a proxy that is down: the teacher may hide a message meanwhile, and
         # subscribers get the missed ones with `history`.
-        socket = connected_socket(self._context, zmq.PUB, address, key=key)
-        if key:
-            # In a lab, `follow` may disconnect this socket. libzmq finishes that only when the socket is used again,
-            # and a follower never publishes. A heartbeat on the half-closed connection would abort the process, so poll
-            # the socket although it receives nothing.
-            self._worker.listen(socket, reports_sends=True)
-        else:
-            self._worker.close_on_stop(socket)
-        return self._worker.link(socket, "proxy", address)
+        return self._worker.close_on_stop(connected_socket(self._context, zmq.PUB, address, key=key))
+
+    def _open_subscriber(self, address: str) -> Socket:
+        socket = self._open(zmq.SUB, address)
+        for topic in self._topics:
+            socket.subscribe(topic)
+        return socket
 
 
 def reply_data(raw: bytes) -> dict[str, Any]:

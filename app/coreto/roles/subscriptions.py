@@ -13,8 +13,8 @@ from coreto.net.worker import Worker
 from coreto.roles.role import DRAIN_MAX
 from coreto.wire.limits import SUBSCRIPTION_BYTES
 
-_SUBSCRIBE = b"\x01"
-_UNSUBSCRIBE = b"\x00"
+SUBSCRIBE = b"\x01"
+UNSUBSCRIBE = b"\x00"
 """First byte of a subscription message."""
 
 
@@ -53,12 +53,12 @@ class Subscriptions:
     def _update_subscribers(self, action: bytes, topic: bytes, connection: int | None) -> bool:
         """Count a new or cancelled subscription; return whether the topic got its first subscriber or lost its last
         one."""
-        if action == _SUBSCRIBE:
+        if action == SUBSCRIBE:
             self._read_connection_events()  # the report of a new connection arrives before its first subscription
             if not self._audience.subscribe(connection, topic) and connection is not None:
                 close_connection(connection)
             return self._audience.subscriber_count(topic) == 1
-        if action == _UNSUBSCRIBE:
+        if action == UNSUBSCRIBE:
             self._audience.unsubscribe(connection, topic)
             return not self._audience.subscriber_count(topic)
         return False

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 
 import zmq
 
 from coreto.journal.sink import Sink
-from coreto.net.sockets import Context, Frames, connected_socket
+from coreto.net.sockets import Context, Frames, Socket, connected_socket, send
 from coreto.roles.proxy import GuardedProxyRole
 from coreto.roles.role import DRAIN_MAX
+from coreto.roles.subscriptions import SUBSCRIBE
 from coreto.wire.dialect import Dialect
 
 
@@ -22,11 +24,25 @@ class ViewRole(GuardedProxyRole):
         super().__init__(context, (), binds, None, sink, dialect)
         self.name = name
         self._proxy_sub = proxy_sub
+        self._topics: Counter[bytes] = Counter()
+        """How often each topic is subscribed to at the proxy."""
 
     def open(self) -> None:
-        self._publishers = self.listen(connected_socket(self._context, zmq.XSUB, self._proxy_sub))
-        self._proxy = self.link(self._publishers, "proxy", self._proxy_sub)
+        self._proxy = self.connect("proxy", self._proxy_sub, self._open_proxy_socket)
         self.open_subscriber_socket("--bind")
 
     def receive_publications(self) -> list[Frames]:
         return self._proxy.receive(DRAIN_MAX)
+
+    def forward_subscription(self, subscription: bytes) -> None:
+        topic = subscription[1:]
+        self._topics[topic] += 1 if subscription.startswith(SUBSCRIBE) else -1
+        if self._topics[topic] <= 0:
+            del self._topics[topic]
+        send(self._proxy.socket, (subscription,))
+
+    def _open_proxy_socket(self, address: str) -> Socket:
+        socket = self.listen(connected_socket(self._context, zmq.XSUB, address))
+        for topic in self._topics.elements():
+            send(socket, (SUBSCRIBE + topic,))
+        return socket

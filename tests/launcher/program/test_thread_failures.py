@@ -100,6 +100,13 @@ def show_key(context, data, address):
         socket.poll(200, zmq.POLLIN)
 
 
+def cause_write(context, thread, broker, reference):
+    """Make the stall guard of a role run."""
+    is_reference = thread == "coreto-stall-guard-reference"
+    with PlainClient(context, reference if is_reference else broker, 2.0) as client, suppress(NoAnswerError):
+        client.ask("rank" if is_reference else "login", user=f"u{next(numbers)}")
+
+
 class Up(Program):
     def __init__(self, folder, context, *flags):
         self.context, self.port, self.data = context, free_base_port(), folder / "data"
@@ -112,6 +119,9 @@ class Up(Program):
             self.control.ask(Skew("s1", 0.1))  # an event to pass on, and to print
         if name == "coreto-keys":
             show_key(self.context, self.data, f"tcp://127.0.0.1:{self.port + ports.BACKEND}")
+        if name.startswith("coreto-stall-guard"):
+            reference = f"tcp://127.0.0.1:{self.port + ports.REFERENCE}"
+            cause_write(self.context, name, f"tcp://127.0.0.1:{self.port}", reference)
 
     def works(self):
         def writes():
@@ -126,6 +136,7 @@ class Up(Program):
 
 class Joined(Program):
     def __init__(self, folder, context, cluster):
+        self.broker = cluster.broker
         self.context, self.data = context, Path(cluster.ready["data"])
         self.control, self.port = ControlClient(self.data / "control.json"), free_base_port()
         flags = ("--base-port", cluster.base_port, "--join", own_key(self.data).code, "--data", folder.parent / "away")
@@ -136,6 +147,8 @@ class Joined(Program):
             show_key(self.context, self.data, f"tcp://127.0.0.1:{self.port + PEER_PORT_STEP}")
         if name == "coreto-stderr":
             self.control.ask(Kill("away"))
+        if name.startswith("coreto-stall-guard"):
+            cause_write(self.context, name, self.broker, "")
 
     def works(self):
         self.until(lambda: "From the prompt" in self.shown and self.control.ask(SlowDisk("away", 0.0)), "it reports")

@@ -2,6 +2,7 @@
 
 import io
 import threading
+from contextlib import suppress
 
 import pytest
 
@@ -79,19 +80,20 @@ def test_up_command_restarts_a_closed_cluster_with_the_same_data(chat, control, 
 
 
 def test_two_threads_never_check_the_cluster_at_the_same_time(session, chat, monkeypatch):
-    looks, look = [], chat.poll_cluster
+    poll_cluster = chat.poll_cluster
+    both_inside = threading.Barrier(2)
+    overlaps = []
 
-    def counted(is_doubtful):
-        looks.append(1)
-        assert len(looks) == 1
-        found = look(is_doubtful)
-        looks.pop()
-        return found
+    def poll_and_wait_for_another(is_doubtful):
+        with suppress(threading.BrokenBarrierError):
+            overlaps.append(both_inside.wait(timeout=0.2))
+        return poll_cluster(is_doubtful)
 
-    monkeypatch.setattr(chat, "poll_cluster", counted)
-    threads = [threading.Thread(target=session.refresh) for _number in range(8)]
+    monkeypatch.setattr(chat, "poll_cluster", poll_and_wait_for_another)
+    threads = [threading.Thread(target=session.refresh) for _number in range(2)]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join()
+    assert overlaps == []
     assert session.cluster.coordinator == "s3"

@@ -22,9 +22,11 @@ from coreto.launcher.monitoring.cluster_events import ClusterEvents
 from coreto.launcher.monitoring.notices import replaced_notice
 from coreto.launcher.supervision.restarts import Restarts
 from coreto.launcher.supervision.supervisor import Supervisor
+from coreto.net.own_address import host_of
 from coreto.net.role_commands import encode_command
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context
+from coreto.net.tcp_ports import is_free
 from coreto.net.threads import ThreadError
 
 if TYPE_CHECKING:
@@ -60,6 +62,8 @@ class OtherMachines:
         self._successor = ""
         self._journal: JoinedServers | None = None
         self._journal_binding: _JournalBinding | None = None
+        self._is_journal_down = False
+        """Whether the journal's thread has failed, and has not been restarted yet."""
 
     def prepare(self, cluster: ClusterDescription) -> ClusterDescription:
         """Return the description with this machine's part in the lab, if it is open. Raise `ExplainedError` if the keys
@@ -78,6 +82,7 @@ class OtherMachines:
                 journal.start()
                 self._journal = journal
                 self._journal_binding = binding
+        self._is_journal_down = False
         return cluster
 
     def follow(self, cluster: ClusterDescription) -> None:
@@ -102,10 +107,21 @@ class OtherMachines:
         self._claimant.poll(own_addresses, seeds, self._supervisor.server_names(), time.monotonic())
         return replace(cluster, lab=self._claimant.membership)
 
+    def retry_journal(self) -> None:
+        """Repeat a restart of the journal's thread that has failed. Call this regularly."""
+        if not self._is_journal_down:
+            return
+        cluster = self._supervisor.description
+        address = cluster.addresses.tcp(ports.JOURNAL)
+        port = int(address.rpartition(":")[2])
+        if is_free(host_of(address), port):  # a busy port would block the control thread for seconds
+            self.prepare(cluster)
+
     def stop(self) -> None:
         """Stop calling and listening. Call this before the roles stop."""
         if self._claimant is not None:
             self._claimant.stop_calling()
+        self._is_journal_down = False
         self._close_journal()
 
     def close(self) -> None:
@@ -147,6 +163,7 @@ class OtherMachines:
     def _restart_journal(self) -> None:
         """The joined servers come back with their next reports."""
         self._close_journal()
+        self._is_journal_down = True
         self.prepare(self._supervisor.description)
 
     def _close_journal(self) -> None:

@@ -99,7 +99,11 @@ def _stop_signals() -> list[signal.Signals]:
 
 
 def _stop_when_window_closes() -> None:
-    """Make the program shut down normally if its window is closed, the user logs out, or Windows shuts down."""
+    """Make the program shut down normally if its window is closed.
+
+    Windows promises the events of a logout and of a shutdown only to services. So those may end the program as a kill
+    does, which loses no acknowledged message.
+    """
     global _on_console_event
     if sys.platform == "win32":
         import ctypes

@@ -1,0 +1,62 @@
+"""Reads a role's sockets while the role's own thread waits for a slow disk (see `net.backlog`).
+
+Theory of operation. The role wraps each write in `with stall_guard:`, and uses no socket inside that block. A second
+thread looks a few times a second whether one write has lasted too long. If so, it fills the backlogs until the write
+ends. A lock hands the sockets from one thread to the other. While nothing is written, the second thread sleeps.
+"""
+
+from __future__ import annotations
+
+import math
+import threading
+import time
+
+from coreto.net.threads import ThreadGroup
+from coreto.net.worker import Worker
+
+STALL_SECONDS = 0.1
+"""A write that takes longer than this is a stall."""
+POLL_SECONDS = 0.01
+"""Maximum wait for the sockets at the end of a stall."""
+
+
+class StallGuard:
+    """A context manager for calls that may block the thread of a worker. Use it only in that thread."""
+
+    def __init__(self, worker: Worker) -> None:
+        self._worker = worker
+        self._blocked_since = math.inf
+        """When the current call began, in monotonic seconds; infinity between two calls."""
+        self._needs_watching = threading.Event()
+        self._sockets_lock = threading.Lock()
+        """Held by the second thread while it uses the sockets."""
+        self._thread = ThreadGroup(worker.fail)
+        self._thread.start(f"stall-guard-{worker.name}", self._watch, stop=self._needs_watching.set)
+
+    def __enter__(self) -> None:
+        self._blocked_since = time.monotonic()
+        if not self._needs_watching.is_set():
+            self._needs_watching.set()
+
+    def __exit__(self, *_error: object) -> None:
+        self._blocked_since = math.inf
+        with self._sockets_lock:
+            pass  # the sockets belong to the worker again
+
+    def close(self) -> None:
+        self._thread.close()
+
+    def _watch(self) -> None:
+        while not self._thread.stopping.wait(STALL_SECONDS):
+            with self._sockets_lock:
+                while self._is_stalled():
+                    self._worker.fill_backlogs(POLL_SECONDS)
+            self._sleep_until_next_call()
+
+    def _is_stalled(self) -> bool:
+        return time.monotonic() - self._blocked_since > STALL_SECONDS
+
+    def _sleep_until_next_call(self) -> None:
+        self._needs_watching.clear()  # first, or a call that begins after the check below would be missed
+        if self._blocked_since == math.inf and not self._thread.stopping.is_set():
+            self._needs_watching.wait()
