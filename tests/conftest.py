@@ -17,6 +17,7 @@ import zmq
 
 from tests.support.browser import chromium
 from tests.support.cluster import RUNNING, Cluster
+from tests.support.delays import SeededDelays
 from tests.support.engine import require_engine
 from tests.support.failures import FailurePrinter
 from tests.support.groups import group_of, worker_count
@@ -58,10 +59,11 @@ LONGEST_FILES, LONG_SECONDS = 15, 30
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    for run in ("quick", "default", "release"):
+    for run in ("quick", "default", "release", "races"):
         about = f"select the tests of tests/{run}.txt"
         parser.addoption(f"--{run}", dest="run", action="store_const", const=run, default="full", help=about)
     parser.addoption("--timing", choices=("only", "without"), help="select by the marker `timing`, in addition to -m")
+    parser.addoption("--delays", metavar="SEED", help="delay threads by this seed; see scripts/races")
     parser.addoption("--regenerate", action="store_true", help="rewrite app/coreto/simulator/scripts")
     parser.addoption("--failures-at-once", action="store_true", help="also print each failure when it happens")
 
@@ -69,6 +71,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     if config.getoption("failures_at_once") and not hasattr(config, "workerinput"):
         config.pluginmanager.register(FailurePrinter(config))
+    if seed := config.getoption("delays"):
+        config.pluginmanager.register(SeededDelays(seed))
 
 
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:

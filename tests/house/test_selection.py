@@ -16,7 +16,7 @@ import zmq
 
 from tests.support.groups import GROUPS, WORKERS_MAX, group_of
 from tests.support.ports import EVERY_BASE, SPAN, share
-from tests.support.selection import DEFAULT, QUICK, RELEASE, TESTS, Listing, only_computing
+from tests.support.selection import DEFAULT, QUICK, RACES, RELEASE, TESTS, Listing, only_computing
 
 
 def open_zmq_socket():
@@ -72,7 +72,7 @@ def test_most_specific_line_of_a_list_decides():
 
 
 def test_everything_on_the_lists_exists():
-    for entry in [*QUICK.listed, *DEFAULT.listed, *RELEASE.listed]:
+    for entry in [*QUICK.listed, *DEFAULT.listed, *RELEASE.listed, *RACES.listed]:
         file, *names = entry.partition("[")[0].split("::")
         assert (TESTS / file).exists(), entry
         for name in names:

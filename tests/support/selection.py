@@ -1,4 +1,4 @@
-"""Which tests each kind of run selects, from the three lists in `tests`; and the guard that keeps quick tests quick."""
+"""Which tests each kind of run selects, from the lists in `tests`; and the guard that keeps quick tests quick."""
 
 import functools
 import multiprocessing.process
@@ -52,10 +52,10 @@ class Listing:
         return self.has(file) or any(is_in and entry.startswith(prefix) for entry, is_in in self.listed.items())
 
 
-QUICK, DEFAULT, RELEASE = (
-    Listing((TESTS / f"{name}.txt").read_text("utf-8")) for name in ("quick", "default", "release")
+QUICK, DEFAULT, RELEASE, RACES = (
+    Listing((TESTS / f"{name}.txt").read_text("utf-8")) for name in ("quick", "default", "release", "races")
 )
-LISTS = {"quick": [QUICK], "default": [QUICK, DEFAULT], "release": [RELEASE]}
+LISTS = {"quick": [QUICK], "default": [QUICK, DEFAULT], "release": [RELEASE], "races": [RACES]}
 """The lists of each kind of run. A full run has none: it takes every test that is not kept for a release."""
 
 

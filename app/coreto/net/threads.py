@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable
 from typing import NoReturn, Self
 
+from coreto.net import seeded_delays
 from coreto.net.crash_log import CrashError, explain
 from coreto.texts import _
 
@@ -110,6 +111,8 @@ class ThreadGroup:
 
     def _run(self, name: str, work: Callable[[], object]) -> None:
         try:
+            if seeded_delays.is_on:
+                seeded_delays.delay(seeded_delays.THREAD_START)
             work()
         except Exception as error:
             self._on_failure(error if isinstance(error, ThreadError) else ThreadError(name, error))

@@ -18,6 +18,7 @@ import zmq
 
 from coreto.faults.links import FaultTable
 from coreto.journal.heartbeat_window import HeartbeatWindow
+from coreto.net import seeded_delays
 from coreto.net.client_hosts import ClientHosts
 from coreto.net.connection_limiter import ConnectionLimiter, default_limits
 from coreto.net.crash_log import log_crash
@@ -127,6 +128,8 @@ class Worker:
 
     def send_command(self, message: bytes) -> None:
         """Send a command to the thread, if it runs. Raise `OverloadedError` if its queue is full."""
+        if seeded_delays.is_on:
+            seeded_delays.delay(seeded_delays.COMMAND)
         with self._control_lock:
             if self._control is None or self._is_closing:
                 return
@@ -324,6 +327,8 @@ class Worker:
         while not self._stopping.is_set():
             ready = self._wait_for_input(had_input=bool(ready))
             self.turns += 1
+            if seeded_delays.is_on:
+                seeded_delays.delay(seeded_delays.TURN)
             if control in ready:
                 ready.discard(control)
                 if not self._read_commands(control):

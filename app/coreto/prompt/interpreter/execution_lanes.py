@@ -20,6 +20,7 @@ from typing import Any, TypeVar, get_args
 
 from coreto.client.cancellation import run_cancellable
 from coreto.launcher.program import stop_request
+from coreto.net import seeded_delays
 from coreto.prompt.interpreter.parse import Lane, lane_of
 
 WAITING_SECONDS = 0.5
@@ -130,6 +131,8 @@ class Lanes:
             if self._is_closed or pending_line.cancelled.is_set():
                 raise CancelledError
             pending_line.has_begun = True
+        if seeded_delays.is_on:
+            seeded_delays.delay(seeded_delays.LANE)
         return run_cancellable(run, pending_line.cancelled)
 
     def _drop_finished(self, lane: Lane) -> None:

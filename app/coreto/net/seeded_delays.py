@@ -1,0 +1,68 @@
+"""Delays threads on purpose, so that tests meet the orders of events that are rare by chance (`scripts/races`).
+
+The delays are off unless the variable `TEST_DELAY_SEED` is set, which child processes inherit. Callers check `is_on`
+first, so the delays cost nothing then.
+
+For each thread and each kind of place, the seed decides whether the thread is slow there, and draws its delays. Most
+threads stay fast: if all were slow, their order would hardly change. A seed fixes the delays, but not the scheduling
+of the system, so it makes a failure likely to return, not certain.
+"""
+
+from __future__ import annotations
+
+import os
+import random
+import threading
+from typing import NamedTuple
+
+SEED_VARIABLE = "TEST_DELAY_SEED"
+SLOW_SHARE = 0.3
+"""The share of the threads that are slow at one kind of place."""
+
+
+class Place(NamedTuple):
+    """A kind of place that threads pass."""
+
+    name: str
+    probability: float
+    """How likely a slow thread is delayed each time."""
+    seconds_max: float
+
+
+# Each delay is shorter than the timeouts that it may meet: a correct program must survive it without an election.
+THREAD_START = Place("thread start", 1.0, 0.6)
+TURN = Place("turn", 0.2, 0.1)
+COMMAND = Place("command", 0.5, 0.1)
+LANE = Place("lane", 0.5, 0.2)
+
+_seed = os.environ.get(SEED_VARIABLE, "")
+is_on = bool(_seed)
+_generators: dict[tuple[str, Place], random.Random | None] = {}
+"""By the name of a thread and a place: the source of its delays, or None if the thread is fast there."""
+
+
+def use_seed(seed: str) -> None:
+    """Use this seed here, and in the processes that are started from now on. An empty seed turns the delays off."""
+    global _seed, is_on, _generators
+    os.environ[SEED_VARIABLE] = _seed = seed
+    is_on = bool(seed)
+    _generators = {}
+
+
+def delay(place: Place) -> None:
+    """Sleep if the seed says so."""
+    if seconds := draw_delay(threading.current_thread().name, place):
+        threading.Event().wait(seconds)
+
+
+def draw_delay(thread_name: str, place: Place) -> float:
+    """Return the seconds of the next delay of a thread at a place, often 0."""
+    generators = _generators
+    if (thread_name, place) not in generators:
+        new_generator = random.Random(f"{_seed} {thread_name} {place.name}")
+        is_slow = new_generator.random() < SLOW_SHARE
+        generators[thread_name, place] = new_generator if is_slow else None
+    generator = generators[thread_name, place]
+    if generator is None or generator.random() >= place.probability:
+        return 0.0
+    return generator.uniform(0.0, place.seconds_max)

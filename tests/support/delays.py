@@ -1,0 +1,24 @@
+"""Runs the tests under seeded delays (see `coreto.net.seeded_delays`)."""
+
+import pytest
+
+from coreto.net import seeded_delays
+
+
+class SeededDelays:
+    """A plugin of pytest, for `--delays SEED`."""
+
+    def __init__(self, seed):
+        self._seed = seed
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_setup(self, item):
+        """Give each test its own delays, which do not depend on the tests before it."""
+        seeded_delays.use_seed(f"{self._seed} {item.nodeid}")
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_makereport(self, item):
+        report = yield
+        if report.failed:
+            report.sections.append(("seeded delays", f"To repeat: scripts/races --seeds {self._seed} '{item.nodeid}'"))
+        return report
