@@ -38,7 +38,8 @@ def test_page_contains_the_results_of_both_systems(monkeypatch, tmp_path):
     monkeypatch.setattr(compare, "version", lambda name: "9")
     other = System("etcd", "promised by etcd", lambda: "1.2.3", lambda folder: iter(()))
     figures = {("etcd", "1 × 1"): [pair(100, 50), pair(9000, 1, void="7 stored of 8")]}
-    page = compare.page([other], figures, OPTIONS, MachineWatch(tmp_path))
+    page = compare.page([other], figures, OPTIONS, MachineWatch(tmp_path), {"etcd": 0.026})
+    assert "| etcd | 2.60 % |" in page
     assert "| etcd | 2.00 (2.00 to 2.00) |  |  |  |  |" in page
     assert "| etcd | 100 / 50 |  |  |  |  |" in page
     assert "| etcd | 1.2.3 | promised by etcd |" in page
@@ -48,6 +49,11 @@ def test_page_contains_the_results_of_both_systems(monkeypatch, tmp_path):
 def test_path_through_the_broker_has_its_own_ratio():
     pairs = [pair(100, 50)._replace(by_broker=Sample({"rate": 75.0}))]
     assert (compare.ratio(pairs)[:4], compare.through_broker(pairs)[:4]) == ("2.00", "1.50")
+
+
+def test_cluster_in_one_process_has_its_own_ratios():
+    pairs = [pair(100, 50)._replace(default=Sample({"rate": 40.0}), default_by_broker=Sample({"rate": 25.0}))]
+    assert (compare.default_directly(pairs)[:4], compare.default_through_broker(pairs)[:4]) == ("0.80", "0.50")
 
 
 def test_missing_messages_are_reported(capsys):

@@ -1,8 +1,9 @@
 """Compares Coreto with minimal programs and with other systems at the same work, in pairs of short bursts.
 
 Coreto runs beside one other system at a time, and both get the same load in turn, in random order. So other work on the
-machine affects both equally. Coreto gets it twice: at the coordinator's own port, and through the broker. This is
-repeated until the ratio of the rates is exact enough, at most --pairs times. Run by `scripts/bench-peers`.
+machine affects both equally. Coreto runs twice: with a process for each role, and as it does by default, with threads.
+Each gets the load at the coordinator's own port, and through the broker. This is repeated until the ratio of the rates
+is exact enough, at most --pairs times. Then all systems rest side by side. Run by `scripts/bench-peers`.
 """
 
 from __future__ import annotations
@@ -16,7 +17,6 @@ import tempfile
 import time
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, contextmanager
-from functools import partial
 from importlib.metadata import version
 from math import sqrt
 from pathlib import Path
@@ -26,7 +26,18 @@ from msgspec.structs import replace
 
 from coreto.benchmark.load import Job, Sample
 from coreto.benchmark.runs import MachineWatch, about_machine
-from scripts.measuring.peers.systems import DIRECT, OURS, SYSTEMS, System
+from scripts.measuring.peers.systems import (
+    DEFAULT,
+    DIRECT,
+    OURS,
+    SYSTEMS,
+    UNKNOWN_VERSION,
+    WITH_PROMPT,
+    Running,
+    System,
+    other_checkout,
+    processor_seconds,
+)
 
 CASES = {"1 × 1": (1, 1), "8 × 1": (8, 1), "1 × 64": (1, 64), "8 × 64": (8, 64)}
 """Number of clients, and of open requests of each."""
@@ -35,6 +46,8 @@ FAN_OUT = f"fan-out to {SUBSCRIBERS}"
 FAN_OUT_WINDOW = 64
 FAN_OUT_OF = frozenset({"Coreto, one process", "zmq.proxy and an echo"})
 PAIRS_MIN = 8
+SETTLE_SECONDS = 10.0
+"""The wait between the last write and the measurement at rest."""
 CLIENTS = ("nats-py", "grpcio", "redis", "paho-mqtt", "pyzmq")
 
 
@@ -45,6 +58,9 @@ class Pair(NamedTuple):
     theirs: Sample
     by_broker: Sample | None = None
     """A third burst: ours, through the broker."""
+    default: Sample | None = None
+    default_by_broker: Sample | None = None
+    """The same two bursts for Coreto in one process."""
 
     @property
     def void(self) -> str:
@@ -75,14 +91,24 @@ def main() -> None:
         "--data", type=Path, help="folder on the measured disk (default: the system's for temporary files)"
     )
     parser.add_argument("--only", default="", help="words in the names of systems, with commas (default: all)")
+    parser.add_argument("--beside", type=Path, help="also compare with the Coreto of this other checkout")
+    parser.add_argument(
+        "--idle-seconds", type=float, default=30.0, help="length of the measurement at rest, or 0 (default: 30)"
+    )
     parser.add_argument("--page", type=Path, help="write the tables to this Markdown file")
     options = parser.parse_args()
     chosen = [one for one in SYSTEMS if any(word in one.name.lower() for word in options.only.lower().split(","))]
+    if missing := [system.name for system in chosen if system.version() == UNKNOWN_VERSION]:
+        parser.error(f"not installed: {'; '.join(missing)}. Install their servers, or choose others with --only.")
+    if options.beside:
+        chosen.append(other_checkout(options.beside))
     figures: Figures = {}
     watch = MachineWatch(options.data or Path(tempfile.gettempdir()))
-    for system in chosen:
-        compare(system, options, figures)
-    text = page(chosen, figures, options, watch)
+    if options.pairs:
+        for system in chosen:
+            compare(system, options, figures)
+    idle_shares = measure_rest([WITH_PROMPT, DEFAULT, OURS, *chosen], options) if options.idle_seconds else {}
+    text = page(chosen, figures, options, watch, idle_shares)
     print(text)
     if options.page:
         options.page.write_text(text, "utf-8")
@@ -90,19 +116,45 @@ def main() -> None:
 
 def compare(system: System, options: argparse.Namespace, figures: Figures) -> None:
     """Run Coreto beside a system, and add the pairs of all cases to `figures`; `options`: those of `main`."""
-    with tempfile.TemporaryDirectory(prefix="coreto-peers-", dir=options.data) as name, ExitStack() as stack:
-        both = []
-        for number, one in enumerate((OURS, system)):
-            (folder := Path(name) / str(number)).mkdir()
-            both.append(stack.enter_context(contextmanager(one.runs)(folder)))
+    with ExitStack() as stack:
+        ours, default, theirs = (_start(one, options, stack) for one in (OURS, DEFAULT, system))
         for case in [*CASES, *([FAN_OUT] if system.name in FAN_OUT_OF else [])]:
+            job = _job(case, options)
+            direct_job = replace(job, broker=DIRECT)
+            bursts = {
+                "ours": (ours, direct_job),
+                "theirs": (theirs, job),
+                "by_broker": (ours, job),
+                "default": (default, direct_job),
+                "default_by_broker": (default, job),
+            }
             pairs = figures[system.name, case] = []
             while len(pairs) < options.pairs and not _is_known(pairs, options.within):
-                job = _job(case, options)
-                bursts = [partial(both[0], replace(job, broker=DIRECT)), partial(both[1], job), partial(both[0], job)]
-                samples = {place: bursts[place]() for place in random.sample(range(3), 3)}
-                pairs.append(Pair(samples[0], samples[1], samples[2]))
+                shuffled = random.sample(list(bursts.items()), len(bursts))
+                pairs.append(Pair(**{field: running.measure(burst) for field, (running, burst) in shuffled}))
             print(f"{system.name}, {case}: {ratio(pairs)} after {len(pairs)} pairs", file=sys.stderr, flush=True)
+
+
+def measure_rest(systems: Sequence[System], options: argparse.Namespace) -> dict[str, float]:
+    """Run all systems at once, and write to each. Return the share of one core that each takes afterwards."""
+    with ExitStack() as stack:
+        pids_by_name = {}
+        for system in dict.fromkeys(systems):
+            running = _start(system, options, stack)
+            if running.pids:
+                running.measure(_job("1 × 1", options))  # NATS has nothing to replicate before it has a stream
+                pids_by_name[system.name] = running.pids
+        time.sleep(SETTLE_SECONDS)
+        before = {name: processor_seconds(pids) for name, pids in pids_by_name.items()}
+        time.sleep(options.idle_seconds)
+        return {
+            name: (processor_seconds(pids) - before[name]) / options.idle_seconds for name, pids in pids_by_name.items()
+        }
+
+
+def _start(system: System, options: argparse.Namespace, stack: ExitStack) -> Running:
+    folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="coreto-peers-", dir=options.data))
+    return stack.enter_context(contextmanager(system.runs)(Path(folder)))
 
 
 def _job(case: str, options: argparse.Namespace) -> Job:
@@ -144,16 +196,33 @@ def through_broker(pairs: Sequence[Pair]) -> str:
     return ratio([Pair(pair.by_broker, pair.theirs) for pair in pairs if pair.by_broker])
 
 
+def default_directly(pairs: Sequence[Pair]) -> str:
+    """Return the ratio of the bursts that Coreto got in one process, at the coordinator's port."""
+    return ratio([Pair(pair.default, pair.theirs) for pair in pairs if pair.default])
+
+
+def default_through_broker(pairs: Sequence[Pair]) -> str:
+    return ratio([Pair(pair.default_by_broker, pair.theirs) for pair in pairs if pair.default_by_broker])
+
+
 # The page.
 
 
-def page(systems: Sequence[System], figures: Figures, options: argparse.Namespace, watch: MachineWatch) -> str:
+def page(
+    systems: Sequence[System],
+    figures: Figures,
+    options: argparse.Namespace,
+    watch: MachineWatch,
+    idle_shares: dict[str, float],
+) -> str:
     """Return the page: the measured cases, the machine, and the figures of each system beside Coreto's."""
     state, about = watch.state(), about_machine()
     busy = state.load is not None and state.load > 1 + (os.cpu_count() or 1)
     shown = {
         "Rate of Coreto as a multiple of the other's": ratio,
         "The same through the broker": through_broker,
+        "Rate of Coreto in one process, the default, as a multiple of the other's": default_directly,
+        "The same in one process, through the broker": default_through_broker,
         "Acknowledged messages a second: Coreto / the other": both("rate", ",.0f"),
         "Processor time of one message in microseconds, all processes: Coreto / the other": both("cost", ",.0f"),
         "Latency, p50 in milliseconds: Coreto / the other": both("p50", ".1f"),
@@ -176,7 +245,8 @@ def page(systems: Sequence[System], figures: Figures, options: argparse.Namespac
         f"{time.strftime('%Y-%m-%d')}, {about['cores']} cores ({about['machine']}), {about['system']}, "
         f"Python {about['python']}. Writing and syncing 4 KiB took {state.sync_ms:.2g} ms.",
         *(["", "**The machine was busy with other work: the ratios say more than the rates.**"] if busy else []),
-        *tables,
+        *(tables if figures else []),
+        *_rest_table(idle_shares),
         "",
         "## What an acknowledgement promises",
         "",
@@ -213,6 +283,13 @@ def _table(systems: Sequence[System], figures: Figures, cell: Callable[[Sequence
     for system in systems:
         rows.append(f"| {system.name} | {' | '.join(cell(figures.get((system.name, case), [])) for case in cases)} |")
     return rows
+
+
+def _rest_table(idle_shares: dict[str, float]) -> list[str]:
+    if not idle_shares:
+        return []
+    rows = [f"| {name} | {100 * share:.2f} % |" for name, share in idle_shares.items()]
+    return ["", "## At rest, all at the same time", "", "| system | share of one core |", "|---|---:|", *rows]
 
 
 def _voids(figures: Figures) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 import secrets
 import subprocess
@@ -11,8 +12,10 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
+from unittest.mock import patch
 
 import msgspec
 import zmq
@@ -23,6 +26,7 @@ from coreto.client.client import Client
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.admin.requests import Info
 from coreto.net.sockets import make_context
+from scripts.measuring.resources.memory import at_the_prompt
 from scripts.measuring.steps import cpu_seconds
 from tests.support.plain import PlainClient
 from tests.support.ports import accepts, free_port
@@ -34,7 +38,16 @@ NODES = 3
 DIRECT = "coordinator"
 """As the `broker` of a job: Coreto's clients write to the coordinator itself."""
 
-Measure = Callable[[Job], Sample]
+UNKNOWN_VERSION = "?"
+"""The version of a program that is not installed."""
+
+
+class Running(NamedTuple):
+    """A system that has started."""
+
+    measure: Callable[[Job], Sample]
+    pids: Sequence[int] = ()
+    """The processes of its servers; none for a minimal program."""
 
 
 class System(NamedTuple):
@@ -44,23 +57,33 @@ class System(NamedTuple):
     promise: str
     """What an acknowledgement of the system promises, with these settings."""
     version: Callable[[], str]
-    runs: Callable[[Path], Iterator[Measure]]
-    """Starts the system in a folder, yields the function that measures it, and stops it."""
+    runs: Callable[[Path], Iterator[Running]]
+    """Starts the system in a folder, yields it, and stops it."""
 
 
-def _ours(*, processes: bool, log: str = "") -> Callable[[Path], Iterator[Measure]]:
-    def runs(folder: Path) -> Iterator[Measure]:
-        with own_cluster(Wanted(NODES, processes, folder, log)) as target:
+def _ours(*, processes: bool, log: str = "", checkout: Path | None = None) -> Callable[[Path], Iterator[Running]]:
+    """`checkout`: the folder whose code runs, if it is not this one."""
+
+    def runs(folder: Path) -> Iterator[Running]:
+        with ExitStack() as stack:
+            with patch.dict(os.environ, {"PYTHONPATH": str(checkout / "app")} if checkout else {}):
+                target = stack.enter_context(own_cluster(Wanted(NODES, processes, folder, log)))
             assert target.control is not None
             roles = ControlClient(target.control).ask(Info()).get("processes", {})
+            pids = [target.pid, *roles.values()]
 
             def measure(job: Job) -> Sample:
                 entrance = _coordinator(target.broker) if job.broker == DIRECT else target.broker
-                return _here(job, entrance, target.proxy, [target.pid, *roles.values()])
+                return _here(job, entrance, target.proxy, pids)
 
-            yield measure
+            yield Running(measure, pids)
 
     return runs
+
+
+def _ours_with_prompt(folder: Path) -> Iterator[Running]:
+    with at_the_prompt(folder / "data") as (pid, broker):
+        yield Running(lambda job: _here(job, broker, "", [pid]), [pid])
 
 
 def _coordinator(broker: str) -> str:
@@ -70,10 +93,10 @@ def _coordinator(broker: str) -> str:
     return str(listed["servers"][listed["coordinator"]])
 
 
-def _floor(module: str, *arguments: str) -> Callable[[Path], Iterator[Measure]]:
+def _floor(module: str, *arguments: str) -> Callable[[Path], Iterator[Running]]:
     """Return how to run one of our minimal programs; it does not keep a log in which the messages could be checked."""
 
-    def runs(folder: Path) -> Iterator[Measure]:
+    def runs(folder: Path) -> Iterator[Running]:
         command = [sys.executable, "-m", f"scripts.measuring.peers.{module}", *arguments, str(folder)]
         with _running(command, folder, module, talks=True) as process:
             assert process.stdout is not None
@@ -83,7 +106,7 @@ def _floor(module: str, *arguments: str) -> Callable[[Path], Iterator[Measure]]:
                 broker = where["broker"] if job.work == "fanout" or "echo" not in where else where["echo"]
                 return _here(job, broker, where.get("proxy", ""), [], checked=False)
 
-            yield measure
+            yield Running(measure)
 
     return runs
 
@@ -105,23 +128,23 @@ def nats_cluster(folder: Path, sync: str) -> Iterator[tuple[list[int], list[int]
         yield ports, pids
 
 
-def _nats(sync: str) -> Callable[[Path], Iterator[Measure]]:
-    def runs(folder: Path) -> Iterator[Measure]:
+def _nats(sync: str) -> Callable[[Path], Iterator[Running]]:
+    def runs(folder: Path) -> Iterator[Running]:
         with nats_cluster(folder, sync) as (ports, pids):
-            yield lambda job: _driven("drive_nats", ",".join(map(str, ports)), job, pids)
+            yield Running(lambda job: _driven("drive_nats", ",".join(map(str, ports)), job, pids), pids)
 
     return runs
 
 
-def _redis(folder: Path) -> Iterator[Measure]:
+def _redis(folder: Path) -> Iterator[Running]:
     port = free_port()
     flags = ["--port", str(port), "--bind", "127.0.0.1", "--dir", str(folder), "--save", ""]
     flags += ["--appendonly", "yes", "--appendfsync", "always"]
     with _all_running([["redis-server", *flags]], folder, [port]) as pids:
-        yield lambda job: _driven("drive_redis", str(port), job, pids)
+        yield Running(lambda job: _driven("drive_redis", str(port), job, pids), pids)
 
 
-def _etcd(folder: Path) -> Iterator[Measure]:
+def _etcd(folder: Path) -> Iterator[Running]:
     ports, inner = [free_port() for _ in range(NODES)], [free_port() for _ in range(NODES)]
     members = ",".join(f"e{number}=http://127.0.0.1:{inside}" for number, inside in enumerate(inner))
     commands = []
@@ -131,27 +154,30 @@ def _etcd(folder: Path) -> Iterator[Measure]:
         flags += ["--listen-client-urls", client, "--advertise-client-urls", client]
         commands.append(["etcd", *flags, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer])
     with _all_running(commands, folder, ports) as pids:
-        yield lambda job: _driven("drive_etcd", ",".join(map(str, ports)), job, pids)
+        yield Running(lambda job: _driven("drive_etcd", ",".join(map(str, ports)), job, pids), pids)
 
 
-def _mosquitto(folder: Path) -> Iterator[Measure]:
+def _mosquitto(folder: Path) -> Iterator[Running]:
     port, settings = free_port(), folder / "mosquitto.conf"
     lines = [f"listener {port} 127.0.0.1", "allow_anonymous true", "user root", "persistence true"]
     lines += [f"persistence_location {folder}/", "max_queued_messages 0", "max_inflight_messages 0"]
     settings.write_text("\n".join([*lines, ""]), "utf-8")
     with _all_running([["mosquitto", "-c", str(settings)]], folder, [port]) as pids:
-        yield lambda job: _driven("drive_mqtt", str(port), job, pids)
+        yield Running(lambda job: _driven("drive_mqtt", str(port), job, pids), pids)
 
 
-def _sqlite(folder: Path) -> Iterator[Measure]:
-    yield lambda job: _driven("drive_sqlite", str(folder), job, [])
+def _sqlite(folder: Path) -> Iterator[Running]:
+    yield Running(lambda job: _driven("drive_sqlite", str(folder), job, []))
 
 
 def _version(*command: str) -> Callable[[], str]:
     def version() -> str:
-        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        try:
+            done = subprocess.run(command, capture_output=True, text=True, check=False)
+        except FileNotFoundError:
+            return UNKNOWN_VERSION
         found = re.search(r"\d+\.\d+\.\d+", done.stdout + done.stderr)
-        return found[0] if found else "?"
+        return found[0] if found else UNKNOWN_VERSION
 
     return version
 
@@ -162,6 +188,13 @@ OURS = System(
     _version(sys.executable, "-m", "coreto", "--version"),
     _ours(processes=True),
 )
+DEFAULT = System(
+    "Coreto, one process",
+    "the same; all roles are threads of one interpreter",
+    OURS.version,
+    _ours(processes=False),
+)
+WITH_PROMPT = System("Coreto, one process with a prompt", DEFAULT.promise, OURS.version, _ours_with_prompt)
 JETSTREAM = System(
     "Coreto, log in NATS JetStream",
     "on the disks of a majority of 3 servers of NATS, synced (R3, `sync_interval: always`)",
@@ -169,12 +202,7 @@ JETSTREAM = System(
     _ours(processes=True, log="jetstream"),
 )
 SYSTEMS = (
-    System(
-        "Coreto, one process",
-        "the same; all roles are threads of one interpreter",
-        _version(sys.executable, "-m", "coreto", "--version"),
-        _ours(processes=False),
-    ),
+    DEFAULT,
     System(
         "NATS JetStream, sync always",
         "on the disks of a majority of 3 servers, synced (R3, `sync_interval: always`): the same promise as Coreto",
@@ -226,6 +254,20 @@ SYSTEMS = (
 )
 
 
+def other_checkout(folder: Path) -> System:
+    """Return the Coreto of another checkout, with a process for each role. Its clients write to the coordinator."""
+
+    def runs(data: Path) -> Iterator[Running]:
+        with contextmanager(_ours(processes=True, checkout=folder.resolve()))(data) as running:
+            yield running._replace(measure=partial(_measure_directly, running))
+
+    return System(f"Coreto in {folder.resolve().name}", "the same", lambda: "that checkout", runs)
+
+
+def _measure_directly(running: Running, job: Job) -> Sample:
+    return running.measure(msgspec.structs.replace(job, broker=DIRECT))
+
+
 def _here(job: Job, broker: str, proxy: str, pids: Sequence[int], *, checked: bool = True) -> Sample:
     """Run our own load; `pids`: the processes whose time counts. The final check of the messages does not count."""
     if job.work == "fanout":
@@ -238,7 +280,7 @@ def _here(job: Job, broker: str, proxy: str, pids: Sequence[int], *, checked: bo
                 client.create_channel(channel)
             bodies = publications(channel + "-user", channel, job.size)
             load = Load(context, broker, bodies, clients=job.clients, window=job.window)
-            began, before = time.monotonic() + job.warmup, _processor_seconds(pids)
+            began, before = time.monotonic() + job.warmup, processor_seconds(pids)
             timer = threading.Timer(job.warmup + job.seconds, load.stop)
             timer.start()
             load.run()
@@ -248,20 +290,20 @@ def _here(job: Job, broker: str, proxy: str, pids: Sequence[int], *, checked: bo
         context.destroy(linger=0)
 
 
-def _processor_seconds(pids: Sequence[int]) -> float:
+def processor_seconds(pids: Sequence[int]) -> float:
     return sum(map(cpu_seconds, pids))
 
 
 def _cost(pids: Sequence[int], before: float, count: int) -> dict[str, float]:
     """Return the processor time of one message in microseconds, nothing if it was not measured."""
-    return {"cost": (_processor_seconds(pids) - before) / count * 1e6} if pids else {}
+    return {"cost": (processor_seconds(pids) - before) / count * 1e6} if pids else {}
 
 
 def _driven(module: str, address: str, job: Job, pids: Sequence[int]) -> Sample:
     """Run a driver in its own process, like our own load; `pids`: the processes whose time counts."""
     numbers = [str(value) for value in (job.clients, job.window, job.size, job.seconds, job.warmup)]
     command = [sys.executable, "-m", f"scripts.measuring.peers.{module}", address, *numbers]
-    before = _processor_seconds(pids)
+    before = processor_seconds(pids)
     done = subprocess.run(command, capture_output=True, text=True, timeout=DRIVE_SECONDS + job.seconds, check=False)
     if done.returncode != 0:
         return Sample({}, done.stderr.strip().splitlines()[-1] if done.stderr.strip() else "the driver failed")
