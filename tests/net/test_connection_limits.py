@@ -10,7 +10,9 @@ import zmq
 
 from coreto.core.proxy.connection_limits import UNFINISHED_PER_CONNECTION, ConnectionLimits
 from coreto.net.connection_limiter import (
+    ATTENTIVE_SECONDS,
     MEASURE_SECONDS,
+    RESTING_SECONDS,
     ConnectionLimiter,
     close_connection,
     default_limits,
@@ -182,6 +184,25 @@ def test_flood_is_measured_again_at_once_and_only_for_a_while(context, monkeypat
             limiter.measure(now, is_empty=True)
             assert not limiter.may_measure(now + expected / 2)
             assert limiter.may_measure(now + expected + 0.001)
+        limiter.close()
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux reports the received bytes")
+@pytest.mark.parametrize(("is_open", "quiet_pause"), [(False, RESTING_SECONDS), (True, MEASURE_SECONDS)])
+def test_only_a_quiet_port_on_loopback_is_measured_seldom(context, monkeypatch, is_open, quiet_pause):
+    with bound_socket(context, zmq.ROUTER, (), "--bind") as router:
+        limiter = ConnectionLimiter(context, router, ConnectionLimits(), is_open=is_open)
+        limiter.limits.add(1000, "a")
+        steps = [
+            (1.0, 100, quiet_pause),
+            (2.0, 100_000, MEASURE_SECONDS),
+            (3.0 + ATTENTIVE_SECONDS, 100_000, quiet_pause),
+        ]
+        for now, sent, pause in steps:
+            monkeypatch.setattr("coreto.net.connection_limiter._bytes_received", lambda _descriptor, sent=sent: sent)
+            limiter.measure(now, is_empty=True)
+            assert not limiter.may_measure(now + pause / 2)
+            assert limiter.may_measure(now + pause + 0.001)
         limiter.close()
 
 

@@ -15,6 +15,7 @@ import math
 import socket as system
 import struct
 import sys
+import time
 from collections.abc import Iterable, Iterator
 
 import zmq
@@ -37,6 +38,11 @@ DRAIN_EVENTS = 1000
 """Maximum reports of new and closed connections that one call of `read_events` handles."""
 MEASURE_SECONDS = 0.1
 """Usual seconds between two measurements of the received bytes."""
+RESTING_SECONDS = 1.0
+"""Seconds between two measurements of a quiet port on loopback. Only programs of this computer reach it, and they could
+fill its memory anyway."""
+ATTENTIVE_SECONDS = 5.0
+"""A port is not quiet for this long after a connection has opened, or has sent many bytes."""
 SLACK_SECONDS = 0.02
 """A measurement may be this much earlier or later, so that it needs no wake-up beside those for heartbeats."""
 FLOODED_SECONDS = 0.01
@@ -57,8 +63,12 @@ _monitor_numbers = itertools.count(1)
 class ConnectionLimiter:
     """Closes the connections that exceed the limits of a socket. Use it only in the socket's thread."""
 
-    def __init__(self, context: Context, watched: Socket, limits: ConnectionLimits) -> None:
-        """Create this before the socket is bound: earlier connections are not counted."""
+    def __init__(self, context: Context, watched: Socket, limits: ConnectionLimits, *, is_open: bool = True) -> None:
+        """Create this before the socket is bound: earlier connections are not counted. `is_open`: whether other
+        computers can reach it."""
+        self._is_open = is_open
+        self._attentive_until: dict[int, float] = {}
+        """For each connection that is new or busy: when it counts as quiet, in monotonic seconds."""
         self._watched_socket = watched
         self.limits = limits
         self.messages_read = 0
@@ -86,11 +96,16 @@ class ConnectionLimiter:
             event, descriptor = _MONITOR_EVENT.unpack(frames[0])
             if event != zmq.EVENT_ACCEPTED:
                 self.limits.remove(descriptor)
+                self._attentive_until.pop(descriptor, None)
                 any_closed = True
             elif self._is_reserved(descriptor):
                 self.is_short_of_files = True
                 close_connection(descriptor)
-            elif not self.limits.add(descriptor, _peer_host(descriptor)):
+            elif self.limits.add(descriptor, _peer_host(descriptor)):
+                now = time.monotonic()
+                self._attentive_until[descriptor] = now + ATTENTIVE_SECONDS
+                self._planned_at = min(self._planned_at, now + MEASURE_SECONDS + SLACK_SECONDS)
+            else:
                 close_connection(descriptor)
         self._schedule_measurement()
         return any_closed
@@ -121,21 +136,32 @@ class ConnectionLimiter:
         }
         if self._closed_endless_message:
             give_memory_back()
+        former_suspects = set(self.limits.suspects)
         endless_senders = self.limits.measure(bytes_received, all_read=all_read)
+        for descriptor in self.limits.suspects - former_suspects:
+            self._attentive_until[descriptor] = now + ATTENTIVE_SECONDS
         for descriptor in endless_senders:
             close_connection(descriptor)
         self._closed_endless_message = bool(endless_senders)
         self.messages_read = 0
         if self.limits.is_flooded:
             self._flooded_until = now + MEASURE_SECONDS
+        self._plan_next_measurement(now)
+
+    def _plan_next_measurement(self, now: float) -> None:
         if now < self._flooded_until:
             pause = FLOODED_SECONDS
             self._slack = 0.0
         else:
-            pause = MEASURE_SECONDS
+            pause = RESTING_SECONDS if self._is_resting(now) else MEASURE_SECONDS
             self._slack = SLACK_SECONDS
         self._planned_at = now + max(pause, len(self.limits) * MEASURE_COST) + self._slack
         self._schedule_measurement()
+
+    def _is_resting(self, now: float) -> bool:
+        if self._is_open or self._closed_endless_message:
+            return False
+        return all(now >= quiet_at for quiet_at in self._attentive_until.values())
 
     def close(self) -> None:
         """Stop counting connections. Call this before the socket closes."""

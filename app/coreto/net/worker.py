@@ -20,7 +20,7 @@ from coreto.faults.links import FaultTable
 from coreto.journal.heartbeat_window import HeartbeatWindow
 from coreto.net import seeded_delays
 from coreto.net.client_hosts import ClientHosts
-from coreto.net.connection_limiter import ConnectionLimiter, default_limits
+from coreto.net.connection_limiter import ConnectionLimiter, default_limits, has_open_address
 from coreto.net.crash_log import log_crash
 from coreto.net.links import Link, OutgoingLink
 from coreto.net.selector import Selector
@@ -237,7 +237,7 @@ class Worker:
         if not any(address.startswith("tcp:") for address in addresses):
             return None
         limits = default_limits(addresses, int(socket.maxmsgsize))
-        limiter = ConnectionLimiter(self._context, socket, limits)
+        limiter = ConnectionLimiter(self._context, socket, limits, is_open=has_open_address(addresses))
         self._limiters[socket] = limiter
         self._selector.add(limiter.monitor, reports_sends=True)
         return limiter

@@ -56,6 +56,8 @@ class ChatSession:
     def __init__(self, chat: ChatConnection, *, interactive: bool = False) -> None:
         self.chat = chat
         self.interactive = interactive
+        self.has_skipped_refresh = False
+        """Whether the state of the cluster is older than usual, because the prompt rests."""
         self.is_watched = interactive
         """Whether `refresh` is called regularly."""
         self.control: ControlClient | None = None
@@ -325,6 +327,7 @@ class ChatSession:
 
         May be called from a separate thread.
         """
+        self.has_skipped_refresh = False
         try:
             with self._poll_lock:  # a plain terminal checks from two threads
                 status = self.chat.poll_cluster(
@@ -356,7 +359,8 @@ class ChatSession:
 
     def latest_cluster_view(self) -> ClusterView:
         """Return the last known state of the cluster. Update it first if no other thread does, or has done so yet."""
-        if not self.is_watched or not (self._last_status.status or self.cluster.trouble):
+        is_known = bool(self._last_status.status or self.cluster.trouble)
+        if not self.is_watched or self.has_skipped_refresh or not is_known:
             self.refresh()
         return self.cluster
 

@@ -15,7 +15,7 @@ from collections.abc import Callable, Sequence
 import zmq
 
 from coreto.journal.sink import Sink, nowhere
-from coreto.net.connection_limiter import ConnectionLimiter, default_limits
+from coreto.net.connection_limiter import ConnectionLimiter, default_limits, has_open_address
 from coreto.net.role_commands import Mark, RecordHeartbeats, RecordMessages, decode_command
 from coreto.net.sockets import Context, Socket, bound_socket, connected_socket, inner_socket, receive_all, send
 from coreto.net.worker import IDLE_SECONDS, PAUSE, RESUME, STOP, Worker
@@ -195,7 +195,9 @@ class ProxyRole(Worker):
                 (self._frames_of_this_run,) = _COUNTER.unpack(reply[_FRAMES_SENT_INDEX])
 
     def _guard_subscribers(self, socket: Socket, addresses: Sequence[str]) -> None:
-        self._subscribers = ConnectionLimiter(self._context, socket, default_limits(addresses))
+        self._subscribers = ConnectionLimiter(
+            self._context, socket, default_limits(addresses), is_open=has_open_address(addresses)
+        )
 
     def loop(self, control: Socket) -> None:
         while not self._stopping.is_set():

@@ -6,6 +6,7 @@ the phases of a server with an empty data folder, see `server_bootstrap`.
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -50,6 +51,9 @@ FILES_SECONDS = 0.15
 """Minimum seconds between two checks that the files of a server are still in place."""
 SCRUB_SECONDS = 1.0
 """Minimum seconds between two steps of the scrub (see `StoredLog.scrub`)."""
+IDLE_FILES_SECONDS = 1.0
+IDLE_SCRUB_SECONDS = 4.0
+"""The same two while the server writes nothing."""
 SCRUB_ROWS = 32
 """Rows of the log that one step verifies."""
 
@@ -133,7 +137,10 @@ class Serving:
         self._halt = halt
         self._stream = stream
         self._clients = ServerClients(node, sockets)
-        self._next_disk_check = self._next_scrub = 0.0
+        self._files_checked_at = -math.inf
+        self._scrubbed_at = -math.inf
+        self._has_written = False
+        """Whether the server has written to its disk since the latest check of the files."""
         self.done = False
         """Whether the server must start again from its disk."""
 
@@ -167,13 +174,15 @@ class Serving:
         node.tick(now)
         node.flush(now)
         self._perform_all(now)
-        if now >= self._next_disk_check:
+        if now >= self._files_checked_at + (FILES_SECONDS if self._has_written else IDLE_FILES_SECONDS):
             self._check_disk(now)
 
     def _check_disk(self, now: float) -> None:
-        self._next_disk_check = now + FILES_SECONDS
-        if now >= self._next_scrub:
-            self._next_scrub = now + SCRUB_SECONDS
+        scrub_seconds = SCRUB_SECONDS if self._has_written else IDLE_SCRUB_SECONDS
+        self._files_checked_at = now
+        self._has_written = False
+        if now >= self._scrubbed_at + scrub_seconds:
+            self._scrubbed_at = now
             self._store.scrub(SCRUB_ROWS)
         else:
             self._store.check_files()
@@ -304,5 +313,6 @@ class Serving:
         with self._sockets.stall_guard:
             self._storage_faults.before_persist(effect)
             self._store.persist(effect)
+        self._has_written = True
         self._storage_faults.after_persist(effect)
         self.node.persisted(effect.number, now)

@@ -459,3 +459,16 @@ def test_prompt_at_rest_paints_only_when_it_is_woken(person, chat, monkeypatch):
     ana.sees("<bia> oi")
     print("from another thread")
     ana.sees("from another thread")
+
+
+def test_resting_prompt_skips_checks_but_answers_status_from_a_new_one(person, chat, control, monkeypatch):
+    monkeypatch.setattr("coreto.prompt.screen.terminal.REFRESH_SECONDS", 0.05)
+    monkeypatch.setattr("coreto.prompt.screen.terminal.REST_AFTER_SECONDS", 0.0)
+    monkeypatch.setattr("coreto.prompt.screen.terminal.SKIPPED_CHECKS_MAX", 100_000)
+    ana = person()
+    ana.session.attach(control)
+    wait_for(lambda: ana.session.has_skipped_refresh, ana.screen)
+    chat.quorum = False
+    time.sleep(0.3)
+    assert not ana.session.cluster.trouble
+    assert "no coordinator" in ana.session.latest_cluster_view().trouble

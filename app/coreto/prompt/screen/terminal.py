@@ -13,6 +13,7 @@ from __future__ import annotations
 import asyncio
 import os
 import sys
+import time
 from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, redirect_stderr, redirect_stdout, suppress
@@ -74,6 +75,11 @@ ARRIVALS_MAX = 2_000
 REFRESH_SECONDS = 2.0
 """Seconds between two checks of the cluster."""
 
+REST_AFTER_SECONDS = 10.0
+SKIPPED_CHECKS_MAX = 3
+"""After so long without a command or a message, a prompt skips this many checks in a row, if its cluster is healthy and
+runs on this computer."""
+
 NAMES_EVERY = 15
 """Number of checks between two requests for the names of users and channels."""
 
@@ -107,6 +113,8 @@ class TerminalPrompt:
         self.leave_result: Leave | None = None
         """How the user left the prompt; None if the prompt is still running."""
         self._lanes = Lanes()
+        self._active_at = time.monotonic()
+        """When a command or a message was last handled."""
         self._drawn_prompt = FormattedText()
         """The status line and the question, as they are on the screen."""
 
@@ -275,6 +283,7 @@ class TerminalPrompt:
             is_busy = self._needs_paint.is_set() or bool(self._line_tasks)
             self._needs_paint.clear()
             if self._paint() or is_busy:
+                self._active_at = time.monotonic()
                 attentive_until = self._loop.time() + ATTENTIVE_SECONDS
             waiting_count = self._lanes.waiting()
             if waiting_count != shown_waiting_count:  # the status line shows it
@@ -321,7 +330,23 @@ class TerminalPrompt:
                 self._drawn_prompt != self._current_prompt()
             ):  # drawing costs more than anything else that an idle prompt does
                 self._prompt.app.invalidate()
+            await self._wait_for_next_check()
+
+    async def _wait_for_next_check(self) -> None:
+        await asyncio.sleep(REFRESH_SECONDS)
+        for _skipped in range(SKIPPED_CHECKS_MAX):
+            if not self._may_rest():
+                return
+            self._session.has_skipped_refresh = True
+            if self._paint():  # the notices of other threads
+                self._wake()
             await asyncio.sleep(REFRESH_SECONDS)
+
+    def _may_rest(self) -> bool:
+        cluster = self._session.cluster
+        if self._session.control is None or cluster.trouble or cluster.warnings or cluster.unhealthy_voters:
+            return False
+        return time.monotonic() > self._active_at + REST_AFTER_SECONDS
 
     async def _sync_loop(self, executor: ThreadPoolExecutor) -> None:
         while True:
