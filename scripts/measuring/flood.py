@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 
-from coreto.benchmark.load import Answered, Load, publications
+from coreto.benchmark.load import LoadGenerator, SuccessfulRequest, publications
 from tests.support.plain import Context, PlainClient
 
 USER, CHANNEL = "medidor", "figuras"
@@ -22,10 +22,10 @@ class Flood(threading.Thread):
     ) -> None:
         super().__init__(name="flood", daemon=True)
         bodies = publications(USER, CHANNEL, TEXT_BYTES)
-        self._load = Load(context, address, bodies, window=outstanding, total=total or 0)
+        self._load = LoadGenerator(context, address, bodies, window=outstanding, total=total or 0)
 
     @property
-    def answered(self) -> list[Answered]:
+    def answered(self) -> list[SuccessfulRequest]:
         """The acknowledged publications, each with its epoch."""
         return self._load.answered
 

@@ -9,7 +9,18 @@ import pytest
 
 from coreto.benchmark import runs as course_module
 from coreto.benchmark.load import Sample
-from coreto.benchmark.runs import Benchmark, Figure, MachineState, Run, Target, Wanted, as_csv, as_json, as_svg, measure
+from coreto.benchmark.runs import (
+    Benchmark,
+    ClusterOptions,
+    Figure,
+    MachineState,
+    Run,
+    Target,
+    as_csv,
+    as_json,
+    as_svg,
+    measure,
+)
 
 STATE = MachineState(0.1, None, None, None)
 
@@ -30,7 +41,7 @@ def jobs(monkeypatch):
 
 def course(tmp_path, **settings):
     settings = {"work": "publish", "clients": (1, 8), "window": (1, 64), "runs": 3, **settings}
-    return Benchmark(wanted=Wanted(), running=Target("tcp://b", "tcp://p", tmp_path), **settings)
+    return Benchmark(cluster_options=ClusterOptions(), running=Target("tcp://b", "tcp://p", tmp_path), **settings)
 
 
 def test_every_combination_of_values_is_measured_three_times(tmp_path, jobs):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.benchmark.load import Load, compare, publications, why_void
+from coreto.benchmark.load import LoadGenerator, compare, publications, why_invalid
 from coreto.client.client import Client
 from coreto.texts import activate
 from tests.support.running import plan, running
@@ -40,11 +40,11 @@ def test_check_reads_the_log_of_a_real_cluster():
     with running(plan()) as cluster, Client(cluster.broker) as client:
         client.login("ana")
         client.create_channel("geral")
-        load = Load(cluster.context, cluster.broker, publications("ana", "geral", SIZE), window=16, total=600)
+        load = LoadGenerator(cluster.context, cluster.broker, publications("ana", "geral", SIZE), window=16, total=600)
         load.run()
         assert len(load.answered) == 600
-        assert why_void(client, "geral", SIZE, load.answered) == ""
+        assert why_invalid(client, "geral", SIZE, load.answered) == ""
         invented = load.answered[0]._replace(id="never", number=999)
-        assert "never" in why_void(client, "geral", SIZE, [*load.answered, invented])
+        assert "never" in why_invalid(client, "geral", SIZE, [*load.answered, invented])
         again = [one._replace(number=one.number + 1) for one in load.answered]
-        assert "601" in why_void(client, "geral", SIZE, again), "texts count too"
+        assert "601" in why_invalid(client, "geral", SIZE, again), "texts count too"

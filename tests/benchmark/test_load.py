@@ -1,4 +1,4 @@
-"""`Load`; the test acts as the server."""
+"""`LoadGenerator`; the test acts as the server."""
 
 import threading
 import time
@@ -8,7 +8,7 @@ import pytest
 import zmq
 
 from coreto.benchmark import load as load_module
-from coreto.benchmark.load import Load, publications, repeated, text_of
+from coreto.benchmark.load import LoadGenerator, publications, repeated, text_of
 
 
 class Answerer:
@@ -62,7 +62,7 @@ def context():
 
 
 def load_on(answerer, context, **settings):
-    load = Load(context, answerer.address, publications("ana", "geral", 30), **settings)
+    load = LoadGenerator(context, answerer.address, publications("ana", "geral", 30), **settings)
     load.run()
     return load
 

@@ -3,7 +3,7 @@
 import sqlite3
 from contextlib import closing
 
-from coreto.benchmark.load import Load, publications
+from coreto.benchmark.load import LoadGenerator, publications
 from coreto.core.settings import DEFAULTS
 from tests.support.cluster import Cluster
 from tests.support.plain import PlainClient
@@ -20,7 +20,7 @@ def test_newcomer_gets_a_snapshot_and_has_the_whole_history(tmp_path, context):
             client.write("login", user="ana")
             client.write("channel", channel="geral")
             first = client.write("publish", user="ana", channel="geral", message="a primeira", id="once")
-        Load(context, cluster.broker, publications("ana", "geral", 20), window=500, total=MESSAGES).run()
+        LoadGenerator(context, cluster.broker, publications("ana", "geral", 20), window=500, total=MESSAGES).run()
         address = f"tcp://127.0.0.1:{free_base_port()}"
         flags = ("--name", "late", "--data", tmp_path / "late", "--base-port", str(cluster.base_port), "--lang", "en")
         for said in ("has installed the snapshot", "is listening on"):

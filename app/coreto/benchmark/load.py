@@ -40,7 +40,7 @@ from coreto.wire.publication import read_publication
 
 WAIT_MS = 100
 """Milliseconds between two checks whether to stop."""
-WAIT_LEAST = 0.001
+SHORTEST_WAIT = 0.001
 """The shortest wait of ZeroMQ, in seconds."""
 SLICE_SECONDS = 0.0001
 """Seconds between two checks for replies just before a scheduled request."""
@@ -49,11 +49,11 @@ CLOSED_SECONDS = 10.0
 STALLED_SECONDS = 30.0
 """The workload ends after this many seconds without a reply."""
 
-Bodies = Callable[[int], bytes]
+RequestMaker = Callable[[int], bytes]
 """Returns the request with the given number, counted from 1."""
 
 
-class Answered(NamedTuple):
+class SuccessfulRequest(NamedTuple):
     """A successful request: `moment` is the `perf_counter` time of its reply, `latency` is in seconds."""
 
     number: int
@@ -80,14 +80,14 @@ class _Reply(msgspec.Struct):
 _reply = msgspec.msgpack.Decoder(_Reply)
 
 
-class Load:
+class LoadGenerator:
     """Sends requests, and lists the successful ones in `answered`."""
 
     def __init__(
         self,
         context: Context,
         address: str,
-        bodies: Bodies,
+        bodies: RequestMaker,
         *,
         clients: int = 1,
         window: int = 1,
@@ -96,7 +96,7 @@ class Load:
     ) -> None:
         """`total` is the number of requests, or 0 to run until `stop` is called. `rate` is the total number of
         requests per second from all clients, or 0 for a closed loop."""
-        self.answered: list[Answered] = []
+        self.answered: list[SuccessfulRequest] = []
         self.refused: dict[str, int] = {}
         """Number of refused requests, by error code."""
         self.lost = 0
@@ -108,18 +108,18 @@ class Load:
         self._bodies = bodies
         self._clients = clients
         self._window = window
-        self._most = clients * window
+        self._outstanding_max = clients * window
         self._total = total
         self._rate = rate
         self._next_due = 0.0
         """The time of the next request, if there is a `rate`."""
-        self._over = threading.Event()
-        self._sent: dict[bytes, float] = {}
+        self._stop_requested = threading.Event()
+        self._sent_at: dict[bytes, float] = {}
         self._numbers: Iterator[int] = count(1)
 
     def run(self) -> None:
         """Send the requests, and receive the replies, in the calling thread."""
-        sockets = [self._connected() for _client in range(self._clients)]
+        sockets = [self._connect() for _client in range(self._clients)]
         poller = zmq.Poller()
         for socket in sockets:
             poller.register(socket, zmq.POLLIN)
@@ -134,13 +134,13 @@ class Load:
         finally:
             for socket in sockets:
                 socket.close()
-            self.lost = len(self._sent)
+            self.lost = len(self._sent_at)
 
     def stop(self) -> None:
         """Stop sending requests; `run` then waits for the outstanding replies."""
-        self._over.set()
+        self._stop_requested.set()
 
-    def _connected(self) -> Socket:
+    def _connect(self) -> Socket:
         socket = self._context.socket(zmq.DEALER)
         socket.linger = 0
         socket.sndhwm = socket.rcvhwm = 0
@@ -149,32 +149,38 @@ class Load:
 
     def _loop(self, poller: zmq.Poller, turns: Iterator[Socket]) -> None:
         deadline = time.perf_counter() + STALLED_SECONDS
-        while (self._sent or self._has_next) and time.perf_counter() < deadline:
+        while (self._sent_at or self._has_next) and time.perf_counter() < deadline:
             for socket, _event in poller.poll(self._wait_ms()):
                 self._drain(socket)
-                deadline = time.perf_counter() + (CLOSED_SECONDS if self._over.is_set() else STALLED_SECONDS)
-            while self._has_next and self._next_due <= time.perf_counter() and len(self._sent) < self._most:
+                deadline = time.perf_counter() + (CLOSED_SECONDS if self._stop_requested.is_set() else STALLED_SECONDS)
+            while (
+                self._has_next and self._next_due <= time.perf_counter() and len(self._sent_at) < self._outstanding_max
+            ):
                 self._send(next(turns), self._next_due)
                 self._next_due += 1 / self._rate
-            if self._over.is_set():
+            if self._stop_requested.is_set():
                 deadline = min(deadline, time.perf_counter() + CLOSED_SECONDS)
 
     @property
     def _has_next(self) -> bool:
         """Whether another request is on the schedule; always False without a `rate`."""
-        return self._rate > 0 and not self._over.is_set() and (not self._total or self._asked < self._total)
+        return (
+            self._rate > 0
+            and not self._stop_requested.is_set()
+            and (not self._total or self._request_count < self._total)
+        )
 
     def _wait_ms(self) -> int:
         """Return how long to wait for replies, in milliseconds.
 
-        ZeroMQ cannot wait for less than `WAIT_LEAST`. If the next request is due sooner, sleep here and return 0.
+        ZeroMQ cannot wait for less than `SHORTEST_WAIT`. If the next request is due sooner, sleep here and return 0.
         """
-        if not self._has_next or len(self._sent) >= self._most:
+        if not self._has_next or len(self._sent_at) >= self._outstanding_max:
             return WAIT_MS
-        left = self._next_due - time.perf_counter()
-        if 0 < left < WAIT_LEAST:
-            self._over.wait(min(left, SLICE_SECONDS))
-        return min(WAIT_MS, max(0, int(left * 1000)))
+        seconds_left = self._next_due - time.perf_counter()
+        if 0 < seconds_left < SHORTEST_WAIT:
+            self._stop_requested.wait(min(seconds_left, SLICE_SECONDS))
+        return min(WAIT_MS, max(0, int(seconds_left * 1000)))
 
     def _drain(self, socket: Socket) -> None:
         """Handle the replies that have arrived for one client. Without a `rate`, send a new request for each of
@@ -185,46 +191,49 @@ class Load:
                 self._send(socket, time.perf_counter())
 
     @property
-    def _asked(self) -> int:
-        return len(self.answered) + len(self._sent)
+    def _request_count(self) -> int:
+        return len(self.answered) + len(self._sent_at)
 
     def _send(self, socket: Socket, moment: float) -> None:
-        if self._over.is_set() or (self._total and self._asked >= self._total):
+        if self._stop_requested.is_set() or (self._total and self._request_count >= self._total):
             return
         number = next(self._numbers)
         token = number.to_bytes(8, "big")
         body = self._bodies(number)
-        self._sent[token] = moment
+        self._sent_at[token] = moment
         send(socket, (token, DELIMITER, body))
 
     def _judge(self, token: bytes, raw: bytes) -> None:
-        sent = self._sent.pop(token, None)
+        sent = self._sent_at.pop(token, None)
         if sent is None:
             self.unasked += 1
             return
         answer = read_answer(int.from_bytes(token, "big"), raw, sent)
-        if isinstance(answer, Answered):
+        if isinstance(answer, SuccessfulRequest):
             self.answered.append(answer)
         else:
             self.refused[answer] = self.refused.get(answer, 0) + 1
 
-    def figures(self, began: float, ended: float) -> dict[str, float]:
+    def figures(self, start_time: float, end_time: float) -> dict[str, float]:
         """Return the requests per second and their latencies. Count only requests that were answered between the
-        `perf_counter` times `began` and `ended`."""
-        moments, latencies = [one.moment for one in self.answered], [one.latency for one in self.answered]
-        return rate_and_latencies(moments, latencies, began, ended)
+        `perf_counter` times `start_time` and `end_time`."""
+        moments, latencies = (
+            [request.moment for request in self.answered],
+            [request.latency for request in self.answered],
+        )
+        return rate_and_latencies(moments, latencies, start_time, end_time)
 
 
-def read_answer(number: int, raw: bytes, sent: float) -> Answered | str:
+def read_answer(number: int, raw: bytes, sent: float) -> SuccessfulRequest | str:
     """Return the result of a request, or its error code. `sent`: the `perf_counter` time of the request."""
     now = time.perf_counter()
     data = _reply.decode(raw).data
     if data.status in ("OK", "sucesso"):
-        return Answered(number, now, now - sent, data.id, data.index, data.epoch)
+        return SuccessfulRequest(number, now, now - sent, data.id, data.index, data.epoch)
     return data.code
 
 
-def publications(user: str, channel: str, size: int) -> Bodies:
+def publications(user: str, channel: str, size: int) -> RequestMaker:
     """Return a function that creates requests to publish unique messages of `size` bytes."""
     mark = "x" * size
     data = {"user": user, "channel": channel, "message": mark, "timestamp": 0.0, "clock": 0}
@@ -237,7 +246,7 @@ def text_of(number: int, size: int) -> str:
     return str(number).rjust(size, "x")[-size:]
 
 
-def repeated(service: str, **data: object) -> Bodies:
+def repeated(service: str, **data: object) -> RequestMaker:
     """Return a function that always returns the same request."""
     body = _packed(service, {**data, "timestamp": 0.0, "clock": 0})
     return lambda number: body
@@ -255,8 +264,8 @@ MS = 1000.0
 
 def percentile(ordered: Sequence[float], share: float) -> float:
     """Return the nearest-rank percentile; `share` is between 0 and 1."""
-    place = -(-len(ordered) * share // 1)
-    return ordered[max(0, int(place) - 1)]
+    position = -(-len(ordered) * share // 1)
+    return ordered[max(0, int(position) - 1)]
 
 
 def latency_percentiles(seconds: Sequence[float]) -> dict[str, float]:
@@ -266,11 +275,11 @@ def latency_percentiles(seconds: Sequence[float]) -> dict[str, float]:
 
 
 def rate_and_latencies(
-    moments: Sequence[float], latencies: Sequence[float], began: float, ended: float
+    moments: Sequence[float], latencies: Sequence[float], start_time: float, end_time: float
 ) -> dict[str, float]:
-    """Return the rate (1/s) and the latencies (ms) of the requests that were answered between `began` and `ended`."""
-    within = [latency for moment, latency in zip(moments, latencies, strict=True) if began <= moment <= ended]
-    return {"rate": len(within) / (ended - began), **latency_percentiles(within)}
+    """Return the rate (1/s) and the latencies (ms) of the requests that were answered between `start_time` and `end_time`."""
+    within = [latency for moment, latency in zip(moments, latencies, strict=True) if start_time <= moment <= end_time]
+    return {"rate": len(within) / (end_time - start_time), **latency_percentiles(within)}
 
 
 def medians(rows: Sequence[dict[str, float]]) -> dict[str, float]:
@@ -281,32 +290,38 @@ def medians(rows: Sequence[dict[str, float]]) -> dict[str, float]:
 
 CHECKED_PAGE = 500
 """Rows in one request: the maximum of the protocol."""
-SHOWN = 3
+IDS_SHOWN_MAX = 3
 """Maximum message ids in an error message."""
 
 
-def why_void(client: Client, channel: str, size: int, answered: Sequence[Answered]) -> str:
+def why_invalid(client: Client, channel: str, size: int, answered: Sequence[SuccessfulRequest]) -> str:
     """Return why a measurement is invalid, or an empty string if it is valid.
 
     It is valid if every acknowledged message is in the log exactly once. Use a new channel for each measurement.
     """
-    newest = max((one.at for one in answered), default=0)
+    newest = max((request.at for request in answered), default=0)
     rows = [(str(row["id"]), str(row["message"])) for row in history_rows(client, channel, newest)]
-    texts = [text_of(one.number, size) for one in answered]
-    return compare([one.id for one in answered], [row[0] for row in rows]) or compare(texts, [row[1] for row in rows])
+    texts = [text_of(request.number, size) for request in answered]
+    return compare([request.id for request in answered], [row[0] for row in rows]) or compare(
+        texts, [row[1] for row in rows]
+    )
 
 
 def compare(acknowledged: Sequence[str], stored: Iterable[str]) -> str:
     """Describe the difference between the acknowledged and the stored messages, or return an empty string if there is
     none."""
     counts = Counter(stored)
-    told = Counter(acknowledged)
-    lost = [name for name in told if not counts[name]]
-    twice = [name for name, times in counts.items() if times > 1] + [name for name, n in told.items() if n > 1]
+    acknowledged_counts = Counter(acknowledged)
+    lost = [name for name in acknowledged_counts if not counts[name]]
+    duplicated = [name for name, times in counts.items() if times > 1] + [
+        name for name, times_acknowledged in acknowledged_counts.items() if times_acknowledged > 1
+    ]
     if lost:
-        return _("{count} acknowledged messages are not in the log: {ids}", count=len(lost), ids=_shown(lost))
-    if twice:
-        return _("{count} messages are in the log more than once: {ids}", count=len(twice), ids=_shown(twice))
+        return _("{count} acknowledged messages are not in the log: {ids}", count=len(lost), ids=_first_ids(lost))
+    if duplicated:
+        return _(
+            "{count} messages are in the log more than once: {ids}", count=len(duplicated), ids=_first_ids(duplicated)
+        )
     return ""
 
 
@@ -321,14 +336,14 @@ def history_rows(client: Client, channel: str, newest: int) -> Iterator[dict[str
         after = page["messages"][-1]["seq"]
 
 
-def _shown(names: Sequence[str]) -> str:
-    return ", ".join(names[:SHOWN]) + (" …" if len(names) > SHOWN else "")
+def _first_ids(names: Sequence[str]) -> str:
+    return ", ".join(names[:IDS_SHOWN_MAX]) + (" …" if len(names) > IDS_SHOWN_MAX else "")
 
 
-TUNE_SECONDS = 15.0
+SUBSCRIBE_SECONDS = 15.0
 """Maximum wait until every subscription works."""
 PROBE_MS = 50
-TAKEN_MAX = 256
+RECEIVED_MAX = 256
 """Maximum messages read from one socket before the next socket gets its turn."""
 FANOUT_SECONDS = 10.0
 """After this many seconds without a message, publications count as lost."""
@@ -338,20 +353,20 @@ class FanOut:
     """A publisher and its subscribers, in one thread."""
 
     def __init__(self, context: Context, broker: str, proxy: str, channel: str, subscribers: int) -> None:
-        self.answered: list[Answered] = []
+        self.answered: list[SuccessfulRequest] = []
         self.void = ""
         self._channel = channel
         self._topic = channel.encode()
         self._probes = f"{channel}-probe"
         self._dealer = self._socket(context, zmq.DEALER, broker)
         self._listeners = [self._socket(context, zmq.SUB, proxy) for _subscriber in range(subscribers)]
-        self._places = dict.fromkeys(self._listeners, 0)
+        self._received_counts = dict.fromkeys(self._listeners, 0)
         """Number of messages received by each subscriber."""
         self._stream: list[bytes] = []
         """The messages in order, as the first subscriber received them."""
-        self._heard_by: list[int] = []
-        self._sent: dict[int, float] = {}
-        self._done: list[tuple[float, float]] = []
+        self._receiver_counts: list[int] = []
+        self._sent_at: dict[int, float] = {}
+        self._deliveries: list[tuple[float, float]] = []
         """For each message, when the last subscriber received it, and its latency."""
 
     def __enter__(self) -> Self:
@@ -369,73 +384,76 @@ class FanOut:
             for topic in (self._channel, self._probes):  # subscriptions take effect in this order
                 listener.subscribe(topic)
         silent = set(self._listeners)
-        deadline = time.perf_counter() + TUNE_SECONDS
+        deadline = time.perf_counter() + SUBSCRIBE_SECONDS
         while silent and time.perf_counter() < deadline:
             client.publish(user, self._probes, "um, dois, três")
             silent = {listener for listener in silent if not listener.poll(PROBE_MS)}
         if silent:
             self.void = _("{count} subscribers received nothing", count=len(silent))
 
-    def run(self, bodies: Bodies, window: int, warmup: float, seconds: float) -> dict[str, float]:
+    def run(self, bodies: RequestMaker, window: int, warmup: float, seconds: float) -> dict[str, float]:
         """Publish and receive messages; return the messages per second and their latencies.
 
         The latency of a message is the time until the last subscriber has received it.
         """
-        began = time.perf_counter() + warmup
-        ended = began + seconds
+        start_time = time.perf_counter() + warmup
+        end_time = start_time + seconds
         number, deadline = 0, time.perf_counter() + FANOUT_SECONDS
         poller = self._poller()
         while not self.void:
             now = time.perf_counter()
-            waiting = number - min(len(self.answered), len(self._done))
+            waiting = number - min(len(self.answered), len(self._deliveries))
             if now > deadline:
                 self.void = _("{count} messages did not reach all subscribers", count=waiting)
-            if now >= ended and not waiting:
+            if now >= end_time and not waiting:
                 break
-            for _room in range(window - waiting if now < ended else 0):
+            for _slot in range(window - waiting if now < end_time else 0):
                 number += 1
                 self._publish(number, bodies)
             for socket, _event in poller.poll(WAIT_MS):
                 deadline = now + CLOSED_SECONDS
-                self._take(socket)
-        moments, latencies = [when for when, _late in self._done], [late for _when, late in self._done]
-        told = rate_and_latencies(moments, latencies, began, ended)
-        return {**told, "deliveries": told["rate"] * len(self._listeners)}
+                self._receive(socket)
+        moments, latencies = (
+            [moment for moment, _latency in self._deliveries],
+            [latency for _moment, latency in self._deliveries],
+        )
+        figures = rate_and_latencies(moments, latencies, start_time, end_time)
+        return {**figures, "deliveries": figures["rate"] * len(self._listeners)}
 
-    def _publish(self, number: int, bodies: Bodies) -> None:
-        self._sent[number] = time.perf_counter()
+    def _publish(self, number: int, bodies: RequestMaker) -> None:
+        self._sent_at[number] = time.perf_counter()
         send(self._dealer, (number.to_bytes(8, "big"), DELIMITER, bodies(number)))
 
-    def _take(self, socket: Socket) -> None:
-        for frames in receive_all(socket, TAKEN_MAX):
+    def _receive(self, socket: Socket) -> None:
+        for frames in receive_all(socket, RECEIVED_MAX):
             if self.void:
                 return
             if socket is self._dealer:
                 self._on_answer(frames)
             elif frames[0] == self._topic:
-                self._on_heard(socket, frames[1])
+                self._on_publication(socket, frames[1])
 
     def _on_answer(self, frames: list[bytes]) -> None:
         number = int.from_bytes(frames[0], "big")
-        answer = read_answer(number, frames[-1], self._sent[number])
-        if isinstance(answer, Answered):
+        answer = read_answer(number, frames[-1], self._sent_at[number])
+        if isinstance(answer, SuccessfulRequest):
             self.answered.append(answer)
         else:
             self.void = _("the cluster refused requests: {said}", said=answer)
 
-    def _on_heard(self, listener: Socket, raw: bytes) -> None:
-        place = self._places[listener]
-        self._places[listener] = place + 1
-        if place == len(self._stream):
+    def _on_publication(self, listener: Socket, raw: bytes) -> None:
+        position = self._received_counts[listener]
+        self._received_counts[listener] = position + 1
+        if position == len(self._stream):
             self._stream.append(raw)
-            self._heard_by.append(0)
-        elif self._stream[place] != raw:
-            self.void = _("two subscribers received different messages at position {place}", place=place)
-        self._heard_by[place] += 1
-        if self._heard_by[place] == len(self._listeners):
+            self._receiver_counts.append(0)
+        elif self._stream[position] != raw:
+            self.void = _("two subscribers received different messages at position {place}", place=position)
+        self._receiver_counts[position] += 1
+        if self._receiver_counts[position] == len(self._listeners):
             now = time.perf_counter()
             number = int(read_publication(self._topic, raw).message.lstrip("x"))
-            self._done.append((now, now - self._sent[number]))
+            self._deliveries.append((now, now - self._sent_at[number]))
 
     def _poller(self) -> zmq.Poller:
         poller = zmq.Poller()
@@ -516,22 +534,22 @@ class _Run:
     def _publish(self, client: Client) -> Sample:
         job = self._job
         bodies = publications(self._user, self._channel, job.size)
-        load = Load(
+        load = LoadGenerator(
             self._context, job.broker, bodies, clients=job.clients, window=job.window, total=job.messages, rate=job.rate
         )
         values = self._timed(load) if not job.messages else _counted(load)
-        return Sample(values, self._judge(load) or self._why_void(client, load.answered))
+        return Sample(values, self._judge(load) or self._why_invalid(client, load.answered))
 
     def _read(self, client: Client) -> Sample:
         job = self._job
         bodies = publications(self._user, self._channel, job.size)
-        fill = Load(self._context, job.broker, bodies, window=FILL_WINDOW, total=job.messages)
+        fill = LoadGenerator(self._context, job.broker, bodies, window=FILL_WINDOW, total=job.messages)
         fill.run()
         middle = max(job.messages // 2 - PAGE, 0)
         pages = repeated("history", channel=self._channel, after=middle, limit=PAGE)
-        load = Load(self._context, job.broker, pages, clients=job.clients, window=job.window)
+        load = LoadGenerator(self._context, job.broker, pages, clients=job.clients, window=job.window)
         values = self._timed(load)
-        return Sample(values, self._judge(fill) or self._judge(load) or self._why_void(client, fill.answered))
+        return Sample(values, self._judge(fill) or self._judge(load) or self._why_invalid(client, fill.answered))
 
     def _fan_out(self, client: Client) -> Sample:
         job = self._job
@@ -539,23 +557,23 @@ class _Run:
         with FanOut(self._context, job.broker, job.proxy, self._channel, job.subscribers) as fan_out:
             fan_out.tune_in(client, self._user)
             values = fan_out.run(bodies, job.window, job.warmup, job.seconds)
-            return Sample(values, fan_out.void or self._why_void(client, fan_out.answered))
+            return Sample(values, fan_out.void or self._why_invalid(client, fan_out.answered))
 
-    def _why_void(self, client: Client, answered: Sequence[Answered]) -> str:
-        return why_void(client, self._channel, self._job.size, answered) if self._job.checked else ""
+    def _why_invalid(self, client: Client, answered: Sequence[SuccessfulRequest]) -> str:
+        return why_invalid(client, self._channel, self._job.size, answered) if self._job.checked else ""
 
-    def _timed(self, load: Load) -> dict[str, float]:
-        began = time.perf_counter() + self._job.warmup
-        ended = began + self._job.seconds
+    def _timed(self, load: LoadGenerator) -> dict[str, float]:
+        start_time = time.perf_counter() + self._job.warmup
+        end_time = start_time + self._job.seconds
         with ThreadGroup() as timer:
-            timer.after("bench-end", ended - time.perf_counter(), load.stop)
+            timer.after("bench-end", end_time - time.perf_counter(), load.stop)
             load.run()
-        return load.figures(began, ended)
+        return load.figures(start_time, end_time)
 
-    def _judge(self, load: Load) -> str:
+    def _judge(self, load: LoadGenerator) -> str:
         if load.refused:
-            said = ", ".join(f"{count} {code}" for code, count in load.refused.items())
-            return _("the cluster refused requests: {said}", said=said)
+            refusals = ", ".join(f"{count} {code}" for code, count in load.refused.items())
+            return _("the cluster refused requests: {said}", said=refusals)
         if load.lost or load.unasked:
             return _(
                 "{lost} requests got no reply, and {unasked} replies do not belong to any request",
@@ -565,7 +583,7 @@ class _Run:
         return "" if load.answered else _("no request was answered")
 
 
-def _counted(load: Load) -> dict[str, float]:
+def _counted(load: LoadGenerator) -> dict[str, float]:
     load.run()
     if len(load.answered) < 2:
         return {}

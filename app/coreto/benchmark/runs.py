@@ -25,7 +25,7 @@ import msgspec
 import zmq
 
 from coreto import __version__
-from coreto.benchmark.load import MS, Job, Load, Sample, medians, publications, why_void
+from coreto.benchmark.load import MS, Job, LoadGenerator, Sample, medians, publications, why_invalid
 from coreto.client.client import Client
 from coreto.client.errors import ClientError, TimedOutError
 from coreto.faults.roles import Kill, Restart
@@ -56,7 +56,7 @@ class Benchmark(msgspec.Struct, frozen=True):
     """The cases of a benchmark, and the cluster to measure."""
 
     work: Work
-    wanted: Wanted
+    cluster_options: ClusterOptions
     clients: tuple[int, ...] = (1,)
     window: tuple[int, ...] = (1,)
     size: tuple[int, ...] = (100,)
@@ -102,21 +102,21 @@ class Figure(msgspec.Struct, frozen=True):
         return next((run.void for run in self.runs if run.void), "")
 
 
-def measure(course: Benchmark, progress: Callable[[int, int, str], None]) -> list[Figure]:
+def measure(benchmark: Benchmark, progress: Callable[[int, int, str], None]) -> list[Figure]:
     """Run all cases and return the results of each.
 
     `progress` is called with the number of finished runs, the total number of runs, and the name of the next case.
     Raise `ClientError` or `StartError` if the cluster cannot be measured.
     """
-    cases = list(_cases(course))
-    runs: dict[int, list[Run]] = {place: [] for place in range(len(cases))}
-    order = [place for _run in range(course.runs) for place in random.sample(range(len(cases)), len(cases))]
-    with _target(course) as target:
-        for done, place in enumerate(order):
-            progress(done, len(order), case_name(cases[place]))
-            runs[place].append(_run(course, cases[place], target))
+    cases = list(_cases(benchmark))
+    runs: dict[int, list[Run]] = {index: [] for index in range(len(cases))}
+    order = [index for _run in range(benchmark.runs) for index in random.sample(range(len(cases)), len(cases))]
+    with _target(benchmark) as target:
+        for done, index in enumerate(order):
+            progress(done, len(order), case_name(cases[index]))
+            runs[index].append(_run(benchmark, cases[index], target))
     progress(len(order), len(order), "")
-    return [Figure(course.work, case, tuple(runs[place])) for place, case in enumerate(cases)]
+    return [Figure(benchmark.work, case, tuple(runs[index])) for index, case in enumerate(cases)]
 
 
 def case_name(case: Case) -> str:
@@ -138,54 +138,67 @@ def run_elsewhere(job: Job, language: str) -> Sample:
     return msgspec.json.decode(done.output, type=Sample)
 
 
-def _cases(course: Benchmark) -> Iterator[Case]:
-    match course.work:
+def _cases(benchmark: Benchmark) -> Iterator[Case]:
+    match benchmark.work:
         case "publish":
-            named = {"clients": course.clients, "window": course.window, "size": course.size}
+            values_by_parameter = {"clients": benchmark.clients, "window": benchmark.window, "size": benchmark.size}
         case "fanout":
-            named = {"subscribers": course.subscribers, "window": course.window, "size": course.size}
+            values_by_parameter = {
+                "subscribers": benchmark.subscribers,
+                "window": benchmark.window,
+                "size": benchmark.size,
+            }
         case "history":
-            named = {"clients": course.clients, "messages": (course.messages,)}
+            values_by_parameter = {"clients": benchmark.clients, "messages": (benchmark.messages,)}
         case "memory":
-            named = {"servers": (course.wanted.servers,), "messages": (course.messages,)}
+            values_by_parameter = {"servers": (benchmark.cluster_options.servers,), "messages": (benchmark.messages,)}
         case _:
-            named = {"servers": (course.wanted.servers,)}
-    for values in itertools.product(*named.values()):
-        yield dict(zip(named, values, strict=True))
+            values_by_parameter = {"servers": (benchmark.cluster_options.servers,)}
+    for values in itertools.product(*values_by_parameter.values()):
+        yield dict(zip(values_by_parameter, values, strict=True))
 
 
 @contextlib.contextmanager
-def _target(course: Benchmark) -> Iterator[Target | None]:
-    if course.running is not None:
-        yield course.running
-    elif course.work in ("startup", "memory"):
+def _target(benchmark: Benchmark) -> Iterator[Target | None]:
+    if benchmark.running is not None:
+        yield benchmark.running
+    elif benchmark.work in ("startup", "memory"):
         yield None
     else:
-        with own_cluster(course.wanted) as target:
+        with own_cluster(benchmark.cluster_options) as target:
             yield target
 
 
-def _run(course: Benchmark, case: Case, target: Target | None) -> Run:
-    folder = target.folder if target is not None else course.wanted.folder or Path()
+def _run(benchmark: Benchmark, case: Case, target: Target | None) -> Run:
+    folder = target.folder if target is not None else benchmark.cluster_options.folder or Path()
     watch = MachineWatch(folder)
     try:
-        sample = _sample(course, case, target)
+        sample = _sample(benchmark, case, target)
     except TimeoutError as error:
         sample = Sample({}, str(error))
     return Run(sample.values, watch.state(), sample.void)
 
 
-def _sample(course: Benchmark, case: Case, target: Target | None) -> Sample:
-    match course.work:
+def _sample(benchmark: Benchmark, case: Case, target: Target | None) -> Sample:
+    match benchmark.work:
         case "startup":
-            return measure_startup(course.wanted)
+            return measure_startup(benchmark.cluster_options)
         case "memory":
-            return measure_memory(course.wanted, course.messages, lambda job: run_elsewhere(job, course.language))
+            return measure_memory(
+                benchmark.cluster_options, benchmark.messages, lambda job: run_elsewhere(job, benchmark.language)
+            )
     assert target is not None
-    if course.work == "failover":
+    if benchmark.work == "failover":
         return measure_failover(target)
-    job = Job(course.work, target.broker, target.proxy, seconds=course.seconds, warmup=course.warmup, rate=course.rate)
-    return run_elsewhere(msgspec.structs.replace(job, **case), course.language)
+    job = Job(
+        benchmark.work,
+        target.broker,
+        target.proxy,
+        seconds=benchmark.seconds,
+        warmup=benchmark.warmup,
+        rate=benchmark.rate,
+    )
+    return run_elsewhere(msgspec.structs.replace(job, **case), benchmark.language)
 
 
 def rows(figures: Sequence[Figure]) -> list[dict[str, object]]:
@@ -207,7 +220,7 @@ STOP_SECONDS = 10.0
 """Maximum wait until the cluster has stopped."""
 
 
-class Wanted(msgspec.Struct, frozen=True):
+class ClusterOptions(msgspec.Struct, frozen=True):
     """The cluster to start, and the folder for its files."""
 
     servers: int = 3
@@ -233,14 +246,14 @@ class Target(msgspec.Struct, frozen=True):
 
 
 @contextlib.contextmanager
-def own_cluster(wanted: Wanted) -> Iterator[Target]:
+def own_cluster(options: ClusterOptions) -> Iterator[Target]:
     """Run a cluster on free ports; raise `StartError` if it does not start."""
-    with tempfile.TemporaryDirectory(prefix="coreto-bench-", dir=wanted.folder) as name:
+    with tempfile.TemporaryDirectory(prefix="coreto-bench-", dir=options.folder) as name:
         folder = Path(name)
-        process, began = _begin(wanted, folder), time.perf_counter()
+        process, start_time = _start_cluster(options, folder), time.perf_counter()
         try:
             ready = _wait_ready(process, folder)
-            seconds = time.perf_counter() - began
+            seconds = time.perf_counter() - start_time
             control = DataFolder(folder / "data").control
             yield Target(ready["broker"], ready["proxy"], folder, control, process.pid, seconds)
         finally:
@@ -248,21 +261,24 @@ def own_cluster(wanted: Wanted) -> Iterator[Target]:
             process.close(STOP_SECONDS)
 
 
-def _begin(wanted: Wanted, folder: Path) -> ChildProcess:
+def _start_cluster(options: ClusterOptions, folder: Path) -> ChildProcess:
     base = free_base_port(LOOPBACK)
-    flags = ["--data", str(folder / "data"), "--base-port", str(base), "--servers", str(wanted.servers)]
-    flags += ["--processes"] if wanted.processes else []
-    flags += ["--log", wanted.log] if wanted.log else []
-    with (folder / "said").open("wb") as said:
-        return ChildProcess(["up", "--no-repl", "--ready-json", *flags], errors=said, is_apart=False)
+    flags = ["--data", str(folder / "data"), "--base-port", str(base), "--servers", str(options.servers)]
+    flags += ["--processes"] if options.processes else []
+    flags += ["--log", options.log] if options.log else []
+    with (folder / "said").open("wb") as error_file:
+        return ChildProcess(["up", "--no-repl", "--ready-json", *flags], errors=error_file, is_apart=False)
 
 
 def _wait_ready(process: ChildProcess, folder: Path) -> dict[str, Any]:
     line = process.receive(READY_SECONDS)
     if not line:
-        said = (folder / "said").read_text("utf-8", "replace").strip()
+        error_text = (folder / "said").read_text("utf-8", "replace").strip()
         raise StartError(
-            _("The cluster for the measurement did not start: {said}", said=said or _("The program gave no reason."))
+            _(
+                "The cluster for the measurement did not start: {said}",
+                said=error_text or _("The program gave no reason."),
+            )
         )
     return dict(json.loads(line))
 
@@ -297,11 +313,11 @@ class MachineWatch:
 
     def __init__(self, folder: Path) -> None:
         self._sync = sync_probe(folder)
-        self._before = _times()
+        self._before = _cpu_times()
 
     def state(self) -> MachineState:
         load = os.getloadavg()[0] if hasattr(os, "getloadavg") else None
-        after = _times()
+        after = _cpu_times()
         if self._before is None or after is None:
             return MachineState(self._sync * MS, load, None, None)
         spent = [then - before for before, then in zip(self._before, after, strict=True)]
@@ -345,13 +361,13 @@ def resident_mib(pid: int) -> float | None:
 
 def _timed_sync(handle: int, sync: object) -> float:
     assert callable(sync)
-    began = time.perf_counter()
+    start_time = time.perf_counter()
     os.write(handle, bytes(PROBE_BYTES))
     sync(handle)
-    return time.perf_counter() - began
+    return time.perf_counter() - start_time
 
 
-def _times() -> list[int] | None:
+def _cpu_times() -> list[int] | None:
     """Return the CPU times, summed over all cores: user, nice, system, idle, iowait, irq, softirq, steal."""
     try:
         return [int(word) for word in _STAT.read_text("ascii").split("\n", 1)[0].split()[1 : 1 + _TIMES]]
@@ -363,21 +379,21 @@ USER, CHANNEL = "bench", "bench"
 TEXT_BYTES = 100
 FAILOVER_SECONDS = 30.0
 """Maximum wait for an acknowledgement after the coordinator is killed."""
-LOOK_AGAIN_SECONDS = 0.02
+POLL_SECONDS = 0.02
 
 Loader = Callable[[Job], Sample]
 """Runs a job in another process and returns its sample."""
 
 
-def measure_startup(wanted: Wanted) -> Sample:
+def measure_startup(options: ClusterOptions) -> Sample:
     """Start a cluster; return the seconds until it was ready, and its memory usage."""
-    with own_cluster(wanted) as target:
+    with own_cluster(options) as target:
         return Sample({"ready_s": target.ready_seconds, **_memory("mib", target)})
 
 
-def measure_memory(wanted: Wanted, messages: int, load: Loader) -> Sample:
+def measure_memory(options: ClusterOptions, messages: int, load: Loader) -> Sample:
     """Start a cluster, publish the given number of messages, and return the memory usage before and after."""
-    with own_cluster(wanted) as target:
+    with own_cluster(options) as target:
         before = _memory("before_mib", target)
         done = load(Job("publish", target.broker, window=512, messages=messages))
         return Sample({**before, **_memory("after_mib", target), "rate": done.values.get("rate", 0.0)}, done.void)
@@ -395,20 +411,20 @@ def measure_failover(target: Target) -> Sample:
         with Client(target.broker, context=context) as client:
             client.login(USER)
             client.create_channel(channel)
-            load = Load(context, target.broker, publications(USER, channel, TEXT_BYTES))
+            load = LoadGenerator(context, target.broker, publications(USER, channel, TEXT_BYTES))
             with _running(load):
                 name, epoch = _coordinator(client)
-                began = time.perf_counter()
+                start_time = time.perf_counter()
                 control.ask(Kill(name))
-                seconds = _until_newer(load, epoch, began)
+                seconds = _seconds_until_newer_epoch(load, epoch, start_time)
             control.ask(Restart(name))
-            return Sample({"gap_s": seconds}, why_void(client, channel, TEXT_BYTES, load.answered))
+            return Sample({"gap_s": seconds}, why_invalid(client, channel, TEXT_BYTES, load.answered))
     finally:
         context.destroy(linger=0)
 
 
 @contextmanager
-def _running(load: Load) -> Iterator[None]:
+def _running(load: LoadGenerator) -> Iterator[None]:
     thread = ThreadGroup()
     thread.start("bench-load", load.run, load.stop)
     try:
@@ -423,19 +439,19 @@ def _coordinator(client: Client) -> tuple[str, int]:
         status = client.status()
         if status["coordinator"]:
             return str(status["coordinator"]), int(status["epoch"])
-        threading.Event().wait(LOOK_AGAIN_SECONDS)
+        threading.Event().wait(POLL_SECONDS)
     raise TimeoutError(_("No coordinator was elected within {seconds} s.", seconds=int(FAILOVER_SECONDS)))
 
 
-def _until_newer(load: Load, epoch: int, began: float) -> float:
+def _seconds_until_newer_epoch(load: LoadGenerator, epoch: int, start_time: float) -> float:
     seen = 0
-    while time.perf_counter() < began + FAILOVER_SECONDS:
+    while time.perf_counter() < start_time + FAILOVER_SECONDS:
         answered = load.answered[seen:]
         seen += len(answered)
-        newer = next((one.moment for one in answered if one.epoch > epoch), None)
+        newer = next((request.moment for request in answered if request.epoch > epoch), None)
         if newer is not None:
-            return newer - began
-        threading.Event().wait(LOOK_AGAIN_SECONDS)
+            return newer - start_time
+        threading.Event().wait(POLL_SECONDS)
     raise TimeoutError(
         _(
             "No write was acknowledged within {seconds} s after the coordinator was killed.",
@@ -447,47 +463,57 @@ def _until_newer(load: Load, epoch: int, began: float) -> float:
 def _memory(name: str, target: Target) -> dict[str, float]:
     assert target.control is not None, "only our own cluster has processes that we know"
     pids = [target.pid, *ControlClient(target.control).info().get("processes", {}).values()]
-    told = [mib for mib in map(resident_mib, pids) if mib is not None]
-    return {name: sum(told)} if told else {}
+    sizes = [mib for mib in map(resident_mib, pids) if mib is not None]
+    return {name: sum(sizes)} if sizes else {}
 
 
 WIDTH, HEIGHT = 760.0, 420.0
 LEFT, RIGHT, TOP, BOTTOM = 90.0, 20.0, 60.0, 40.0
 """Size of a plot, and of its margins."""
-FIRST = {"ready_s": "s", "gap_s": "s", "after_mib": "MiB", "rate": "1/s"}
+PLOTTED_VALUES = {"ready_s": "s", "gap_s": "s", "after_mib": "MiB", "rate": "1/s"}
 """The values that a plot can show, in order of preference, with their units."""
 
 
 def as_json(figures: Sequence[Figure]) -> str:
-    told = [{**msgspec.to_builtins(figure), "medians": figure.medians, "void": figure.void} for figure in figures]
-    return json.dumps({"version": __version__, "machine": about_machine(), "figures": told}, ensure_ascii=False)
+    figure_data = [
+        {**msgspec.to_builtins(figure), "medians": figure.medians, "void": figure.void} for figure in figures
+    ]
+    return json.dumps({"version": __version__, "machine": about_machine(), "figures": figure_data}, ensure_ascii=False)
 
 
 def as_csv(figures: Sequence[Figure]) -> str:
     """Return the runs as CSV: one header line, then one row for each run."""
-    made = rows(figures)
+    run_rows = rows(figures)
     out = io.StringIO()
-    names = dict.fromkeys(name for row in made for name in row)
+    names = dict.fromkeys(name for row in run_rows for name in row)
     writer = csv.DictWriter(out, list(names), lineterminator="\n")
     writer.writeheader()
-    writer.writerows(made)
+    writer.writerows(run_rows)
     return out.getvalue()
 
 
 def as_svg(figures: Sequence[Figure]) -> str:
     """Return a bar chart of the valid results."""
-    good = [figure for figure in figures if not figure.void]
-    shown = next((name for name in FIRST if any(name in figure.medians for figure in good)), "rate")
+    valid_figures = [figure for figure in figures if not figure.void]
+    value_name = next(
+        (name for name in PLOTTED_VALUES if any(name in figure.medians for figure in valid_figures)), "rate"
+    )
     bars = [
-        (case_name(figure.case), figure.medians[shown], [run[shown] for run in figure.good if shown in run])
-        for figure in good
-        if shown in figure.medians
+        (
+            case_name(figure.case),
+            figure.medians[value_name],
+            [run[value_name] for run in figure.good if value_name in run],
+        )
+        for figure in valid_figures
+        if value_name in figure.medians
     ]
     title = f"coreto bench {figures[0].work if figures else ''}"
-    return write_svg(Sheet(WIDTH, HEIGHT, title, tuple(_drawn(title, f"{shown} ({FIRST[shown]})", bars))))
+    return write_svg(
+        Sheet(WIDTH, HEIGHT, title, tuple(_bar_chart(title, f"{value_name} ({PLOTTED_VALUES[value_name]})", bars)))
+    )
 
 
-def _drawn(title: str, unit: str, bars: Sequence[tuple[str, float, Sequence[float]]]) -> Iterator[Shape]:
+def _bar_chart(title: str, unit: str, bars: Sequence[tuple[str, float, Sequence[float]]]) -> Iterator[Shape]:
     """Draw a bar for each median, with a line from the lowest to the highest result."""
     axis = axis_for([value for _label, _median, values in bars for value in values], "linear")
 
@@ -500,8 +526,8 @@ def _drawn(title: str, unit: str, bars: Sequence[tuple[str, float, Sequence[floa
         yield Line(((LEFT, y(tick)), (WIDTH - RIGHT, y(tick))), "break 1" if tick else "ink 1")
         yield Text(LEFT - 8, y(tick) + 3.5, write_number(tick), "faint", "end", SMALL)
     step = (WIDTH - LEFT - RIGHT) / max(len(bars), 1)
-    for place, (label, median, values) in enumerate(bars):
-        middle = LEFT + step * (place + 0.5)
+    for index, (label, median, values) in enumerate(bars):
+        middle = LEFT + step * (index + 0.5)
         yield Rectangle((middle - step * 0.3, y(median), middle + step * 0.3, y(0.0)), "curve0", label)
         yield Line(((middle, y(min(values))), (middle, y(max(values)))), "ink 1")
         yield Text(middle, HEIGHT - BOTTOM + 18, label, "ink", "middle")

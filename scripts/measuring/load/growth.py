@@ -22,8 +22,8 @@ from typing import NamedTuple
 import msgpack
 import msgspec
 
-from coreto.benchmark.load import Bodies, Job, Load
-from coreto.benchmark.runs import MachineWatch, Target, Wanted, about_machine, own_cluster, run_elsewhere
+from coreto.benchmark.load import Job, LoadGenerator, RequestMaker
+from coreto.benchmark.runs import ClusterOptions, MachineWatch, Target, about_machine, own_cluster, run_elsewhere
 from coreto.client.client import Client
 from coreto.net.sockets import make_context
 from scripts.measuring.steps import cpu_seconds
@@ -72,14 +72,14 @@ def main() -> None:
 
 
 def _channels(options: argparse.Namespace) -> Curve:
-    def fill(first: int, last: int) -> tuple[Bodies, int]:
+    def fill(first: int, last: int) -> tuple[RequestMaker, int]:
         return _named("channel", "channel", first), last - first
 
     return _filled(options, (1, 10, 100, 1_000, 10_000, 100_000), fill)
 
 
 def _users(options: argparse.Namespace) -> Curve:
-    def fill(first: int, last: int) -> tuple[Bodies, int]:
+    def fill(first: int, last: int) -> tuple[RequestMaker, int]:
         return _named("login", "user", first), last - first
 
     return _filled(options, (1, 10, 100, 1_000, 10_000, 100_000), fill)
@@ -93,7 +93,7 @@ def _servers(options: argparse.Namespace) -> Curve:
     curve: Curve = defaultdict(list)
     for _repetition in range(options.repetitions):
         for count in random.sample(_until((1, 3, 5, 7), options), len(_until((1, 3, 5, 7), options))):
-            with own_cluster(Wanted(count)) as target:
+            with own_cluster(ClusterOptions(count)) as target:
                 _warm_up(target, options)
                 curve[count].append(_point(target, options))
     return dict(sorted(curve.items()))
@@ -118,7 +118,7 @@ CURVES: dict[str, Callable[[argparse.Namespace], Curve]] = {
 
 
 def _filled(
-    options: argparse.Namespace, places: tuple[int, ...], fill: Callable[[int, int], tuple[Bodies, int]]
+    options: argparse.Namespace, places: tuple[int, ...], fill: Callable[[int, int], tuple[RequestMaker, int]]
 ) -> Curve:
     """Fill a cluster to each size in turn, and measure it there."""
     curve: Curve = defaultdict(list)
@@ -153,17 +153,17 @@ def _in_turn(options: argparse.Namespace, places: tuple[int, ...], job: Callable
 @contextmanager
 def _prepared() -> Iterator[Target]:
     """Run a cluster with the user and the channel that are needed to fill it."""
-    with own_cluster(Wanted()) as target:
+    with own_cluster(ClusterOptions()) as target:
         with Client(target.broker) as client:
             client.login("filler")
             client.create_channel("filled")
         yield target
 
 
-def _fill(target: Target, bodies: Bodies, count: int) -> None:
+def _fill(target: Target, bodies: RequestMaker, count: int) -> None:
     context = make_context()
     try:
-        load = Load(context, target.broker, bodies, window=FILL_WINDOW, total=count)
+        load = LoadGenerator(context, target.broker, bodies, window=FILL_WINDOW, total=count)
         load.run()
         if load.refused or load.lost:
             raise SystemExit(f"while it was filled: {load.refused} refused, {load.lost} without an answer")
@@ -172,7 +172,7 @@ def _fill(target: Target, bodies: Bodies, count: int) -> None:
     time.sleep(SETTLE_SECONDS)
 
 
-def _named(service: str, key: str, first: int) -> Bodies:
+def _named(service: str, key: str, first: int) -> RequestMaker:
     def body(number: int) -> bytes:
         data = {key: f"growth-{first + number}", "timestamp": 0.0, "clock": 0}
         packed: bytes = msgpack.packb({"service": service, "data": data})

@@ -23,8 +23,8 @@ from pathlib import Path
 import nats
 
 from coreto import Client, LocalCluster
-from coreto.benchmark.load import Load, publications
-from coreto.benchmark.runs import Wanted, own_cluster
+from coreto.benchmark.load import LoadGenerator, publications
+from coreto.benchmark.runs import ClusterOptions, own_cluster
 from coreto.net.sockets import make_context
 from scripts.measuring.peers.systems import NODES, nats_cluster
 from scripts.measuring.steps import measured
@@ -59,7 +59,7 @@ def compare_rates(count: int, runs: int) -> None:
     with (
         tempfile.TemporaryDirectory() as folder,
         nats_cluster(Path(folder), "always") as (ports, _pids),
-        own_cluster(Wanted()) as target,
+        own_cluster(ClusterOptions()) as target,
     ):
         systems = ("coreto", target.broker, write_coreto), ("nats", f"nats://127.0.0.1:{ports[0]}", write_nats)
         for topic in (f"sala{run}" for run in range(runs)):
@@ -77,7 +77,7 @@ def compare_rates(count: int, runs: int) -> None:
 
 
 def compare_memory(least: int) -> None:
-    with own_cluster(Wanted()) as target:
+    with own_cluster(ClusterOptions()) as target:
         for count in (least, 10 * least):
             write = partial(write_coreto, target.broker, f"sala{count}")
             write(0)
@@ -100,7 +100,7 @@ def write_coreto(broker: str, channel: str, count: int) -> None:
     """With a `count` of 0, create the channel."""
     with make_context() as context, Client(broker) as client:
         if count:
-            Load(context, broker, publications("ana", channel, TEXT_BYTES), window=WINDOW, total=count).run()
+            LoadGenerator(context, broker, publications("ana", channel, TEXT_BYTES), window=WINDOW, total=count).run()
         else:
             client.login("ana")
             client.create_channel(channel)

@@ -13,7 +13,7 @@ import itertools
 import statistics
 import time
 
-from coreto.benchmark.runs import Target, Wanted, measure_failover, measure_memory, own_cluster, run_elsewhere
+from coreto.benchmark.runs import ClusterOptions, Target, measure_failover, measure_memory, own_cluster, run_elsewhere
 from coreto.faults.roles import Kill, Restart
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.data.folder import DataFolder
@@ -55,7 +55,9 @@ def main() -> None:
     coordinator, leader = _pauses(options.kills)
     print(f"| seconds without a write after the kill of the coordinator | {' | '.join(coordinator)} |")
     print(f"| the same, of the NATS server that leads the stream | | {leader} |", flush=True)
-    memory = [measure_memory(Wanted(processes=True, log=log), MESSAGES, _load).values["after_mib"] for log in LOGS]
+    memory = [
+        measure_memory(ClusterOptions(processes=True, log=log), MESSAGES, _load).values["after_mib"] for log in LOGS
+    ]
     print(f"| MiB of all processes after {MESSAGES:,} messages | {' | '.join(f'{mib:.0f}' for mib in memory)} |")
 
 
@@ -68,7 +70,10 @@ def _pauses(kills: int) -> tuple[list[str], str]:
     the leader of the stream."""
     context = make_context()
     try:
-        with own_cluster(Wanted(processes=True)) as disks, own_cluster(Wanted(processes=True, log=LOGS[1])) as stream:
+        with (
+            own_cluster(ClusterOptions(processes=True)) as disks,
+            own_cluster(ClusterOptions(processes=True, log=LOGS[1])) as stream,
+        ):
             lost = [[measure_failover(target).values["gap_s"] for target in (disks, stream)] for _kill in range(kills)]
             prepare(context, stream.broker)
             leader = statistics.median(_without_leader(stream, context) for _kill in range(kills))

@@ -10,8 +10,8 @@ import statistics
 import time
 
 from coreto import Client
-from coreto.benchmark.load import Load
-from coreto.benchmark.runs import Wanted, own_cluster
+from coreto.benchmark.load import LoadGenerator
+from coreto.benchmark.runs import ClusterOptions, own_cluster
 from coreto.net.sockets import Context, make_context
 from coreto.wire.envelope import write_request
 from scripts.measuring.flood import CHANNEL, TEXT_BYTES
@@ -26,7 +26,11 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="scripts/measure names", description=__doc__)
     parser.add_argument("--pairs", type=int, default=80, help="pairs of bursts for each case (80)")
     pairs = max(2, parser.parse_args().pairs)
-    with own_cluster(Wanted(processes=True)) as target, make_context() as context, Client(target.broker) as client:
+    with (
+        own_cluster(ClusterOptions(processes=True)) as target,
+        make_context() as context,
+        Client(target.broker) as client,
+    ):
         client.login("bia")
         client.create_channel(CHANNEL)
         users = [{"user": "ana", "name_code": client.protect("ana")}, {"user": "bia"}]
@@ -43,7 +47,7 @@ def main() -> None:
 def _seconds(context: Context, broker: str, case: str, user: dict[str, str]) -> float:
     clients, window = CASES[case]
     body = write_request("publish", user | {"channel": CHANNEL, "message": "x" * TEXT_BYTES}, 1, time.time())
-    load = Load(context, broker, lambda _number: body, clients=clients, window=window, total=BURST[case])
+    load = LoadGenerator(context, broker, lambda _number: body, clients=clients, window=window, total=BURST[case])
     load.run()
     assert len(load.answered) == BURST[case], load.refused
     first, last = load.answered[0], load.answered[-1]

@@ -22,8 +22,8 @@ from unittest.mock import patch
 
 import msgspec
 
-from coreto.benchmark.load import Load, publications
-from coreto.benchmark.runs import Wanted, own_cluster
+from coreto.benchmark.load import LoadGenerator, publications
+from coreto.benchmark.runs import ClusterOptions, own_cluster
 from coreto.core.settings import DEFAULTS
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.admin.requests import Info
@@ -113,7 +113,7 @@ class _Cluster(NamedTuple):
 @contextmanager
 def _cluster(context: Context, folder: Path) -> Iterator[_Cluster]:
     """Run a cluster of processes with the code of a checkout."""
-    with patch.dict(os.environ, PYTHONPATH=str(folder / "app")), own_cluster(Wanted(processes=True)) as target:
+    with patch.dict(os.environ, PYTHONPATH=str(folder / "app")), own_cluster(ClusterOptions(processes=True)) as target:
         assert target.control is not None
         prepare(context, target.broker)
         yield _Cluster(folder.name, target.broker, ControlClient(target.control).ask(Info())["processes"])
@@ -146,7 +146,7 @@ def _cost(context: Context, cluster: _Cluster, case: str) -> tuple[Costs, float]
     """Send a burst; return its costs, and its publications a second."""
     clients, window = CASES[case]
     bodies = publications(USER, CHANNEL, TEXT_BYTES)
-    load = Load(context, cluster.broker, bodies, clients=clients, window=window, total=BURST[case])
+    load = LoadGenerator(context, cluster.broker, bodies, clients=clients, window=window, total=BURST[case])
     before = {role: cpu_seconds(pid) for role, pid in cluster.roles.items()}
     load.run()
     assert len(load.answered) == BURST[case], load.refused

@@ -20,8 +20,8 @@ from unittest.mock import patch
 import msgspec
 import zmq
 
-from coreto.benchmark.load import Job, Load, Sample, publications, why_void
-from coreto.benchmark.runs import Wanted, own_cluster, run_elsewhere
+from coreto.benchmark.load import Job, LoadGenerator, Sample, publications, why_invalid
+from coreto.benchmark.runs import ClusterOptions, own_cluster, run_elsewhere
 from coreto.client.client import Client
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.admin.requests import Info
@@ -67,7 +67,7 @@ def _ours(*, processes: bool, log: str = "", checkout: Path | None = None) -> Ca
     def runs(folder: Path) -> Iterator[Running]:
         with ExitStack() as stack:
             with patch.dict(os.environ, {"PYTHONPATH": str(checkout / "app")} if checkout else {}):
-                target = stack.enter_context(own_cluster(Wanted(NODES, processes, folder, log)))
+                target = stack.enter_context(own_cluster(ClusterOptions(NODES, processes, folder, log)))
             assert target.control is not None
             roles = ControlClient(target.control).ask(Info()).get("processes", {})
             pids = [target.pid, *roles.values()]
@@ -279,13 +279,13 @@ def _here(job: Job, broker: str, proxy: str, pids: Sequence[int], *, checked: bo
                 client.login(channel + "-user")
                 client.create_channel(channel)
             bodies = publications(channel + "-user", channel, job.size)
-            load = Load(context, broker, bodies, clients=job.clients, window=job.window)
+            load = LoadGenerator(context, broker, bodies, clients=job.clients, window=job.window)
             began, before = time.monotonic() + job.warmup, processor_seconds(pids)
             timer = threading.Timer(job.warmup + job.seconds, load.stop)
             timer.start()
             load.run()
             values = {**load.figures(began, began + job.seconds), **_cost(pids, before, len(load.answered))}
-            return Sample(values, why_void(client, channel, job.size, load.answered) if checked else "")
+            return Sample(values, why_invalid(client, channel, job.size, load.answered) if checked else "")
     finally:
         context.destroy(linger=0)
 

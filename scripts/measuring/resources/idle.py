@@ -16,7 +16,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 from coreto.benchmark.load import Job
-from coreto.benchmark.runs import Wanted, own_cluster, run_elsewhere
+from coreto.benchmark.runs import ClusterOptions, own_cluster, run_elsewhere
 from scripts.measuring.resources.memory import WINDOW, at_the_prompt
 from scripts.measuring.steps import cpu_seconds
 
@@ -52,7 +52,7 @@ def _cluster(folder: Path, messages: int, has_prompt: bool) -> Iterator[int]:
                     at_the_prompt(Path(stack.enter_context(tempfile.TemporaryDirectory())))
                 )
             else:
-                target = stack.enter_context(own_cluster(Wanted()))
+                target = stack.enter_context(own_cluster(ClusterOptions()))
                 pid, broker = target.pid, target.broker
         done = run_elsewhere(Job("publish", broker, window=WINDOW, messages=messages), "en")
         assert not done.void, done.void

@@ -10,7 +10,7 @@ from coreto.cli import main
 from coreto.journal.new_file import PICTURE_BEGIN
 from coreto.launcher.supervision.runner import StartError
 from coreto.teaching.scenarios.reading import names
-from coreto.teaching.scenarios.stage import Stage
+from coreto.teaching.scenarios.stage import ScenarioCluster
 from tests.support.program import run
 
 SECONDS = 120.0
@@ -60,7 +60,7 @@ def test_run_prints_each_rule_and_the_verdict(tmp_path):
 
 
 def test_unwritable_picture_is_reported_before_the_scenario_runs(tmp_path, called, monkeypatch):
-    monkeypatch.setattr(Stage, "_start", lambda self: pytest.fail("it ran"))
+    monkeypatch.setattr(ScenarioCluster, "_start", lambda self: pytest.fail("it ran"))
     status, told, complaint = called("run", "first-election", "--svg", tmp_path / "none" / "x.svg")
     assert (status, told) == (1, "")
     assert len(complaint.splitlines()) == 1
@@ -80,7 +80,7 @@ def test_run_that_cannot_start_keeps_the_old_picture(tmp_path, called, monkeypat
     def fail(self):
         raise StartError("no room")
 
-    monkeypatch.setattr(Stage, "_start", fail)
+    monkeypatch.setattr(ScenarioCluster, "_start", fail)
     picture = tmp_path / "x.svg"
     old = PICTURE_BEGIN.decode()
     picture.write_text(old, "utf-8")
@@ -114,7 +114,7 @@ def test_cluster_that_cannot_start_gives_the_verdict_unknown(called, monkeypatch
     def fail(self):
         raise StartError("no room")
 
-    monkeypatch.setattr(Stage, "_start", fail)
+    monkeypatch.setattr(ScenarioCluster, "_start", fail)
     status, told, _ = called("run", "first-election")
     assert status == 3
     assert "no room" in told

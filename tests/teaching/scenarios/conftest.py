@@ -10,7 +10,7 @@ import msgspec
 
 from coreto.cli.teaching.scenario import PromptRunner
 from coreto.journal.sink import nowhere
-from coreto.teaching.scenarios.evidence import Judged, ScenarioReport
+from coreto.teaching.scenarios.evidence import RuleResult, ScenarioReport
 from coreto.teaching.scenarios.model import Scenario
 from coreto.teaching.scenarios.reading import parsed, read
 from coreto.teaching.scenarios.run import RunOptions, run_scenario
@@ -42,6 +42,6 @@ def run(scenario: Scenario, tell: Callable[[str], None] = lambda line: None) -> 
     return run_scenario(scenario, RunOptions("test", "en", RUNNER, tell, nowhere))
 
 
-def broken(report: ScenarioReport) -> dict[str, Judged]:
+def broken(report: ScenarioReport) -> dict[str, RuleResult]:
     """Return the rules that did not give the expected result."""
     return {row.rule: row for row in report.rules if not row.passed}

@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from coreto.teaching.scenarios.reading import ScenarioError, names, parsed, read
-from coreto.teaching.scenarios.rules import ALWAYS, BELIEFS, MEANINGS, RULES
+from coreto.teaching.scenarios.rules import ASSUMPTIONS, INVARIANTS, MEANINGS, RULES
 from tests.teaching.scenarios.conftest import RUNNER, text_of
 
 GOOD = text_of("coordinator-killed")
@@ -172,7 +172,7 @@ def test_unreadable_file_gives_a_clear_error(wanted):
 
 def test_every_rule_has_a_description():
     assert RULES.keys() <= MEANINGS.keys()
-    assert not ALWAYS.keys() & BELIEFS.keys()
+    assert not INVARIANTS.keys() & ASSUMPTIONS.keys()
 
 
 def test_scenario_that_is_read_twice_gives_equal_values():

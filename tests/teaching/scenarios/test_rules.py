@@ -7,8 +7,8 @@ import pytest
 
 from coreto.client.inbox import Received
 from coreto.journal.events import FaultChanged, Violated
-from coreto.teaching.scenarios.evidence import Evidence, Listened, Logged, Operation, Page
-from coreto.teaching.scenarios.rules import ALWAYS, BELIEFS, apart, judged, verdict_of
+from coreto.teaching.scenarios.evidence import Evidence, HistoryPage, Operation, StoredEntry, SubscriberRecord
+from coreto.teaching.scenarios.rules import ASSUMPTIONS, INVARIANTS, check_rules, clocks_too_far_apart, verdict_of
 from coreto.wire.publication import Publication
 from tests.teaching.scenarios.conftest import built_in
 
@@ -34,17 +34,20 @@ def shown(number):
 
 
 def logged(number, **changes):
-    made = Logged(10 + number, (1, "a"), 20 + number, ("publish", "ana", "praca", f"ana {number}"))
+    made = StoredEntry(10 + number, (1, "a"), 20 + number, ("publish", "ana", "praca", f"ana {number}"))
     return msgspec.structs.replace(made, **changes)
 
 
 def sound():
     numbers = range(1, COUNT + 1)
     rows = [row(number) for number in numbers]
-    listened = Listened("listener-1", ("praca",), tuple(map(shown, numbers)), tuple(rows), True)
+    listened = SubscriberRecord("listener-1", ("praca",), tuple(map(shown, numbers)), tuple(rows), True)
     return Evidence(
         operations=[operation(number) for number in numbers],
-        pages=[Page("reader-1", "praca", 0, 12, tuple(rows[:2])), Page("reader-1", "praca", 0, 15, tuple(rows))],
+        pages=[
+            HistoryPage("reader-1", "praca", 0, 12, tuple(rows[:2])),
+            HistoryPage("reader-1", "praca", 0, 15, tuple(rows)),
+        ],
         listened=[listened],
         histories={"s1": {"praca": list(rows)}, "s2": {"praca": list(rows)}},
         logs={"s1": [logged(number) for number in numbers], "s2": [logged(number) for number in numbers]},
@@ -84,7 +87,7 @@ TAMPERED = {
     "same": (lambda e: e.histories["s2"]["praca"].__setitem__(2, row(3, message="else")), ID),
     "logs": (lambda e: e.logs["s2"].__setitem__(2, logged(3, lamport=9)), "entry 13"),
     "real_time": (lambda e: e.operations.__setitem__(2, operation(3, start=9.0, end=9.5)), ID),
-    "read": (lambda e: e.pages.append(Page("reader-1", "praca", 0, 15, (row(3, message="else"),))), ID),
+    "read": (lambda e: e.pages.append(HistoryPage("reader-1", "praca", 0, 15, (row(3, message="else"),))), ID),
     "heard": (listening(shown=(shown(1), shown(2), shown(4))), "k:4"),
     "caught_up": (lambda e: e.applied.__setitem__("s2", 12), ID),
     "progress": (lambda e: e.without_progress.append("ana"), "k:5"),
@@ -100,17 +103,17 @@ TAMPERED = {
 }
 
 
-@pytest.mark.parametrize("rule", [*ALWAYS, *BELIEFS])
+@pytest.mark.parametrize("rule", [*INVARIANTS, *ASSUMPTIONS])
 def test_correct_run_violates_no_rule(rule):
-    assert list((ALWAYS | BELIEFS)[rule](sound())) == []
+    assert list((INVARIANTS | ASSUMPTIONS)[rule](sound())) == []
 
 
-@pytest.mark.parametrize("rule", [*ALWAYS, *BELIEFS])
+@pytest.mark.parametrize("rule", [*INVARIANTS, *ASSUMPTIONS])
 def test_violation_is_reported_with_the_message_that_proves_it(rule):
     tamper, name = TAMPERED[rule]
     evidence = deepcopy(sound())
     tamper(evidence)
-    found = list((ALWAYS | BELIEFS)[rule](evidence))
+    found = list((INVARIANTS | ASSUMPTIONS)[rule](evidence))
     assert found, "it did not fire"
     assert found[0].message == name
     assert found[0].what.endswith(".")
@@ -118,27 +121,27 @@ def test_violation_is_reported_with_the_message_that_proves_it(rule):
 
 def test_reading_older_data_than_before_is_reported_as_a_violation():
     evidence = sound()
-    evidence.pages.append(Page("reader-1", "praca", 0, 11, (row(1),)))
-    assert [finding.message for finding in ALWAYS["read"](evidence)] == ["entry 11"]
+    evidence.pages.append(HistoryPage("reader-1", "praca", 0, 11, (row(1),)))
+    assert [finding.message for finding in INVARIANTS["read"](evidence)] == ["entry 11"]
 
 
 def test_subscriber_that_could_not_catch_up_in_time_may_miss_messages():
     evidence = sound()
     listening(shown=(shown(1),), complete=False)(evidence)
-    assert list(ALWAYS["heard"](evidence)) == []
+    assert list(INVARIANTS["heard"](evidence)) == []
 
 
 def test_logs_are_compared_only_up_to_the_end_of_the_shorter_one():
     evidence = sound()
     del evidence.logs["s2"][3:]
-    assert list(ALWAYS["logs"](evidence)) == []
+    assert list(INVARIANTS["logs"](evidence)) == []
 
 
 # Verdicts.
 
 
 def verdict(scenario, evidence):
-    return verdict_of(judged(scenario, evidence, {"first": "s3"}), evidence)
+    return verdict_of(check_rules(scenario, evidence, {"first": "s3"}), evidence)
 
 
 def without_happenings(name):
@@ -189,5 +192,5 @@ def test_late_event_on_a_slow_machine_makes_the_verdict_unknown():
 
 
 def test_clocks_are_compared_within_their_measurement_errors():
-    assert apart({"s1": (0.0, 0.01), "s2": (0.05, 0.01)}, 0.03) is None
-    assert apart({"s1": (0.0, 0.01), "s2": (0.06, 0.01)}, 0.03) == ("s2", "s1", 0.06)
+    assert clocks_too_far_apart({"s1": (0.0, 0.01), "s2": (0.05, 0.01)}, 0.03) is None
+    assert clocks_too_far_apart({"s1": (0.0, 0.01), "s2": (0.06, 0.01)}, 0.03) == ("s2", "s1", 0.06)

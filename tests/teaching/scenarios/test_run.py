@@ -17,8 +17,8 @@ from coreto.journal.events import FirstAcknowledged
 from coreto.launcher.supervision.runner import StartError
 from coreto.teaching.scenarios import execution, stage
 from coreto.teaching.scenarios.reading import names
-from coreto.teaching.scenarios.run import Crashes
-from coreto.teaching.scenarios.stage import Deadline, Stage
+from coreto.teaching.scenarios.run import CrashCollector
+from coreto.teaching.scenarios.stage import Deadline, ScenarioCluster
 from tests.support.running import holdings
 from tests.support.waiting import wait_until
 from tests.teaching.scenarios.conftest import altered, broken, built_in, run
@@ -68,7 +68,7 @@ def test_crashed_thread_is_reported_with_its_name_and_error():
     def crash():
         raise OSError("no event loop")
 
-    before, crashes = threading.excepthook, Crashes()
+    before, crashes = threading.excepthook, CrashCollector()
     thread = threading.Thread(target=crash, name="keeper")
     thread.start()
     thread.join()
@@ -197,7 +197,7 @@ def test_cluster_that_does_not_start_makes_the_verdict_unknown(monkeypatch):
     def fail(self):
         raise StartError("the disk is full")
 
-    monkeypatch.setattr(Stage, "_start", fail)
+    monkeypatch.setattr(ScenarioCluster, "_start", fail)
     report = run(built_in("first-election"))
     assert report.verdict == "unknown"
     assert "the disk is full" in report.why_unknown[0]
@@ -216,12 +216,12 @@ def test_subscriber_gets_every_message_from_history_if_the_proxy_is_killed():
 
 
 def test_event_matches_a_pattern_only_if_all_given_fields_are_equal():
-    from coreto.teaching.scenarios.patterns import fits
+    from coreto.teaching.scenarios.patterns import matches_event
 
     event = FirstAcknowledged(role="server", name="s1", epoch=2, index=7)
-    assert fits({"event": "first_acknowledged", "name": "s1", "epoch": 2}, event)
-    assert not fits({"event": "first_acknowledged", "name": "s2"}, event)
-    assert not fits({"event": "announced", "name": "s1"}, event)
+    assert matches_event({"event": "first_acknowledged", "name": "s1", "epoch": 2}, event)
+    assert not matches_event({"event": "first_acknowledged", "name": "s2"}, event)
+    assert not matches_event({"event": "announced", "name": "s1"}, event)
 
 
 def test_crash_of_a_reading_client_makes_the_verdict_unknown(monkeypatch, soon):

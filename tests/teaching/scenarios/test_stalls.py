@@ -1,6 +1,6 @@
 """Deadlines are extended while the machine stalls, up to a limit."""
 
-from coreto.teaching.scenarios.stage import EXTENSION_FACTOR, MOVED_MAX, StallMeter
+from coreto.teaching.scenarios.stage import EXTENDED_LENGTH_MAX, EXTENSION_FACTOR, StallMeter
 from tests.support.waiting import wait_until
 
 
@@ -23,7 +23,7 @@ def test_extension_of_a_deadline_is_limited():
     meter = StallMeter()
     deadline = meter.deadline(0.01)
     meter.seconds += 1000
-    wait_until(lambda: deadline.elapsed > 0.01 * MOVED_MAX, "the end")
+    wait_until(lambda: deadline.elapsed > 0.01 * EXTENDED_LENGTH_MAX, "the end")
     assert deadline.state == "too_slow"
 
 

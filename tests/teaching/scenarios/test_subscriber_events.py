@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.teaching.scenarios.workload import stretches
+from coreto.teaching.scenarios.workload import consecutive_ranges
 
 
 @pytest.mark.parametrize(
@@ -16,4 +16,4 @@ from coreto.teaching.scenarios.workload import stretches
     ],
 )
 def test_only_consecutive_messages_of_one_topic_are_merged_into_a_range(heard, told):
-    assert list(stretches(heard)) == told
+    assert list(consecutive_ranges(heard)) == told

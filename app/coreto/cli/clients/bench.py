@@ -14,9 +14,9 @@ from coreto.benchmark.load import Job, run_job
 from coreto.benchmark.runs import (
     OWN_ONLY,
     Benchmark,
+    ClusterOptions,
     Figure,
     Target,
-    Wanted,
     about_machine,
     as_csv,
     as_json,
@@ -114,7 +114,7 @@ def _benchmark(options: argparse.Namespace) -> Benchmark:
     folder = Path(options.data) if options.data else None
     return Benchmark(
         work=options.work,
-        wanted=Wanted(options.servers, options.processes, folder),
+        cluster_options=ClusterOptions(options.servers, options.processes, folder),
         clients=options.clients,
         window=options.window,
         size=options.size,

@@ -37,10 +37,10 @@ from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.interpreter.parse import parse
 from coreto.prompt.session import ChatSession
-from coreto.teaching.scenarios.evidence import Finding, Judged, ScenarioReport
+from coreto.teaching.scenarios.evidence import Finding, RuleResult, ScenarioReport
 from coreto.teaching.scenarios.model import Scenario
 from coreto.teaching.scenarios.reading import ScenarioError, names, read
-from coreto.teaching.scenarios.rules import MEANINGS, NOWHERE
+from coreto.teaching.scenarios.rules import MEANINGS, NO_ID
 from coreto.teaching.scenarios.run import RunOptions, draw, run_scenario
 from coreto.texts import N_, _, choose_language
 from coreto.views.picture.event_selection import NothingToShowError
@@ -183,7 +183,7 @@ def _report_errors(error: ScenarioError, *, as_json: bool) -> int:
     return USAGE
 
 
-def _rule_lines(judged_rule: Judged) -> Iterator[str]:
+def _rule_lines(judged_rule: RuleResult) -> Iterator[str]:
     meaning = _(MEANINGS[judged_rule.rule])
     if judged_rule.wanted == "break" and judged_rule.count:
         yield _("ok   {rule:<10} broken, as expected: {meaning}", rule=judged_rule.rule, meaning=meaning)
@@ -201,10 +201,10 @@ def _rule_lines(judged_rule: Judged) -> Iterator[str]:
 
 
 def _describe_finding(finding: Finding) -> str:
-    return finding.what if finding.message == NOWHERE else f"{finding.message}: {finding.what}"
+    return finding.what if finding.message == NO_ID else f"{finding.message}: {finding.what}"
 
 
-def _first_violation(rules: Iterable[Judged]) -> Finding | None:
+def _first_violation(rules: Iterable[RuleResult]) -> Finding | None:
     return next((row.findings[0] for row in rules if not row.passed and row.findings), None)
 
 

@@ -15,7 +15,7 @@ from coreto.cli.viewing.journal_output import header
 from coreto.journal.sink import Sink, nowhere
 from coreto.output.control_characters import visible, write_lines
 from coreto.teaching.scenarios.evidence import ScenarioReport
-from coreto.teaching.tour.chapters import JournalNarrator, Narrator, Request, give_tour
+from coreto.teaching.tour.chapters import JournalNarrator, Narrator, TourOptions, give_tour
 from coreto.texts import _, choose_language
 
 FOLDER = "coreto-tour"
@@ -48,7 +48,7 @@ def run_tour(options: argparse.Namespace) -> int:
 def _give_tour(options: argparse.Namespace, folder: Path, narrator: Narrator, sink: Sink = nowhere) -> ScenarioReport:
     folder.mkdir(parents=True, exist_ok=True)
     language = choose_language(options.lang, os.environ)
-    return give_tour(Request(language, PromptRunner(), folder, header("tour"), say, sink), narrator)
+    return give_tour(TourOptions(language, PromptRunner(), folder, header("tour"), say, sink), narrator)
 
 
 def _write(line: str) -> None:

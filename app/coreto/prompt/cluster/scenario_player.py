@@ -15,7 +15,7 @@ from coreto.prompt.cluster.diagram_events import events_around, last_events
 from coreto.prompt.cluster.state import ClusterView
 from coreto.prompt.errors import ChatError
 from coreto.prompt.written_files import write_file
-from coreto.teaching.scenarios.command_runner import named, names_of
+from coreto.teaching.scenarios.command_runner import fill_placeholders, servers_by_placeholder
 from coreto.teaching.scenarios.model import Scenario
 from coreto.teaching.scenarios.reading import names, read
 from coreto.texts import _, language
@@ -90,9 +90,11 @@ class ScenarioPlayer:
             scenario.title.in_language(lang), (scenario.explanation.in_language(lang), *watch_lines, start_hint)
         )
         for number, lines in enumerate(self._steps, 1):
-            self._servers = self._servers or names_of(tuple(self.cluster.voters or ()), self.cluster.coordinator)
+            self._servers = self._servers or servers_by_placeholder(
+                tuple(self.cluster.voters or ()), self.cluster.coordinator
+            )
             servers = self._servers | {"coordinator": self.cluster.coordinator}
-            commands = tuple(str(named(line, servers)) for line in lines)
+            commands = tuple(str(fill_placeholders(line, servers)) for line in lines)
             self._executed_commands += commands
             title = _("Step {number} of {total}", number=number, total=len(self._steps))
             commands_notice = _("The scenario now types this for you: {commands}", commands="   ".join(commands))

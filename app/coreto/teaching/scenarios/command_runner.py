@@ -9,13 +9,13 @@ from typing import Any, Protocol
 
 from coreto.launcher.admin.control_client import ControlClient
 
-NAMES = ("first", "second", "third", "others", "coordinator")
+PLACEHOLDERS = ("first", "second", "third", "others", "coordinator")
 """The placeholders in commands.
 
 `first` is the coordinator at the first use of a placeholder. `second` and `third` are the first and last of the other
 servers, and `others` are all of them. `coordinator` is the current coordinator.
 """
-STAYING = ("{first}", "{second}", "{third}", "{others}")
+FIXED_PLACEHOLDERS = ("{first}", "{second}", "{third}", "{others}")
 """Placeholders that keep their servers after their first use."""
 _BRACES = re.compile(r"\{(\w*)\}")
 
@@ -32,21 +32,21 @@ class CommandRunner(Protocol):
         command fails."""
 
 
-def unknown_names(text: str) -> list[str]:
-    return [name for name in _BRACES.findall(text) if name not in NAMES]
+def unknown_placeholders(text: str) -> list[str]:
+    return [name for name in _BRACES.findall(text) if name not in PLACEHOLDERS]
 
 
-def named(value: Any, names: Mapping[str, str]) -> Any:  # noqa: ANN401 -- a pattern, or part of one
+def fill_placeholders(value: Any, names: Mapping[str, str]) -> Any:  # noqa: ANN401 -- a pattern, or part of one
     """Replace the placeholders in `value` with server names. `value` is a string or a pattern."""
     if isinstance(value, str):
-        return _BRACES.sub(lambda found: names.get(found[1], found[0]), value)
+        return _BRACES.sub(lambda match: names.get(match[1], match[0]), value)
     if isinstance(value, dict):
-        return {key: named(part, names) for key, part in value.items()}
+        return {key: fill_placeholders(part, names) for key, part in value.items()}
     return value
 
 
-def names_of(servers: Sequence[str], first: str) -> dict[str, str]:
+def servers_by_placeholder(servers: Sequence[str], first: str) -> dict[str, str]:
     """Map each placeholder to a server name. `first`: the name of the current coordinator."""
     others = [name for name in servers if name != first] or [first]
-    ends = {"second": others[0], "third": others[-1]}
-    return {"first": first, **ends, "others": ",".join(others), "coordinator": first}
+    first_and_last = {"second": others[0], "third": others[-1]}
+    return {"first": first, **first_and_last, "others": ",".join(others), "coordinator": first}

@@ -13,7 +13,7 @@ from coreto.teaching.scenarios.model import Verdict
 from coreto.wire.publication import Publication
 
 OK = "ok"
-CERTAIN = frozenset({"no_quorum", "no_coordinator", "overloaded", "bad_request", "refused"})
+NO_EFFECT_CODES = frozenset({"no_quorum", "no_coordinator", "overloaded", "bad_request", "refused"})
 """Error codes of requests that had no effect."""
 
 
@@ -32,7 +32,7 @@ class Operation(msgspec.Struct, frozen=True):
     id: str = ""
 
 
-class Page(msgspec.Struct, frozen=True):
+class HistoryPage(msgspec.Struct, frozen=True):
     """One page of a channel's history, as a client received it: the messages that follow message `after`."""
 
     reader: str
@@ -43,7 +43,7 @@ class Page(msgspec.Struct, frozen=True):
     rows: tuple[Publication, ...]
 
 
-class Listened(msgspec.Struct, frozen=True):
+class SubscriberRecord(msgspec.Struct, frozen=True):
     """The messages that one subscriber received, once with Coreto's client library and once with a bare SUB socket."""
 
     name: str
@@ -54,7 +54,7 @@ class Listened(msgspec.Struct, frozen=True):
     """False if the computer was too slow to receive all messages."""
 
 
-class Logged(msgspec.Struct, frozen=True):
+class StoredEntry(msgspec.Struct, frozen=True):
     """A log entry on a server's disk."""
 
     index: int
@@ -68,11 +68,11 @@ class Evidence(msgspec.Struct):
     """All observations of a run."""
 
     operations: list[Operation] = []
-    pages: list[Page] = []
-    listened: list[Listened] = []
+    pages: list[HistoryPage] = []
+    listened: list[SubscriberRecord] = []
     histories: dict[str, dict[str, list[Publication]]] = {}
     """The messages by server and channel, in order."""
-    logs: dict[str, list[Logged]] = {}
+    logs: dict[str, list[StoredEntry]] = {}
     """The logs of the servers that ran until the end."""
     applied: dict[str, int] = {}
     """The last known applied log index of each server that ran until the end."""
@@ -107,7 +107,7 @@ class Finding(msgspec.Struct, frozen=True):
     """A sentence about the violation."""
 
 
-class Judged(msgspec.Struct, frozen=True):
+class RuleResult(msgspec.Struct, frozen=True):
     """One rule with its violations."""
 
     rule: str
@@ -145,7 +145,7 @@ class ScenarioReport(msgspec.Struct, frozen=True):
     verdict: Verdict
     expected: Verdict
     seconds: float
-    rules: tuple[Judged, ...] = ()
+    rules: tuple[RuleResult, ...] = ()
     why_unknown: tuple[str, ...] = ()
     """Reasons for the verdict `unknown`, as sentences."""
     figures: Figures = Figures()

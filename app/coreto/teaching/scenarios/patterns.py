@@ -29,11 +29,11 @@ KINDS: dict[str, type[Event]] = {
 """Kinds of events that a pattern can match: all except messages."""
 
 
-def fits(pattern: Mapping[str, Any], event: Event) -> bool:
+def matches_event(pattern: Mapping[str, Any], event: Event) -> bool:
     if event.__struct_config__.tag != pattern.get(KIND):
         return False
     fields = {key: value for key, value in pattern.items() if key not in (KIND, TIMES)}
-    return _fits(fields, msgspec.to_builtins(event))
+    return _matches_value(fields, msgspec.to_builtins(event))
 
 
 def pattern_text(pattern: Mapping[str, Any]) -> str:
@@ -47,8 +47,8 @@ def pattern_text(pattern: Mapping[str, Any]) -> str:
     return ", ".join(parts)
 
 
-def mistakes(pattern: Mapping[str, Any], key: Key, *, counted: bool) -> Iterator[Difference]:
-    """Yield the errors in a pattern. If `counted` is true, the pattern may have the key `times`: the minimum number of
+def mistakes(pattern: Mapping[str, Any], key: Key, *, allows_times: bool) -> Iterator[Difference]:
+    """Yield the errors in a pattern. If `allows_times` is true, the pattern may have the key `times`: the minimum number of
     matching events."""
     kind = pattern.get(KIND)
     if not isinstance(kind, str):
@@ -59,7 +59,7 @@ def mistakes(pattern: Mapping[str, Any], key: Key, *, counted: bool) -> Iterator
         return
     fields = {field.name: field.type for field in msgspec.structs.fields(KINDS[kind])}
     for name, value in pattern.items():
-        if name == TIMES and counted:
+        if name == TIMES and allows_times:
             if not isinstance(value, int) or isinstance(value, bool) or value < 1:
                 yield (*key, name), _("write a whole number, 1 or more")
         elif name != KIND and name not in fields:
@@ -68,20 +68,20 @@ def mistakes(pattern: Mapping[str, Any], key: Key, *, counted: bool) -> Iterator
                 _("{kind} has no such field: {near}", kind=kind, near=suggestion_for(name, list(fields))),
             )
         elif name != KIND:
-            yield from _never_equal(value, fields[name], (*key, name))
+            yield from _impossible_value(value, fields[name], (*key, name))
 
 
-def _never_equal(value: object, wanted: object, key: Key) -> Iterator[Difference]:
+def _impossible_value(value: object, expected: object, key: Key) -> Iterator[Difference]:
     """Yield an error for a value that no event can have. Under `never`, it would pass without a word."""
-    if wanted in (str, bool, int, float):
-        yield from differences(value, float if wanted is int else wanted, key)
+    if expected in (str, bool, int, float):
+        yield from differences(value, float if expected is int else expected, key)
     if key[-1] == "fault" and isinstance(value, str) and value not in BY_CODE:
         yield key, _("there is no {word}: {near}", word=value, near=suggestion_for(value, list(BY_CODE)))
 
 
-def _fits(wanted: object, value: object) -> bool:
-    if isinstance(value, list | tuple) and not isinstance(wanted, list):
-        return any(_fits(wanted, part) for part in value)
-    if isinstance(wanted, dict):
-        return isinstance(value, dict) and all(_fits(part, value.get(key)) for key, part in wanted.items())
-    return wanted == value
+def _matches_value(expected: object, value: object) -> bool:
+    if isinstance(value, list | tuple) and not isinstance(expected, list):
+        return any(_matches_value(expected, part) for part in value)
+    if isinstance(expected, dict):
+        return isinstance(value, dict) and all(_matches_value(part, value.get(key)) for key, part in expected.items())
+    return expected == value

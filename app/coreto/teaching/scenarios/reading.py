@@ -11,10 +11,16 @@ import msgspec
 
 from coreto.core.settings import Settings
 from coreto.teaching.scenarios import model, patterns
-from coreto.teaching.scenarios.command_runner import NAMES, CommandRunner, named, names_of, unknown_names
+from coreto.teaching.scenarios.command_runner import (
+    PLACEHOLDERS,
+    CommandRunner,
+    fill_placeholders,
+    servers_by_placeholder,
+    unknown_placeholders,
+)
 from coreto.teaching.scenarios.model import FORMAT, Scenario
-from coreto.teaching.scenarios.rules import ALWAYS, RULES
-from coreto.teaching.scenarios.workload import BARE
+from coreto.teaching.scenarios.rules import INVARIANTS, RULES
+from coreto.teaching.scenarios.workload import BARE_SUFFIX
 from coreto.texts import _
 from coreto.texts.toml_file import Problem, TomlError, TomlFile, read_toml_file
 from coreto.texts.toml_shape import Difference, differences, suggestion_for
@@ -31,25 +37,25 @@ ROLES = ("reference", "proxy", "broker", "view-text")
 """The roles of a scenario's cluster, besides the servers."""
 DIAGRAM_ONLY = ("lanes", "kinds", "channel", "most")
 """Keys of a picture that have no effect on plots."""
-_OURS = Path(__file__).parent / "builtin"
+_BUILT_IN_FOLDER = Path(__file__).parent / "builtin"
 
 ScenarioError = TomlError
 
 
 def names() -> list[str]:
     """Return the names of the built-in scenarios, sorted."""
-    return sorted(file.stem for file in _OURS.glob(f"*{SUFFIX}"))
+    return sorted(file.stem for file in _BUILT_IN_FOLDER.glob(f"*{SUFFIX}"))
 
 
 def built_in() -> dict[str, Scenario]:
     """Return every built-in scenario, with its name as the key. The commands in the scenarios are not checked."""
-    return {name: msgspec.convert(_file(name).values, Scenario) for name in names()}
+    return {name: msgspec.convert(_read_file(name).values, Scenario) for name in names()}
 
 
-def read(wanted: str, runner: CommandRunner) -> Scenario:
-    """Read a scenario. `wanted`: the name of a built-in scenario, or the path of a file. Raise `ScenarioError` if the
+def read(name_or_path: str, runner: CommandRunner) -> Scenario:
+    """Read a scenario. `name_or_path`: the name of a built-in scenario, or the path of a file. Raise `ScenarioError` if the
     scenario has errors."""
-    return _checked(_file(wanted), runner)
+    return _checked(_read_file(name_or_path), runner)
 
 
 def parsed(text: str, file: object, runner: CommandRunner) -> Scenario:
@@ -63,14 +69,16 @@ def _checked(file: TomlFile, runner: CommandRunner) -> Scenario:
     return scenario
 
 
-def _file(wanted: str) -> TomlFile:
+def _read_file(name_or_path: str) -> TomlFile:
     """Read a scenario file. A name without a slash and without `.toml` means a built-in scenario, if there is one."""
-    if wanted in names():
-        return read_toml_file(_OURS / f"{wanted}{SUFFIX}", FILE_BYTES_MAX, name=wanted)
-    if wanted.endswith(SUFFIX) or Path(wanted).name != wanted or os.path.isfile(wanted):  # noqa: PTH113 -- never raises
-        return read_toml_file(Path(wanted), FILE_BYTES_MAX, name=wanted)
-    what = _("There is no scenario {name}: {near}", name=wanted, near=suggestion_for(wanted, names()))
-    raise ScenarioError(wanted, [Problem(1, "", what)])
+    if name_or_path in names():
+        return read_toml_file(_BUILT_IN_FOLDER / f"{name_or_path}{SUFFIX}", FILE_BYTES_MAX, name=name_or_path)
+    if name_or_path.endswith(SUFFIX) or Path(name_or_path).name != name_or_path or os.path.isfile(name_or_path):  # noqa: PTH113 -- never raises
+        return read_toml_file(Path(name_or_path), FILE_BYTES_MAX, name=name_or_path)
+    description = _(
+        "There is no scenario {name}: {near}", name=name_or_path, near=suggestion_for(name_or_path, names())
+    )
+    raise ScenarioError(name_or_path, [Problem(1, "", description)])
 
 
 # Errors in files whose keys and types are right.
@@ -79,18 +87,18 @@ def _file(wanted: str) -> TomlFile:
 def _mistakes(scenario: Scenario, runner: CommandRunner) -> Iterator[Difference]:
     if scenario.scenario != FORMAT:
         yield ("scenario",), _("this program reads only format {known}", known=FORMAT)
-    yield from _numbers(scenario)
+    yield from _number_mistakes(scenario)
     if not 1 <= scenario.cluster.servers <= model.SERVERS_MAX:
         return  # the other checks list the servers
-    yield from _settings(scenario)
-    yield from _channels(scenario)
-    yield from _texts(scenario)
-    yield from _steps(scenario, runner)
-    yield from _expected(scenario)
-    yield from _picture(scenario)
+    yield from _setting_mistakes(scenario)
+    yield from _channel_mistakes(scenario)
+    yield from _text_mistakes(scenario)
+    yield from _step_mistakes(scenario, runner)
+    yield from _expectation_mistakes(scenario)
+    yield from _picture_mistakes(scenario)
 
 
-def _numbers(scenario: Scenario) -> Iterator[Difference]:
+def _number_mistakes(scenario: Scenario) -> Iterator[Difference]:
     cluster, work = scenario.cluster, scenario.workload
     limits: list[tuple[Key, float, float, float]] = [
         (("cluster", "servers"), cluster.servers, 1, model.SERVERS_MAX),
@@ -117,24 +125,24 @@ def _numbers(scenario: Scenario) -> Iterator[Difference]:
             )
 
 
-def _settings(scenario: Scenario) -> Iterator[Difference]:
+def _setting_mistakes(scenario: Scenario) -> Iterator[Difference]:
     if scenario.cluster.processes and scenario.cluster.settings:
         yield (
             ("cluster", "settings"),
             _("with `processes = true`, the programs of the cluster always have the default settings"),
         )
-    known = {field.name: field for field in msgspec.structs.fields(Settings)}
+    settings_fields = {field.name: field for field in msgspec.structs.fields(Settings)}
     for name, value in scenario.cluster.settings.items():
         key = ("cluster", "settings", name)
-        if name not in known:
-            yield key, _("there is no such setting: {near}", near=suggestion_for(name, list(known)))
-        elif type(known[name].default) not in (int, float, bool):
+        if name not in settings_fields:
+            yield key, _("there is no such setting: {near}", near=suggestion_for(name, list(settings_fields)))
+        elif type(settings_fields[name].default) not in (int, float, bool):
             yield key, _("this setting cannot be changed here")
         else:
-            yield from differences(value, type(known[name].default), key)
+            yield from differences(value, type(settings_fields[name].default), key)
 
 
-def _channels(scenario: Scenario) -> Iterator[Difference]:
+def _channel_mistakes(scenario: Scenario) -> Iterator[Difference]:
     work = scenario.workload
     for number, channel in enumerate(work.channels):
         try:
@@ -147,15 +155,15 @@ def _channels(scenario: Scenario) -> Iterator[Difference]:
         yield ("workload", "channels"), _("there should be at least one channel")
     for number, channel in enumerate(work.listened):
         if channel not in work.channels:
-            what = _(
+            description = _(
                 "no client writes in the channel {channel}: {near}",
                 channel=channel,
                 near=suggestion_for(channel, work.channels),
             )
-            yield ("workload", "listened", number), what
+            yield ("workload", "listened", number), description
 
 
-def _texts(scenario: Scenario) -> Iterator[Difference]:
+def _text_mistakes(scenario: Scenario) -> Iterator[Difference]:
     """One language is enough. A list that is written in both has the same length in both."""
     for name in ("title", "explanation", "watch", "questions"):
         if not getattr(scenario, name).in_language("en"):
@@ -169,27 +177,36 @@ def _texts(scenario: Scenario) -> Iterator[Difference]:
         yield ("answers",), _("each question needs one answer")
 
 
-def _steps(scenario: Scenario, runner: CommandRunner) -> Iterator[Difference]:
-    known = names_of(scenario.servers, scenario.servers[-1])
+def _step_mistakes(scenario: Scenario, runner: CommandRunner) -> Iterator[Difference]:
+    server_names = servers_by_placeholder(scenario.servers, scenario.servers[-1])
     roles = (*ROLES, *scenario.servers)
     for number, step in enumerate(scenario.steps):
         if step.event:
-            yield from patterns.mistakes(step.event, ("steps", number, "event"), counted=False)
-            yield from _braces(step.event.values(), ("steps", number, "event"))
-        for place, line in enumerate(step.do):
-            key: Key = ("steps", number, "do", place)
-            yield from _braces([line], key)
-            if not unknown_names(line) and (what := runner.check(named(line, known), roles)):
-                yield key, what
+            yield from patterns.mistakes(step.event, ("steps", number, "event"), allows_times=False)
+            yield from _placeholder_mistakes(step.event.values(), ("steps", number, "event"))
+        for index, line in enumerate(step.do):
+            key: Key = ("steps", number, "do", index)
+            yield from _placeholder_mistakes([line], key)
+            if not unknown_placeholders(line) and (
+                description := runner.check(fill_placeholders(line, server_names), roles)
+            ):
+                yield key, description
 
 
-def _braces(values: Iterable[Any], key: Key) -> Iterator[Difference]:
+def _placeholder_mistakes(values: Iterable[Any], key: Key) -> Iterator[Difference]:
     for value in values:
-        for name in unknown_names(value) if isinstance(value, str) else ():
-            yield key, _("there is no placeholder {name}: {near}", name=f"{{{name}}}", near=suggestion_for(name, NAMES))
+        for name in unknown_placeholders(value) if isinstance(value, str) else ():
+            yield (
+                key,
+                _(
+                    "there is no placeholder {name}: {near}",
+                    name=f"{{{name}}}",
+                    near=suggestion_for(name, PLACEHOLDERS),
+                ),
+            )
 
 
-def _expected(scenario: Scenario) -> Iterator[Difference]:
+def _expectation_mistakes(scenario: Scenario) -> Iterator[Difference]:
     expect = scenario.expect
     for key, rules in (("hold", expect.hold), ("break", expect.broken)):
         for number, rule in enumerate(rules):
@@ -198,45 +215,51 @@ def _expected(scenario: Scenario) -> Iterator[Difference]:
                     ("expect", key, number),
                     _("there is no rule {rule}: {near}", rule=rule, near=suggestion_for(rule, list(RULES))),
                 )
-            elif key == "break" and rule in ALWAYS:
+            elif key == "break" and rule in INVARIANTS:
                 yield ("expect", key, number), _("a scenario cannot expect {rule} to be broken", rule=rule)
-    for key, wanted in (("happen", expect.happen), ("never", expect.never)):
-        for number, pattern in enumerate(wanted):
-            yield from patterns.mistakes(pattern, ("expect", key, number), counted=key == "happen")
-            yield from _braces(pattern.values(), ("expect", key, number))
+    for key, event_patterns in (("happen", expect.happen), ("never", expect.never)):
+        for number, pattern in enumerate(event_patterns):
+            yield from patterns.mistakes(pattern, ("expect", key, number), allows_times=key == "happen")
+            yield from _placeholder_mistakes(pattern.values(), ("expect", key, number))
 
 
-def _picture(scenario: Scenario) -> Iterator[Difference]:
-    part = scenario.picture
-    kinds = [*CATEGORIES, *(kind for sort in CATEGORIES.values() for kind in sort)]
-    lanes = [*ROLES, "clients", *scenario.servers, *_listeners(scenario), *(f"{{{name}}}" for name in NAMES)]
-    for key, words, known in (
-        ("plots", part.plots, PANELS),
-        ("kinds", part.kinds, kinds),
-        ("lanes", part.lanes, lanes),
+def _picture_mistakes(scenario: Scenario) -> Iterator[Difference]:
+    picture = scenario.picture
+    kinds = [*CATEGORIES, *(kind for category_kinds in CATEGORIES.values() for kind in category_kinds)]
+    lanes = [
+        *ROLES,
+        "clients",
+        *scenario.servers,
+        *_listener_lanes(scenario),
+        *(f"{{{name}}}" for name in PLACEHOLDERS),
+    ]
+    for key, values, valid_values in (
+        ("plots", picture.plots, PANELS),
+        ("kinds", picture.kinds, kinds),
+        ("lanes", picture.lanes, lanes),
     ):
-        for number, word in enumerate(words):
-            if word not in known:
+        for number, value in enumerate(values):
+            if value not in valid_values:
                 yield (
                     ("picture", key, number),
-                    _("there is no {word}: {near}", word=word, near=suggestion_for(word, known)),
+                    _("there is no {word}: {near}", word=value, near=suggestion_for(value, valid_values)),
                 )
-    if part.around and part.around not in AROUND:
+    if picture.around and picture.around not in AROUND:
         yield (
             ("picture", "around"),
-            _("there is no {word}: {near}", word=part.around, near=suggestion_for(part.around, AROUND)),
+            _("there is no {word}: {near}", word=picture.around, near=suggestion_for(picture.around, AROUND)),
         )
-    for key, pattern in (("from", part.begin), ("to", part.end)):
-        if pattern and part.around:
+    for key, pattern in (("from", picture.begin), ("to", picture.end)):
+        if pattern and picture.around:
             yield ("picture", key), _("`around` already sets the start and end of the picture: remove this key")
         elif pattern:
-            yield from patterns.mistakes(pattern, ("picture", key), counted=False)
-            yield from _braces(pattern.values(), ("picture", key))
-    for key in DIAGRAM_ONLY if part.plots else ():
-        if getattr(part, key) != getattr(model.PicturePart(), key):
+            yield from patterns.mistakes(pattern, ("picture", key), allows_times=False)
+            yield from _placeholder_mistakes(pattern.values(), ("picture", key))
+    for key in DIAGRAM_ONLY if picture.plots else ():
+        if getattr(picture, key) != getattr(model.PicturePart(), key):
             yield ("picture", key), _("this setting is only for diagrams, but the scenario draws plots")
 
 
-def _listeners(scenario: Scenario) -> Iterator[str]:
+def _listener_lanes(scenario: Scenario) -> Iterator[str]:
     for number in range(min(scenario.workload.listeners + scenario.workload.late, 2 * model.LISTENERS_MAX)):
-        yield from (f"listener-{number + 1}", f"listener-{number + 1}{BARE}")
+        yield from (f"listener-{number + 1}", f"listener-{number + 1}{BARE_SUFFIX}")

@@ -13,13 +13,13 @@ import msgspec
 from coreto.journal.event import Event
 from coreto.journal.sink import Sink
 from coreto.net.threads import ThreadError
-from coreto.teaching.scenarios.command_runner import CommandRunner, named
+from coreto.teaching.scenarios.command_runner import CommandRunner, fill_placeholders
 from coreto.teaching.scenarios.evidence import Evidence, ScenarioReport
 from coreto.teaching.scenarios.execution import ScenarioRun
 from coreto.teaching.scenarios.model import PicturePart, Scenario
-from coreto.teaching.scenarios.patterns import fits, pattern_text
-from coreto.teaching.scenarios.rules import figures_of, judged, verdict_of
-from coreto.teaching.scenarios.stage import Stage, StallMeter
+from coreto.teaching.scenarios.patterns import matches_event, pattern_text
+from coreto.teaching.scenarios.rules import check_rules, figures_of, verdict_of
+from coreto.teaching.scenarios.stage import ScenarioCluster, StallMeter
 from coreto.texts import ExplainedError, _
 from coreto.views.picture.draw import draw_svg, plot_svg
 from coreto.views.picture.event_selection import (
@@ -31,7 +31,7 @@ from coreto.views.picture.event_selection import (
     window_around,
 )
 
-EXPLAINED = (ExplainedError, OSError)
+EXPLAINED_ERRORS = (ExplainedError, OSError)
 """Errors that prevent a verdict."""
 
 
@@ -47,13 +47,13 @@ class RunOptions(msgspec.Struct, frozen=True):
     """Where the log is (see `LogStream.open`); empty if the servers store it on their own disks."""
 
 
-class Crashes:
+class CrashCollector:
     """Collects the uncaught exceptions in threads of this process, until `close`."""
 
     def __init__(self) -> None:
         self._sentences: queue.SimpleQueue[str] = queue.SimpleQueue()
-        self._former = threading.excepthook
-        threading.excepthook = self._hear
+        self._previous_hook = threading.excepthook
+        threading.excepthook = self._on_crash
 
     def take(self) -> str:
         """Describe a thread that has crashed since the last call; return an empty string if there is none."""
@@ -61,9 +61,9 @@ class Crashes:
 
     def close(self) -> None:
         """Restore the previous handler for uncaught exceptions in threads."""
-        threading.excepthook = self._former
+        threading.excepthook = self._previous_hook
 
-    def _hear(self, crash: threading.ExceptHookArgs) -> None:
+    def _on_crash(self, crash: threading.ExceptHookArgs) -> None:
         if isinstance(crash.exc_value, ThreadError):
             self._sentences.put(str(crash.exc_value))
             return
@@ -75,44 +75,46 @@ class Crashes:
 
 def run_scenario(scenario: Scenario, options: RunOptions) -> ScenarioReport:
     """Run a scenario on its own cluster and return the report; after an error the verdict is `unknown`."""
-    began = time.monotonic()
-    meter, crashes = StallMeter(), Crashes()
+    started_at = time.monotonic()
+    meter, crashes = StallMeter(), CrashCollector()
     meter.start()
-    evidence, names, trouble = Evidence(), dict[str, str](), ""
+    evidence, names, error_text = Evidence(), dict[str, str](), ""
     try:
-        with Stage(scenario.cluster, options.language, options.sink, options.log) as stage:
+        with ScenarioCluster(scenario.cluster, options.language, options.sink, options.log) as stage:
             evidence, names = _run_steps(scenario, stage, meter, options)
     except BrokenPipeError:  # the reader of the output has closed it
         raise
-    except EXPLAINED as error:
-        trouble = _("The run stopped early: {error}", error=error)
+    except EXPLAINED_ERRORS as error:
+        error_text = _("The run stopped early: {error}", error=error)
     finally:
         meter.stop()
         crashes.close()
-    trouble = trouble or crashes.take()
-    report = ScenarioReport(options.name, "unknown", scenario.expect.verdict, time.monotonic() - began)
-    if trouble:
-        return msgspec.structs.replace(report, why_unknown=(trouble,))
-    rules = judged(scenario, evidence, names)
+    error_text = error_text or crashes.take()
+    report = ScenarioReport(options.name, "unknown", scenario.expect.verdict, time.monotonic() - started_at)
+    if error_text:
+        return msgspec.structs.replace(report, why_unknown=(error_text,))
+    rules = check_rules(scenario, evidence, names)
     verdict = verdict_of(rules, evidence)
-    why = tuple(evidence.slow) if verdict == "unknown" else ()
+    reasons = tuple(evidence.slow) if verdict == "unknown" else ()
     figures = figures_of(evidence, meter.seconds)
-    return msgspec.structs.replace(report, verdict=verdict, rules=rules, why_unknown=why, figures=figures, names=names)
+    return msgspec.structs.replace(
+        report, verdict=verdict, rules=rules, why_unknown=reasons, figures=figures, names=names
+    )
 
 
 def _run_steps(
-    scenario: Scenario, stage: Stage, meter: StallMeter, options: RunOptions
+    scenario: Scenario, stage: ScenarioCluster, meter: StallMeter, options: RunOptions
 ) -> tuple[Evidence, dict[str, str]]:
-    with options.runner.open(stage.control, stage.cluster.info()) as type_line:
-        run = ScenarioRun(scenario, stage, meter, type_line, options.tell)
+    with options.runner.open(stage.control, stage.cluster.info()) as run_command:
+        run = ScenarioRun(scenario, stage, meter, run_command, options.tell)
         try:
             run.begin()
             run.do_steps()
             run.end()
         finally:
-            run.leave()
+            run.close()
     stage.stop()
-    run.see_disks()
+    run.read_disks()
     return run.evidence, run.names
 
 
@@ -126,7 +128,7 @@ def draw(part: PicturePart, events: Sequence[Event], names: Mapping[str, str], t
         return plot_svg([event for event in events if window.contains(event)], part.plots, title)
     filters = DiagramFilter(
         window=window,
-        lanes=tuple(named(lane, names) for lane in part.lanes),
+        lanes=tuple(fill_placeholders(lane, names) for lane in part.lanes),
         kinds=part.kinds,
         channel=part.channel,
         max_events=part.most,
@@ -149,10 +151,10 @@ def _window(part: PicturePart, events: Sequence[Event], names: Mapping[str, str]
 
 
 def _moment(pattern: Mapping[str, Any], events: Sequence[Event], names: Mapping[str, str], since: float) -> float:
-    wanted = named(dict(pattern), names)
-    times = [event.time for event in events if event.time >= since and fits(wanted, event)]
+    filled_pattern = fill_placeholders(dict(pattern), names)
+    times = [event.time for event in events if event.time >= since and matches_event(filled_pattern, event)]
     if not times:
         raise NothingToShowError(
-            _("The picture needs an event that did not happen: {event}.", event=pattern_text(wanted))
+            _("The picture needs an event that did not happen: {event}.", event=pattern_text(filled_pattern))
         )
     return min(times)

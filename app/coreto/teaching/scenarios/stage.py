@@ -31,9 +31,9 @@ from coreto.net.own_address import LOOPBACK
 from coreto.net.sockets import AddressError, Context, make_context
 from coreto.net.threads import ThreadGroup
 from coreto.store.server import ServerStore
-from coreto.teaching.scenarios.evidence import Logged
+from coreto.teaching.scenarios.evidence import StoredEntry
 from coreto.teaching.scenarios.model import ClusterPart
-from coreto.teaching.scenarios.patterns import fits
+from coreto.teaching.scenarios.patterns import matches_event
 from coreto.views.monitor import Monitor
 from coreto.wire.log import Batch, Command
 from coreto.wire.publication import Publication, read_history_row
@@ -42,7 +42,7 @@ EVENTS_MAX = 100_000
 """Maximum events that are kept."""
 
 
-class Happenings:
+class StateEvents:
     """Keeps all events of a run that are not about messages; may be used from any thread."""
 
     def __init__(self) -> None:
@@ -59,14 +59,14 @@ class Happenings:
     def count(self) -> int:
         return len(self._events)
 
-    def since(self, place: int) -> list[Event]:
-        """Return the events from position `place` on."""
+    def since(self, position: int) -> list[Event]:
+        """Return the events from position `position` on."""
         with self._lock:
-            return self._events[place:]
+            return self._events[position:]
 
-    def find(self, pattern: Mapping[str, Any], place: int) -> Event | None:
-        """Return the first event at or after position `place` that matches a pattern."""
-        return next((event for event in self.since(place) if fits(pattern, event)), None)
+    def find(self, pattern: Mapping[str, Any], position: int) -> Event | None:
+        """Return the first event at or after position `position` that matches a pattern."""
+        return next((event for event in self.since(position) if matches_event(pattern, event)), None)
 
 
 START_TRIES = 3
@@ -79,15 +79,15 @@ REREADS = 3
 """Maximum retries for one page of history."""
 
 
-class Stage:
+class ScenarioCluster:
     """A context manager that runs the cluster, and deletes its files at the end."""
 
     def __init__(self, part: ClusterPart, language: str, sink: Sink, log: tuple[str, ...] = ()) -> None:
         """If `log` is empty, the cluster stores its log on the disks of its servers; otherwise, in a NATS stream."""
         self.settings = msgspec.convert({**msgspec.structs.asdict(DEFAULTS), **part.settings}, Settings, strict=False)
-        self.happenings = Happenings()
+        self.state_events = StateEvents()
         self.violations: list[Violated] = []
-        self.said: list[str] = []
+        self.notices: list[str] = []
         """Sentences that the cluster has shown to the user."""
         self.context: Context = make_context()
         self._part = part
@@ -154,10 +154,10 @@ class Stage:
     def clocks(self) -> dict[str, tuple[float, float]]:
         """Return the offset of each running server's clock from the clock of this process, and the maximum error of
         that offset, in seconds."""
-        listed = [ListedServer(name, 0, address, False) for name, address in self.alive().items()]
-        rows = read_clocks(self.context, listed)
-        known = [row for row in rows if row["offset"] is not None and row["round_trip"] is not None]
-        return {str(row["name"]): (float(row["offset"]), float(row["round_trip"]) / 2) for row in known}
+        servers = [ListedServer(name, 0, address, False) for name, address in self.alive().items()]
+        rows = read_clocks(self.context, servers)
+        measured_rows = [row for row in rows if row["offset"] is not None and row["round_trip"] is not None]
+        return {str(row["name"]): (float(row["offset"]), float(row["round_trip"]) / 2) for row in measured_rows}
 
     def history(self, address: str, channel: str, newest: int) -> list[Publication]:
         """Read all messages of a channel from a server that has applied entry `newest`. Raise `ClientError` if a
@@ -167,16 +167,16 @@ class Stage:
             rows += page
         return rows
 
-    def logs(self, servers: Sequence[str]) -> dict[str, list[Logged]]:
+    def logs(self, servers: Sequence[str]) -> dict[str, list[StoredEntry]]:
         """Return the logs on the disks of the given servers. Call this only after the cluster has stopped. Raise
         `StoreError` if a log cannot be read."""
-        return {name: list(_logged(self._folder / "data" / "servers" / name)) for name in servers}
+        return {name: list(_stored_entries(self._folder / "data" / "servers" / name)) for name in servers}
 
     # Helpers.
 
     def _start(self) -> None:
         for tries_left in reversed(range(START_TRIES)):
-            self._cluster = self._make()
+            self._cluster = self._make_cluster()
             self._cluster.take_folder()
             try:
                 self._cluster.start()
@@ -186,7 +186,7 @@ class Stage:
                 if not tries_left:
                     raise
 
-    def _make(self) -> Cluster:
+    def _make_cluster(self) -> Cluster:
         processes = self._part.processes
         description = ClusterDescription(
             addresses=Addresses("tcp" if processes else "both", LOOPBACK, free_base_port(LOOPBACK)),
@@ -198,17 +198,17 @@ class Stage:
             detailed=True,
             log=self._log,
         )
-        return Cluster(description, ClusterOutputs(self.said.append, self.record))
+        return Cluster(description, ClusterOutputs(self.notices.append, self.record))
 
     def record(self, event: Event) -> None:
         """Pass an event to all sinks; may be called from any thread."""
-        self.happenings.record(event)
+        self.state_events.record(event)
         self._sink(event)
         self._monitor.record(event)
 
     def _violated(self, violation: Violated) -> None:
         self.violations.append(violation)
-        self.happenings.record(violation)
+        self.state_events.record(violation)
         self._sink(violation)
 
     def _ask_applied(self, address: str) -> int:
@@ -218,18 +218,18 @@ class Stage:
             return 0
 
     def _page(self, address: str, channel: str, after: int, newest: int) -> list[Publication]:
-        asked: dict[str, Any] = {"channel": channel, "after": after, "limit": PAGE, "min_index": newest}
+        request: dict[str, Any] = {"channel": channel, "after": after, "limit": PAGE, "min_index": newest}
         for tries_left in reversed(range(REREADS)):
             try:
-                told = ask_direct(self.context, address, "history", **asked).data
-                return [read_history_row(channel, row, direct=False) for row in told["messages"]]
+                reply = ask_direct(self.context, address, "history", **request).data
+                return [read_history_row(channel, row, direct=False) for row in reply["messages"]]
             except ClientError:
                 if not tries_left:
                     raise
         return []
 
 
-def _logged(folder: Path) -> Iterator[Logged]:
+def _stored_entries(folder: Path) -> Iterator[StoredEntry]:
     with closing(ServerStore(folder)) as store:
         index = 1
         while (batch := store.log.batch_at(index)) is not None:
@@ -237,22 +237,22 @@ def _logged(folder: Path) -> Iterator[Logged]:
             index = batch.last + 1
 
 
-def _entries(batch: Batch) -> Iterator[Logged]:
+def _entries(batch: Batch) -> Iterator[StoredEntry]:
     for index, entry in enumerate(batch.entries(), batch.first):
         body = entry.body
         content = (body.kind, body.user, body.target, body.text) if isinstance(body, Command) else ("",) * 4
-        yield Logged(index, (batch.epoch.counter, batch.epoch.replica), entry.lamport, content)
+        yield StoredEntry(index, (batch.epoch.counter, batch.epoch.replica), entry.lamport, content)
 
 
-LOOK_SECONDS = 0.02
+SAMPLE_SECONDS = 0.02
 NORMAL_SECONDS = 0.02
 """A sleep that lasts this many seconds too long is a stall."""
 EXTENSION_FACTOR = 5.0
 """Seconds by which a deadline is extended for each second of a stall."""
-MOVED_MAX = 6.0
+EXTENDED_LENGTH_MAX = 6.0
 """Maximum total length of an extended deadline, as a multiple of its original length."""
 
-State = Literal["open", "passed", "too_slow"]
+DeadlineState = Literal["open", "passed", "too_slow"]
 
 
 class StallMeter:
@@ -281,9 +281,9 @@ class StallMeter:
 
     def _run(self) -> None:
         before = time.monotonic()
-        while not self._ended.wait(LOOK_SECONDS):
+        while not self._ended.wait(SAMPLE_SECONDS):
             now = time.monotonic()
-            self.seconds += max(0.0, now - before - LOOK_SECONDS - NORMAL_SECONDS)
+            self.seconds += max(0.0, now - before - SAMPLE_SECONDS - NORMAL_SECONDS)
             before = now
 
 
@@ -293,19 +293,19 @@ class Deadline:
     def __init__(self, seconds: float, meter: StallMeter) -> None:
         self._seconds = seconds
         self._meter = meter
-        self._began = time.monotonic()
+        self._started_at = time.monotonic()
         self._extension_before = meter.extension
 
     @property
     def elapsed(self) -> float:
         """Seconds since the deadline was set."""
-        return time.monotonic() - self._began
+        return time.monotonic() - self._started_at
 
     @property
-    def state(self) -> State:
+    def state(self) -> DeadlineState:
         """Return `open` if there is time left, and `passed` if there is none. Return `too_slow` if the computer stalled
         for so long that the deadline cannot be extended further."""
         extension = self._meter.extension - self._extension_before
-        if self.elapsed > MOVED_MAX * self._seconds:
+        if self.elapsed > EXTENDED_LENGTH_MAX * self._seconds:
             return "too_slow"
         return "passed" if self.elapsed - extension > self._seconds else "open"

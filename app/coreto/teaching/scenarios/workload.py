@@ -17,7 +17,7 @@ from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink
 from coreto.net.sockets import Context, receive_all
 from coreto.net.threads import ThreadGroup
-from coreto.teaching.scenarios.evidence import OK, Listened, Operation, Page
+from coreto.teaching.scenarios.evidence import OK, HistoryPage, Operation, SubscriberRecord
 from coreto.wire.codec import UndecodableError
 from coreto.wire.publication import Publication, read_history_row, read_publication, topic_and_body
 
@@ -29,11 +29,11 @@ PAGES_MAX = 2_000
 READ_PAUSE = 0.1
 """Seconds between two requests of a reader."""
 PAGE_ROWS = 50
-AFTER_FAILURE = 0.2
+FAILURE_PAUSE = 0.2
 """Seconds that a writer waits after an error."""
 
 
-class _Person:
+class _ClientThread:
     """A thread that repeats an action until `stop`."""
 
     def __init__(self, name: str, context: Context, broker: str, settings: Settings) -> None:
@@ -59,15 +59,15 @@ class _Person:
 
     def _run(self) -> None:
         try:
-            self._act()
+            self._repeat()
         finally:
             self._client.close()
 
-    def _act(self) -> None:
+    def _repeat(self) -> None:
         raise NotImplementedError
 
 
-class Writer(_Person):
+class Writer(_ClientThread):
     """Publishes unique messages, to each channel in turn."""
 
     def __init__(
@@ -84,43 +84,43 @@ class Writer(_Person):
         super().__init__(name, context, broker, settings)
         self._channels = channels
         self._pause = 1.0 / rate
-        self._told = acknowledged
+        self._on_acknowledged = acknowledged
         self.operations: list[Operation] = []
         self.stored = 0
         """Number of acknowledged messages."""
 
-    def _act(self) -> None:
+    def _repeat(self) -> None:
         while not self._stop.is_set() and len(self.operations) < OPERATIONS_MAX:
             number = len(self.operations)
             operation = self._publish(self._channels[number % len(self._channels)], f"{self.name} {number + 1}")
             self.operations.append(operation)
             if operation.code == OK:
                 self.stored += 1
-                self._told()
+                self._on_acknowledged()
             spent = operation.end - operation.start
-            self._stop.wait(max(0.0, self._pause - spent) if operation.code == OK else AFTER_FAILURE)
+            self._stop.wait(max(0.0, self._pause - spent) if operation.code == OK else FAILURE_PAUSE)
 
     def _publish(self, channel: str, text: str) -> Operation:
         start = time.monotonic()
-        told: dict[str, Any] = {}
+        reply: dict[str, Any] = {}
         code = OK
         try:
-            told = self._client.publish(self.name, channel, text)
+            reply = self._client.publish(self.name, channel, text)
         except ClientError as error:
             code = error.code or "unknown"
-        known = {key: told[key] for key in ("seq", "index", "id") if key in told}
-        return Operation(self.name, channel, text, start, time.monotonic(), code, **known)
+        reply_fields = {key: reply[key] for key in ("seq", "index", "id") if key in reply}
+        return Operation(self.name, channel, text, start, time.monotonic(), code, **reply_fields)
 
 
-class Reader(_Person):
+class Reader(_ClientThread):
     """Reads the channels in turn, page by page."""
 
     def __init__(self, name: str, context: Context, broker: str, settings: Settings, channels: tuple[str, ...]) -> None:
         super().__init__(name, context, broker, settings)
         self._after = dict.fromkeys(channels, 0)
-        self.pages: list[Page] = []
+        self.pages: list[HistoryPage] = []
 
-    def _act(self) -> None:
+    def _repeat(self) -> None:
         while not self._stop.is_set() and len(self.pages) < PAGES_MAX:
             for channel in self._after:
                 self._read(channel)
@@ -129,16 +129,16 @@ class Reader(_Person):
     def _read(self, channel: str) -> None:
         after = self._after[channel]
         try:
-            told = self._client.ask("history", channel=channel, after=after, limit=PAGE_ROWS)
-            rows = tuple(read_history_row(channel, row, direct=False) for row in told["messages"])
+            reply = self._client.ask("history", channel=channel, after=after, limit=PAGE_ROWS)
+            rows = tuple(read_history_row(channel, row, direct=False) for row in reply["messages"])
         except (ClientError, UndecodableError, ProtocolError):
             return  # without an answer there is nothing to check
-        self.pages.append(Page(self.name, channel, after, int(told.get("index", 0)), rows))
+        self.pages.append(HistoryPage(self.name, channel, after, int(reply.get("index", 0)), rows))
         if len(rows) == PAGE_ROWS:
             self._after[channel] = rows[-1].seq
 
 
-def enter(client: Client, names: tuple[str, ...], channels: tuple[str, ...]) -> None:
+def log_in_and_create_channels(client: Client, names: tuple[str, ...], channels: tuple[str, ...]) -> None:
     """Log the writers in, and create the channels; raise `ClientError` if a request fails."""
     for name in names:
         client.login(name)
@@ -149,9 +149,9 @@ def enter(client: Client, names: tuple[str, ...], channels: tuple[str, ...]) -> 
 BARE_MAX = 100_000
 """Maximum messages kept from the bare socket."""
 DRAIN_MAX = 256
-LOOK_MS = 20
+POLL_MS = 20
 """Milliseconds between two checks for new messages."""
-BARE = "-bare"
+BARE_SUFFIX = "-bare"
 """Suffix of a listener's name for its bare socket."""
 
 
@@ -166,12 +166,12 @@ class Listener:
         self._context = context
         self._proxy = proxy
         self._inbox = InboxWorker(context, proxy, broker)
-        self._shown: list[Received] = []
+        self._delivered: list[Received] = []
         self._bare: list[Publication] = []
-        self._shown_to = Recorder(name, sink)
-        self._bare_to = Recorder(name + BARE, sink)
+        self._inbox_recorder = Recorder(name, sink)
+        self._bare_recorder = Recorder(name + BARE_SUFFIX, sink)
         self._ended = threading.Event()
-        self._standing = threading.Event()
+        self._is_subscribed = threading.Event()
         self._thread = ThreadGroup()
 
     def start(self) -> None:
@@ -180,11 +180,11 @@ class Listener:
         for topic in self._topics:
             self._inbox.follow(topic, direct=False, after=0)
         self._thread.start(self._name, self._listen)
-        self._standing.wait()
+        self._is_subscribed.wait()
 
     def last(self, topic: str) -> int:
         """Return the seq of the latest delivered message, or 0 if there is none."""
-        return max((item.seq for item in self._shown if item.topic == topic), default=0)
+        return max((item.seq for item in self._delivered if item.topic == topic), default=0)
 
     def stop(self) -> None:
         """Unsubscribe, and wait for the thread to end."""
@@ -192,12 +192,12 @@ class Listener:
         self._thread.close(None)
         self._inbox.stop()
         self._inbox.join()
-        self._see_shown()
+        self._collect_delivered()
 
-    def result(self, *, complete: bool) -> Listened:
+    def result(self, *, complete: bool) -> SubscriberRecord:
         """Return the received messages. If `complete` is false, some may be missing, because the computer was too
         slow."""
-        return Listened(self._name, self._topics, tuple(self._shown), tuple(self._bare), complete)
+        return SubscriberRecord(self._name, self._topics, tuple(self._delivered), tuple(self._bare), complete)
 
     def _listen(self) -> None:
         try:
@@ -205,25 +205,25 @@ class Listener:
         except ClientError:
             socket = None  # the proxy refuses the connection, so nothing is received
         finally:
-            self._standing.set()
+            self._is_subscribed.set()
         try:
             while not self._ended.is_set():
                 if socket is None:
-                    self._ended.wait(LOOK_MS / 1000)
-                elif socket.poll(LOOK_MS):
-                    self._take(receive_all(socket, DRAIN_MAX))
-                self._see_shown()
+                    self._ended.wait(POLL_MS / 1000)
+                elif socket.poll(POLL_MS):
+                    self._collect_bare(receive_all(socket, DRAIN_MAX))
+                self._collect_delivered()
         finally:
             if socket is not None:
                 socket.close()
 
-    def _see_shown(self) -> None:
-        shown = self._inbox.received()
-        self._shown += shown
-        self._tell(self._name, self._shown_to, ((item.topic, item.seq) for item in shown))
+    def _collect_delivered(self) -> None:
+        delivered = self._inbox.received()
+        self._delivered += delivered
+        self._report(self._name, self._inbox_recorder, ((item.topic, item.seq) for item in delivered))
 
-    def _take(self, arrived: list[list[bytes]]) -> None:
-        known = len(self._bare)
+    def _collect_bare(self, arrived: list[list[bytes]]) -> None:
+        previous_count = len(self._bare)
         for frames in arrived:
             try:
                 item = read_publication(*topic_and_body(frames))
@@ -231,17 +231,21 @@ class Listener:
                 continue
             if len(self._bare) < BARE_MAX:
                 self._bare.append(item)
-        self._tell(self._name + BARE, self._bare_to, ((item.topic, item.seq) for item in self._bare[known:]))
+        self._report(
+            self._name + BARE_SUFFIX,
+            self._bare_recorder,
+            ((item.topic, item.seq) for item in self._bare[previous_count:]),
+        )
 
-    def _tell(self, name: str, recorder: Recorder, heard: Iterable[tuple[str, int]]) -> None:
-        for topic, first, last in stretches(heard):
+    def _report(self, name: str, recorder: Recorder, topics_and_seqs: Iterable[tuple[str, int]]) -> None:
+        for topic, first, last in consecutive_ranges(topics_and_seqs):
             recorder.note(PublicationsReceived(role="listener", name=name, topic=topic, first=first, last=last))
 
 
-def stretches(heard: Iterable[tuple[str, int]]) -> Iterator[tuple[str, int, int]]:
+def consecutive_ranges(topics_and_seqs: Iterable[tuple[str, int]]) -> Iterator[tuple[str, int, int]]:
     """Yield the received messages in order, as ranges of consecutive seqs: (topic, first, last)."""
     run: tuple[str, int, int] | None = None
-    for topic, seq in heard:
+    for topic, seq in topics_and_seqs:
         if run is not None and (topic, seq) == (run[0], run[2] + 1):
             run = topic, run[1], seq
             continue

@@ -44,18 +44,23 @@ def split(raw: bytes) -> Encoded:
 
     def piece(value: object) -> Piece:
         start = reader.tell()
-        read = reader.read_map_header() if isinstance(value, dict) else reader.unpack()
-        own = raw[start : reader.tell()]
-        if not isinstance(read, str):
-            return Piece(own.hex(" "), (), "map" if isinstance(value, dict) else "number", read)
-        size = len(read.encode())
-        return Piece(own[: len(own) - size].hex(" "), tuple((one, one.encode().hex(" ")) for one in read), "text", size)
+        unpacked = reader.read_map_header() if isinstance(value, dict) else reader.unpack()
+        encoded = raw[start : reader.tell()]
+        if not isinstance(unpacked, str):
+            return Piece(encoded.hex(" "), (), "map" if isinstance(value, dict) else "number", unpacked)
+        size = len(unpacked.encode())
+        return Piece(
+            encoded[: len(encoded) - size].hex(" "),
+            tuple((character, character.encode().hex(" ")) for character in unpacked),
+            "text",
+            size,
+        )
 
     def fields(values: dict[str, object], after: str) -> Iterator[Line]:
-        for place, (key, value) in enumerate(values.items(), 1):
-            end = "," if place < len(values) else "}" + after
-            shown = "{" if isinstance(value, dict) else encode(value, "json").decode() + end
-            yield Line(f'"{key}":{shown}', (piece(key), piece(value)))
+        for number, (key, value) in enumerate(values.items(), 1):
+            end = "," if number < len(values) else "}" + after
+            json_value = "{" if isinstance(value, dict) else encode(value, "json").decode() + end
+            yield Line(f'"{key}":{json_value}', (piece(key), piece(value)))
             if isinstance(value, dict):
                 yield from fields(value, end)
 

@@ -73,13 +73,13 @@ def read_moves(lines: Iterable[tuple[int, str]]) -> list[Move]:
 def _move(number: int, line: str) -> Move:
     verb, _space, rest = " ".join(line.split()).partition(" ")
     form = _FORMS.get(verb.lower())
-    found = re.fullmatch(form[1], rest, re.IGNORECASE | re.ASCII) if form else None
-    if found is None:
+    match = re.fullmatch(form[1], rest, re.IGNORECASE | re.ASCII) if form else None
+    if match is None:
         reason = _(
             "a move is like `request ana s1 hi`, `reply s1`, `subscribe ana lab` or `publish s1 lab hi`, with a text "
             "of up to {limit} characters; `coreto guide lessons` has more",
             limit=TEXT_CHARACTERS_MAX,
         )
         raise UnreadableError(reason, number)
-    move = Move(verb.lower(), **found.groupdict(""))
+    move = Move(verb.lower(), **match.groupdict(""))
     return move._replace(who=move.who.lower(), target=move.target.lower())

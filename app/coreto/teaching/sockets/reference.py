@@ -25,7 +25,7 @@ class Reference(Experiment):
         self._socket = self._open(zmq.REP, bind="reference")
         servers = self._actors("heartbeat", "kill")
         others = [name for name in self._actors("list") if name not in servers]
-        self._askers = {name: self._open(zmq.REQ, connect="reference") for name in (*servers, *others)}
+        self._request_sockets = {name: self._open(zmq.REQ, connect="reference") for name in (*servers, *others)}
         self._beating: set[str] = set()
         for name in servers:
             self._add(name, "REQ")
@@ -57,10 +57,10 @@ class Reference(Experiment):
         return int(self._ask(name, "heartbeat", user=name, address=f"{name}:5601")["rank"])
 
     def _ask(self, name: str, service: str, **data: str) -> dict[str, Any]:
-        self._askers[name].send(encode({"service": service, "data": data}, "msgpack"))
+        self._request_sockets[name].send(encode({"service": service, "data": data}, "msgpack"))
         self._registry.on_request((name.encode(),), self._socket.recv(), self._now)
         for effect in self._registry.flush(self._now):
             match effect:
                 case ReplyTo(_route, reply):
                     self._socket.send(reply)
-        return dict(decode(self._askers[name].recv())[0]["data"])
+        return dict(decode(self._request_sockets[name].recv())[0]["data"])

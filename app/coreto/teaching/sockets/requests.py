@@ -26,9 +26,9 @@ class Requests(Experiment):
             name: self._open(zmq.REP, connect="back" if name in reached else "nowhere")
             for name in sorted({*reached, *self._actors("reply", "lose")})
         }
-        self._asker: dict[str, str] = {}
+        self._last_client: dict[str, str] = {}
         """The client whose request each server has received last."""
-        self._known: set[tuple[str, bytes]] = set()
+        self._saved_requests: set[tuple[str, bytes]] = set()
         """The requests with an id that each server has saved."""
         for name in self._clients:
             self._add(name, "REQ", "got")
@@ -63,18 +63,18 @@ class Requests(Experiment):
         for name in (names := readable(self._servers)):
             raw = self._servers[name].recv()
             data = decode(raw)[0]["data"]
-            text, self._asker[name], self.trace.encoded = data["message"], data["user"], split(raw)
+            text, self._last_client[name], self.trace.encoded = data["message"], data["user"], split(raw)
             self._seen(name, "got").append(text)
             if text.encode() in raw:
                 self._seen(name, "readable").append(text)
             label = f"{text} id={data['id']}" if "id" in data else text
             self._row("request", data["user"], *self._via, name, text=label)
-            if (name, raw) in self._known:
+            if (name, raw) in self._saved_requests:
                 self._row("repeated", name, text=data["id"])
             else:
                 self._seen(name, "saved").append(text)
             if "id" in data:
-                self._known.add((name, raw))
+                self._saved_requests.add((name, raw))
         return bool(names)
 
     def _reply(self, server: str, *, is_lost: bool) -> None:
@@ -91,5 +91,5 @@ class Requests(Experiment):
             self._row("reply", server, *self._via, name, text=text)
         if not names:
             self._seen(server, "lost").append("OK")
-            self._row("lost", server, *self._via, self._asker[server], text="OK")
+            self._row("lost", server, *self._via, self._last_client[server], text="OK")
         self._serve()

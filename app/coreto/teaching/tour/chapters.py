@@ -28,11 +28,11 @@ from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink, nowhere
 from coreto.teaching.scenarios.command_runner import CommandRunner
 from coreto.teaching.scenarios.evidence import Evidence, ScenarioReport
-from coreto.teaching.scenarios.execution import LOOK_SECONDS, ScenarioRun
+from coreto.teaching.scenarios.execution import POLL_SECONDS, ScenarioRun
 from coreto.teaching.scenarios.model import ClusterPart, Expect, Scenario, Step, Text, Texts, Workload
-from coreto.teaching.scenarios.rules import apart, figures_of, judged, verdict_of
-from coreto.teaching.scenarios.run import EXPLAINED
-from coreto.teaching.scenarios.stage import Stage, StallMeter
+from coreto.teaching.scenarios.rules import check_rules, clocks_too_far_apart, figures_of, verdict_of
+from coreto.teaching.scenarios.run import EXPLAINED_ERRORS
+from coreto.teaching.scenarios.stage import ScenarioCluster, StallMeter
 from coreto.texts import N_, _
 from coreto.views.event_descriptions import describe_event
 from coreto.views.picture.draw import draw_svg, plot_svg
@@ -45,17 +45,17 @@ from coreto.views.picture.event_selection import (
 )
 
 CHANNEL = "coreto"
-TALK = (
+CONVERSATION = (
     ("ana", N_("Good evening! Is the band here?")),
     ("bia", N_("They're tuning up. Have a seat.")),
     ("ana", N_("I'm on my way.")),
 )
 """The conversation in the first chapter: users and their messages."""
-TALK_SECONDS = 10.0
+WAIT_SECONDS = 10.0
 """Maximum wait until the subscriber has received the conversation."""
 CHAPTERS = 7
 SKEW = "+5s"
-WITHIN = 0.05
+CLOCK_TOLERANCE = 0.05
 """Maximum difference between the clocks at the end, in seconds."""
 NAME = "tour"
 
@@ -77,7 +77,7 @@ SCENARIO = Scenario(
         Step(event={"event": "clock_corrected", "name": "{second}"}),
     ),
     expect=Expect(
-        clocks_within=WITHIN,
+        clocks_within=CLOCK_TOLERANCE,
         happen=(
             {"event": "role_changed", "state": "coordinator", "times": 2},
             {"event": "clock_corrected", "name": "{second}"},
@@ -87,7 +87,7 @@ SCENARIO = Scenario(
 """The steps of the tour and its expected result, as a scenario."""
 
 
-class Request(msgspec.Struct, frozen=True):
+class TourOptions(msgspec.Struct, frozen=True):
     """The options of a tour; its files are written to `folder`, which must exist."""
 
     language: str
@@ -99,29 +99,29 @@ class Request(msgspec.Struct, frozen=True):
     """Receives every event."""
 
 
-def give_tour(request: Request, narrator: Narrator) -> ScenarioReport:
+def give_tour(options: TourOptions, narrator: Narrator) -> ScenarioReport:
     """Give the tour and return its report; raise `OSError` if its files cannot be written."""
-    began = time.monotonic()
+    started_at = time.monotonic()
     meter = StallMeter()
-    journal = JournalFile(request.folder / JOURNAL, request.header, request.trouble)
+    journal = JournalFile(options.folder / JOURNAL, options.header, options.trouble)
     meter.start()
     try:
-        report = _Tour(request, narrator, meter, journal).give()
+        report = _Tour(options, narrator, meter, journal).give()
     except BrokenPipeError:  # the reader of the output has closed it
         raise
-    except EXPLAINED as error:
-        trouble = _("The tour stopped early: {error}", error=error)
-        narrator.say(trouble)
-        report = ScenarioReport(NAME, "unknown", "valid", 0.0, why_unknown=(trouble,))
+    except EXPLAINED_ERRORS as error:
+        error_text = _("The tour stopped early: {error}", error=error)
+        narrator.say(error_text)
+        report = ScenarioReport(NAME, "unknown", "valid", 0.0, why_unknown=(error_text,))
     finally:
         meter.stop()
         journal.close()
-    return msgspec.structs.replace(report, seconds=time.monotonic() - began)
+    return msgspec.structs.replace(report, seconds=time.monotonic() - started_at)
 
 
 class _Tour:
-    def __init__(self, request: Request, narrator: Narrator, meter: StallMeter, journal: JournalFile) -> None:
-        self._request = request
+    def __init__(self, options: TourOptions, narrator: Narrator, meter: StallMeter, journal: JournalFile) -> None:
+        self._options = options
         self._narrator = narrator
         self._meter = meter
         self._journal = journal
@@ -129,114 +129,114 @@ class _Tour:
         self._step = 0
 
     def give(self) -> ScenarioReport:
-        self._open(_("A cluster on this machine"))
+        self._begin_chapter(_("A cluster on this machine"))
         self._say(_(WELCOME))
-        sink = fan_out(self._journal.record, self._request.sink)
-        with Stage(SCENARIO.cluster, self._request.language, sink) as stage:
+        sink = fan_out(self._journal.record, self._options.sink)
+        with ScenarioCluster(SCENARIO.cluster, self._options.language, sink) as stage:
             self._say(_(STARTED, names=", ".join(SCENARIO.servers)))
-            self._talk(stage)
-            with self._request.runner.open(stage.control, stage.cluster.info()) as type_line:
-                run = ScenarioRun(SCENARIO, stage, self._meter, type_line, lambda line: None)
+            self._show_conversation(stage)
+            with self._options.runner.open(stage.control, stage.cluster.info()) as run_command:
+                run = ScenarioRun(SCENARIO, stage, self._meter, run_command, lambda line: None)
                 try:
-                    self._go_through(run, stage)
+                    self._show_faults(run, stage)
                 finally:
-                    run.leave()
+                    run.close()
             stage.stop()
-            run.see_disks()
+            run.read_disks()
         return self._judge(run.evidence, run.names)
 
     # Chapters.
 
-    def _talk(self, stage: Stage) -> None:
-        self._open(_("Two people talk"))
+    def _show_conversation(self, stage: ScenarioCluster) -> None:
+        self._begin_chapter(_("Two people talk"))
         self._say(_(TALKING))
-        heard = _conversation(stage)
-        self._narrator.show(message_lines(heard))
-        self._open(_("The same order for everybody"))
+        messages = _conversation(stage)
+        self._narrator.show(message_lines(messages))
+        self._begin_chapter(_("The same order for everybody"))
         self._say(_(ORDER))
 
-    def _go_through(self, run: ScenarioRun, stage: Stage) -> None:
+    def _show_faults(self, run: ScenarioRun, stage: ScenarioCluster) -> None:
         run.begin()
-        self._open(_("The coordinator is killed"))
+        self._begin_chapter(_("The coordinator is killed"))
         self._say(_(KILLING, coordinator=run.names["first"]))
-        place = stage.happenings.count()
-        self._do(run, 2)
-        self._narrator.show(election_lines(stage.happenings.since(place)))
+        position = stage.state_events.count()
+        self._run_steps(run, 2)
+        self._narrator.show(election_lines(stage.state_events.since(position)))
         self._say(_(ELECTED))
-        self._do(run, 2)
+        self._run_steps(run, 2)
         self._say(_(BACK, name=run.names["first"]))
-        self._open(_("A clock that lies"))
+        self._begin_chapter(_("A clock that lies"))
         self._say(_(LYING, name=run.names["second"]))
-        self._do(run, 1)
+        self._run_steps(run, 1)
         self._narrator.show(clock_lines(stage.clocks()))
-        self._do(run, 1)
+        self._run_steps(run, 1)
         self._say(_(CORRECTED))
-        self._narrator.show(clock_lines(self._together(stage)))
-        self._open(_("Nothing is lost"))
+        self._narrator.show(clock_lines(self._wait_for_agreeing_clocks(stage)))
+        self._begin_chapter(_("Nothing is lost"))
         run.end()
         self._say(_(COUNTED))
         self._narrator.show(stored_lines(run.evidence))
 
     def _judge(self, evidence: Evidence, names: dict[str, str]) -> ScenarioReport:
-        self._open(_("Your files"))
+        self._begin_chapter(_("Your files"))
         self._journal.close()
         self._say(_(FILES))
-        self._narrator.show(str(path) for path in draw_results(self._request.folder / JOURNAL, self._request.trouble))
-        rules = judged(SCENARIO, evidence, names)
+        self._narrator.show(str(path) for path in draw_results(self._options.folder / JOURNAL, self._options.trouble))
+        rules = check_rules(SCENARIO, evidence, names)
         verdict = verdict_of(rules, evidence)
-        why = tuple(evidence.slow) if verdict == "unknown" else ()
+        reasons = tuple(evidence.slow) if verdict == "unknown" else ()
         figures = figures_of(evidence, self._meter.seconds)
-        return ScenarioReport(NAME, verdict, "valid", 0.0, rules, why, figures)
+        return ScenarioReport(NAME, verdict, "valid", 0.0, rules, reasons, figures)
 
     # Helpers.
 
-    def _open(self, title: str) -> None:
+    def _begin_chapter(self, title: str) -> None:
         self._chapter += 1
         self._narrator.chapter(self._chapter, CHAPTERS, title)
 
     def _say(self, paragraph: str) -> None:
         self._narrator.say(paragraph)
 
-    def _do(self, run: ScenarioRun, count: int) -> None:
+    def _run_steps(self, run: ScenarioRun, count: int) -> None:
         for step in SCENARIO.steps[self._step : self._step + count]:
             self._step += 1
             run.do_step(self._step, step)
 
-    def _together(self, stage: Stage) -> dict[str, tuple[float, float]]:
-        deadline = self._meter.deadline(TALK_SECONDS)
-        read = stage.clocks()
-        while apart(read, WITHIN) is not None and deadline.state == "open":
-            read = stage.clocks()
-        return read
+    def _wait_for_agreeing_clocks(self, stage: ScenarioCluster) -> dict[str, tuple[float, float]]:
+        deadline = self._meter.deadline(WAIT_SECONDS)
+        clocks = stage.clocks()
+        while clocks_too_far_apart(clocks, CLOCK_TOLERANCE) is not None and deadline.state == "open":
+            clocks = stage.clocks()
+        return clocks
 
 
-def _conversation(stage: Stage) -> Sequence[Received]:
+def _conversation(stage: ScenarioCluster) -> Sequence[Received]:
     """Send the messages of the conversation, and return those that a subscriber receives."""
     info = stage.cluster.info()
     inbox = InboxWorker(stage.context, info["proxy"], info["broker"])
     inbox.start()
     try:
         with Client(info["broker"], context=stage.context) as client:
-            for user in dict.fromkeys(user for user, _text in TALK):
+            for user in dict.fromkeys(user for user, _text in CONVERSATION):
                 client.login(user)
             client.create_channel(CHANNEL)
             inbox.follow(CHANNEL, direct=False, after=0)
-            for user, text in TALK:
+            for user, text in CONVERSATION:
                 client.publish(user, CHANNEL, _(text))
-        return _heard(inbox)
+        return _receive_conversation(inbox)
     finally:
         inbox.stop()
         inbox.join()
 
 
-def _heard(inbox: InboxWorker) -> list[Received]:
-    heard: list[Received] = []
-    until = time.monotonic() + TALK_SECONDS
+def _receive_conversation(inbox: InboxWorker) -> list[Received]:
+    messages: list[Received] = []
+    until = time.monotonic() + WAIT_SECONDS
     ticking = threading.Event()
-    while len(heard) < len(TALK) and time.monotonic() < until:
-        heard += inbox.received()
-        ticking.wait(LOOK_SECONDS)
-    return heard
+    while len(messages) < len(CONVERSATION) and time.monotonic() < until:
+        messages += inbox.received()
+        ticking.wait(POLL_SECONDS)
+    return messages
 
 
 WELCOME = N_(
@@ -290,15 +290,15 @@ COUNTED = N_(
 FILES = N_("The cluster has stopped. These files show what happened:")
 
 
-STORY = (FaultChanged, Suspected, Promised, RoleChanged, Announced, FirstAcknowledged)
+ELECTION_EVENTS = (FaultChanged, Suspected, Promised, RoleChanged, Announced, FirstAcknowledged)
 """Events that describe an election."""
 LINES_MAX = 14
 """Maximum lines of one story."""
 
 
-def message_lines(heard: Sequence[Received]) -> Iterator[str]:
+def message_lines(messages: Sequence[Received]) -> Iterator[str]:
     """Yield a line for each message, with its seq, log index and Lamport value."""
-    for item in heard:
+    for item in messages:
         yield _(
             "seq {seq}  entry {index}  Lamport {clock:>3}  {user}: {text}",
             seq=item.seq,
@@ -311,28 +311,31 @@ def message_lines(heard: Sequence[Received]) -> Iterator[str]:
 
 def election_lines(events: Sequence[Event]) -> Iterator[str]:
     """Yield a line for each event from the fault to the next acknowledgement."""
-    told = [event for event in events if isinstance(event, STORY)]
-    last = next((place for place, event in enumerate(told) if isinstance(event, FirstAcknowledged)), len(told))
-    for event in told[: last + 1][:LINES_MAX]:
-        yield f"{(event.time - told[0].time) * 1000:6.0f} ms  {describe_event(event)}"
+    election_events = [event for event in events if isinstance(event, ELECTION_EVENTS)]
+    last = next(
+        (position for position, event in enumerate(election_events) if isinstance(event, FirstAcknowledged)),
+        len(election_events),
+    )
+    for event in election_events[: last + 1][:LINES_MAX]:
+        yield f"{(event.time - election_events[0].time) * 1000:6.0f} ms  {describe_event(event)}"
 
 
-def clock_lines(read: Mapping[str, tuple[float, float]]) -> Iterator[str]:
+def clock_lines(clocks: Mapping[str, tuple[float, float]]) -> Iterator[str]:
     """Yield a line for each clock, with its offset from the clock of this computer."""
-    for name, (offset, error) in read.items():
+    for name, (offset, error) in clocks.items():
         yield _("{name}: {offset} s (±{error} s)", name=name, offset=f"{offset:+.3f}", error=f"{error:.3f}")
 
 
 def stored_lines(evidence: Evidence) -> Iterator[str]:
     """Yield a line for each server, with the number of acknowledged messages that it has stored."""
-    wanted = {(one.channel, one.text) for one in evidence.acknowledged}
+    acknowledged = {(operation.channel, operation.text) for operation in evidence.acknowledged}
     for server, histories in evidence.histories.items():
-        held = {(channel, row.message) for channel, rows in histories.items() for row in rows}
+        stored = {(channel, row.message) for channel, rows in histories.items() for row in rows}
         yield _(
             "{name} has {held} of {count} acknowledged messages",
             name=server,
-            held=len(held & wanted),
-            count=len(wanted),
+            held=len(stored & acknowledged),
+            count=len(acknowledged),
         )
 
 
@@ -340,12 +343,12 @@ JOURNAL = "journal.jsonl"
 DIAGRAM, PLOT = "diagram.svg", "plot.svg"
 
 
-def draw_results(journal: Path, tell: Notify) -> tuple[Path, ...]:
+def draw_results(journal: Path, notify: Notify) -> tuple[Path, ...]:
     """Draw the plots and the diagram of a finished run; return their files."""
     _header, events = read_journal(journal)
     diagram, plot = journal.with_name(DIAGRAM), journal.with_name(PLOT)
-    write_new(diagram, draw_svg(events, DiagramFilter(window=_window(events))), tell)
-    write_new(plot, plot_svg(events), tell)
+    write_new(diagram, draw_svg(events, DiagramFilter(window=_window(events))), notify)
+    write_new(plot, plot_svg(events), notify)
     return journal, diagram, plot
 
 
@@ -416,9 +419,11 @@ class JournalNarrator(Narrator):
         super().say(paragraph)
 
     def show(self, lines: Iterable[str]) -> None:
-        shown = tuple(lines)
-        self._report(shown)
-        self._wait(len(" ".join(shown).split()) / WORDS_PER_SECOND)  # the page shows them only until the next paragraph
+        all_lines = tuple(lines)
+        self._report(all_lines)
+        self._wait(
+            len(" ".join(all_lines).split()) / WORDS_PER_SECOND
+        )  # the page shows them only until the next paragraph
 
     def _report(self, lines: tuple[str, ...]) -> None:
         self._recorder.note(Explained(role="cluster", title=self._title, text=self._paragraph, lines=lines))

@@ -20,8 +20,8 @@ from coreto.net.own_address import LOOPBACK
 from coreto.net.sockets import Context, end_context, make_context
 from coreto.net.worker import Worker
 from coreto.teaching.scenarios.model import ClusterPart
-from coreto.teaching.scenarios.run import EXPLAINED
-from coreto.teaching.scenarios.stage import Stage
+from coreto.teaching.scenarios.run import EXPLAINED_ERRORS
+from coreto.teaching.scenarios.stage import ScenarioCluster
 from coreto.texts import _
 from coreto.tools.check.dialects import propose_dialect
 from coreto.tools.check.programs.client_steps import ClientSteps, RealCluster, chat_names_for
@@ -103,7 +103,7 @@ def run_check(job: CheckJob, folder: Path, make_operator: MakeOperator = None) -
                 _CHECK_BY_KIND[job.kind](resources, make_operator)
     except (StuckError, TooSlowError) as error:
         recorder.record_action("stuck", why=str(error))
-    except (*EXPLAINED, TooLargeError, CommandError, EnclosureError) as error:
+    except (*EXPLAINED_ERRORS, TooLargeError, CommandError, EnclosureError) as error:
         error_text = str(error)
     finally:
         meter.stop()
@@ -182,7 +182,7 @@ _CLIENT_PORTS = {"broker": ports.BROKER, "proxy": ports.XPUB, "reference": ports
 
 
 def _check_client(resources: CheckResources, make_operator: MakeOperator) -> None:
-    stage = resources.exits.enter_context(Stage(ClusterPart(servers=1), resources.job.language, nowhere))
+    stage = resources.exits.enter_context(ScenarioCluster(ClusterPart(servers=1), resources.job.language, nowhere))
     info = stage.cluster.info()
     xpub = str(info["proxy"])
     host, _colon, port = xpub.rpartition(":")
