@@ -44,7 +44,7 @@ def test_subscriber_that_receives_no_messages_makes_the_result_invalid(cluster, 
 def test_subscribers_with_different_messages_make_the_result_invalid(cluster):
     def forge(fan_out):
         fan_out._stream.append(b"something else")
-        fan_out._heard_by.append(0)
+        fan_out._receiver_counts.append(0)
 
     fan_out, _ = measured(cluster, "c", 2, forge)
     assert "different messages at position 0" in fan_out.void

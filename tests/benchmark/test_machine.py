@@ -13,7 +13,7 @@ def test_sync_probe_deletes_its_file(tmp_path):
 
 def test_processor_usage_is_computed_from_two_readings(tmp_path, monkeypatch):
     times = iter([[0, 0, 0, 0, 0, 0, 0, 0], [30, 0, 20, 40, 0, 0, 0, 10]])
-    monkeypatch.setattr(runs, "_times", lambda: next(times))
+    monkeypatch.setattr(runs, "_cpu_times", lambda: next(times))
     state = MachineWatch(tmp_path).state()
     assert (state.steal, state.busy) == (0.1, 0.5)
     assert state.sync_ms > 0

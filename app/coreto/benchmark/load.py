@@ -17,6 +17,7 @@ Times come from `time.perf_counter`: on Windows before Python 3.13, `time.monoto
 
 from __future__ import annotations
 
+import math
 import secrets
 import statistics
 import threading
@@ -217,10 +218,8 @@ class LoadGenerator:
     def figures(self, start_time: float, end_time: float) -> dict[str, float]:
         """Return the requests per second and their latencies. Count only requests that were answered between the
         `perf_counter` times `start_time` and `end_time`."""
-        moments, latencies = (
-            [request.moment for request in self.answered],
-            [request.latency for request in self.answered],
-        )
+        moments = [request.moment for request in self.answered]
+        latencies = [request.latency for request in self.answered]
         return rate_and_latencies(moments, latencies, start_time, end_time)
 
 
@@ -264,8 +263,8 @@ MS = 1000.0
 
 def percentile(ordered: Sequence[float], share: float) -> float:
     """Return the nearest-rank percentile; `share` is between 0 and 1."""
-    position = -(-len(ordered) * share // 1)
-    return ordered[max(0, int(position) - 1)]
+    rank = math.ceil(len(ordered) * share)
+    return ordered[max(0, rank - 1)]
 
 
 def latency_percentiles(seconds: Sequence[float]) -> dict[str, float]:
@@ -277,7 +276,7 @@ def latency_percentiles(seconds: Sequence[float]) -> dict[str, float]:
 def rate_and_latencies(
     moments: Sequence[float], latencies: Sequence[float], start_time: float, end_time: float
 ) -> dict[str, float]:
-    """Return the rate (1/s) and the latencies (ms) of the requests that were answered between `start_time` and `end_time`."""
+    """Return the rate (1/s) and the latencies (ms) of the requests that were answered between the two times."""
     within = [latency for moment, latency in zip(moments, latencies, strict=True) if start_time <= moment <= end_time]
     return {"rate": len(within) / (end_time - start_time), **latency_percentiles(within)}
 
@@ -300,11 +299,12 @@ def why_invalid(client: Client, channel: str, size: int, answered: Sequence[Succ
     It is valid if every acknowledged message is in the log exactly once. Use a new channel for each measurement.
     """
     newest = max((request.at for request in answered), default=0)
-    rows = [(str(row["id"]), str(row["message"])) for row in history_rows(client, channel, newest)]
-    texts = [text_of(request.number, size) for request in answered]
-    return compare([request.id for request in answered], [row[0] for row in rows]) or compare(
-        texts, [row[1] for row in rows]
-    )
+    rows = list(history_rows(client, channel, newest))
+    acknowledged_ids = [request.id for request in answered]
+    acknowledged_texts = [text_of(request.number, size) for request in answered]
+    stored_ids = [str(row["id"]) for row in rows]
+    stored_texts = [str(row["message"]) for row in rows]
+    return compare(acknowledged_ids, stored_ids) or compare(acknowledged_texts, stored_texts)
 
 
 def compare(acknowledged: Sequence[str], stored: Iterable[str]) -> str:
@@ -313,9 +313,8 @@ def compare(acknowledged: Sequence[str], stored: Iterable[str]) -> str:
     counts = Counter(stored)
     acknowledged_counts = Counter(acknowledged)
     lost = [name for name in acknowledged_counts if not counts[name]]
-    duplicated = [name for name, times in counts.items() if times > 1] + [
-        name for name, times_acknowledged in acknowledged_counts.items() if times_acknowledged > 1
-    ]
+    duplicated = [name for name, times in counts.items() if times > 1]
+    duplicated += [name for name, times in acknowledged_counts.items() if times > 1]
     if lost:
         return _("{count} acknowledged messages are not in the log: {ids}", count=len(lost), ids=_first_ids(lost))
     if duplicated:
@@ -398,7 +397,8 @@ class FanOut:
         """
         start_time = time.perf_counter() + warmup
         end_time = start_time + seconds
-        number, deadline = 0, time.perf_counter() + FANOUT_SECONDS
+        number = 0
+        deadline = time.perf_counter() + FANOUT_SECONDS
         poller = self._poller()
         while not self.void:
             now = time.perf_counter()
@@ -407,16 +407,15 @@ class FanOut:
                 self.void = _("{count} messages did not reach all subscribers", count=waiting)
             if now >= end_time and not waiting:
                 break
-            for _slot in range(window - waiting if now < end_time else 0):
+            free_slots = window - waiting if now < end_time else 0
+            for _slot in range(free_slots):
                 number += 1
                 self._publish(number, bodies)
             for socket, _event in poller.poll(WAIT_MS):
                 deadline = now + CLOSED_SECONDS
                 self._receive(socket)
-        moments, latencies = (
-            [moment for moment, _latency in self._deliveries],
-            [latency for _moment, latency in self._deliveries],
-        )
+        moments = [moment for moment, _latency in self._deliveries]
+        latencies = [latency for _moment, latency in self._deliveries]
         figures = rate_and_latencies(moments, latencies, start_time, end_time)
         return {**figures, "deliveries": figures["rate"] * len(self._listeners)}
 
@@ -516,7 +515,8 @@ class _Run:
         token = secrets.token_hex(6)
         self._context = context
         self._job = job
-        self._user, self._channel = f"bench-user-{token}", f"bench-{token}"
+        self._user = f"bench-user-{token}"
+        self._channel = f"bench-{token}"
 
     def measure(self) -> Sample:
         with Client(self._job.broker, context=self._context) as client:

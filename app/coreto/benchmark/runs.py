@@ -250,7 +250,8 @@ def own_cluster(options: ClusterOptions) -> Iterator[Target]:
     """Run a cluster on free ports; raise `StartError` if it does not start."""
     with tempfile.TemporaryDirectory(prefix="coreto-bench-", dir=options.folder) as name:
         folder = Path(name)
-        process, start_time = _start_cluster(options, folder), time.perf_counter()
+        process = _start_cluster(options, folder)
+        start_time = time.perf_counter()
         try:
             ready = _wait_ready(process, folder)
             seconds = time.perf_counter() - start_time
@@ -264,8 +265,10 @@ def own_cluster(options: ClusterOptions) -> Iterator[Target]:
 def _start_cluster(options: ClusterOptions, folder: Path) -> ChildProcess:
     base = free_base_port(LOOPBACK)
     flags = ["--data", str(folder / "data"), "--base-port", str(base), "--servers", str(options.servers)]
-    flags += ["--processes"] if options.processes else []
-    flags += ["--log", options.log] if options.log else []
+    if options.processes:
+        flags.append("--processes")
+    if options.log:
+        flags += ["--log", options.log]
     with (folder / "said").open("wb") as error_file:
         return ChildProcess(["up", "--no-repl", "--ready-json", *flags], errors=error_file, is_apart=False)
 
@@ -289,8 +292,10 @@ PROBE_COUNT = 30
 PROBE_NAME = "sync-probe"
 
 _STAT = Path("/proc/stat")
+_IDLE = 3
+_IO_WAIT = 4
 _STEAL = 7
-"""Position of the steal time in /proc/stat; see proc(5)."""
+"""Positions of these times in /proc/stat; see proc(5)."""
 _TIMES = 8
 """Number of CPU times to add up. They already include the times of guests."""
 
@@ -322,7 +327,7 @@ class MachineWatch:
             return MachineState(self._sync * MS, load, None, None)
         spent = [then - before for before, then in zip(self._before, after, strict=True)]
         total = max(sum(spent), 1)
-        idle = spent[3] + spent[4]
+        idle = spent[_IDLE] + spent[_IO_WAIT]
         return MachineState(self._sync * MS, load, spent[_STEAL] / total, (total - idle - spent[_STEAL]) / total)
 
 
@@ -375,7 +380,8 @@ def _cpu_times() -> list[int] | None:
         return None
 
 
-USER, CHANNEL = "bench", "bench"
+USER = "bench"
+CHANNEL = "bench"
 TEXT_BYTES = 100
 FAILOVER_SECONDS = 30.0
 """Maximum wait for an acknowledgement after the coordinator is killed."""
@@ -404,8 +410,9 @@ def measure_failover(target: Target) -> Sample:
 
     The killed server is restarted at the end.
     """
-    assert target.control is not None, "only our own cluster is hurt"
-    control, context = ControlClient(target.control), make_context()
+    assert target.control is not None, "only a cluster that the benchmark started may be killed"
+    control = ControlClient(target.control)
+    context = make_context()
     channel = f"{CHANNEL}-{time.monotonic_ns()}"
     try:
         with Client(target.broker, context=context) as client:
@@ -467,8 +474,12 @@ def _memory(name: str, target: Target) -> dict[str, float]:
     return {name: sum(sizes)} if sizes else {}
 
 
-WIDTH, HEIGHT = 760.0, 420.0
-LEFT, RIGHT, TOP, BOTTOM = 90.0, 20.0, 60.0, 40.0
+WIDTH = 760.0
+HEIGHT = 420.0
+LEFT = 90.0
+RIGHT = 20.0
+TOP = 60.0
+BOTTOM = 40.0
 """Size of a plot, and of its margins."""
 PLOTTED_VALUES = {"ready_s": "s", "gap_s": "s", "after_mib": "MiB", "rate": "1/s"}
 """The values that a plot can show, in order of preference, with their units."""

@@ -50,7 +50,7 @@ def soon(monkeypatch):
     """Wait only briefly for conditions that cannot come true, on any machine."""
     monkeypatch.setattr(execution, "END_SECONDS", 4.0)
     monkeypatch.setattr(stage, "EXTENSION_FACTOR", 1.0)
-    monkeypatch.setattr(stage, "MOVED_MAX", 100.0)
+    monkeypatch.setattr(stage, "EXTENDED_LENGTH_MAX", 100.0)
 
 
 def test_scenario_run_passes_its_checks_and_leaves_no_files():

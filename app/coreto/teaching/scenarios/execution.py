@@ -77,7 +77,8 @@ class ScenarioRun:
 
     def begin(self) -> None:
         """Find the coordinator, and start the clients of the scenario; raise `ClientError` if a request fails."""
-        clients, info = self._scenario.workload, self._stage.cluster.info()
+        clients = self._scenario.workload
+        info = self._stage.cluster.info()
         self.names = servers_by_placeholder(self._scenario.servers, self._stage.coordinator(START_SECONDS))
         writer_names = workload.NAMES[: clients.writers]
         with Client(info["broker"], context=self._context) as client:
@@ -181,17 +182,30 @@ class ScenarioRun:
         deadline = self._meter.deadline(seconds)
         state = self._wait_until(condition, deadline, pause)
         if state == "open":
-            self._notify(_("step {number}: {what}, after {seconds} s", number=number, what=description,
-                         seconds=f"{deadline.elapsed:.1f}"))  # fmt: skip
+            self._notify(
+                _(
+                    "step {number}: {what}, after {seconds} s",
+                    number=number,
+                    what=description,
+                    seconds=f"{deadline.elapsed:.1f}",
+                )
+            )
             return True
-        sentence = _("Step {number} waited {seconds} s, but this did not happen: {what}.", number=number, what=description,
-                     seconds=f"{deadline.elapsed:.0f}")  # fmt: skip
+        sentence = _(
+            "Step {number} waited {seconds} s, but this did not happen: {what}.",
+            number=number,
+            what=description,
+            seconds=f"{deadline.elapsed:.0f}",
+        )
         self._notify(sentence)
         self._record_missed_step(state, sentence)
         return False
 
     def _record_missed_step(self, state: DeadlineState, sentence: str) -> None:
-        (self.evidence.slow if state == "too_slow" else self.evidence.steps_missed).append(sentence)
+        if state == "too_slow":
+            self.evidence.slow.append(sentence)
+        else:
+            self.evidence.steps_missed.append(sentence)
 
     def _wait_until(self, condition: Callable[[], bool], deadline: Deadline, pause: float) -> DeadlineState:
         """Wait until a condition is met or the deadline has passed; return the state of the deadline."""
@@ -245,9 +259,11 @@ class ScenarioRun:
     def _observe_progress(self) -> None:
         goals = {writer: writer.stored + FINAL_MESSAGES for writer in self._writers}
         deadline = self._meter.deadline(END_SECONDS)
-        state = self._wait_until(
-            lambda: all(each_writer.stored >= goal for each_writer, goal in goals.items()), deadline, POLL_SECONDS
-        )
+
+        def have_all_progressed() -> bool:
+            return all(writer.stored >= goal for writer, goal in goals.items())
+
+        state = self._wait_until(have_all_progressed, deadline, POLL_SECONDS)
         stalled_writers = [writer.name for writer, goal in goals.items() if writer.stored < goal]
         if state == "passed":
             self.evidence.without_progress = stalled_writers
@@ -274,13 +290,11 @@ class ScenarioRun:
 
     def _observe_clocks(self) -> None:
         within = self._scenario.expect.clocks_within
-        if (
-            within
-            and self._wait_until(
-                lambda: self._clocks_agree(within), self._meter.deadline(END_SECONDS), REQUEST_POLL_SECONDS
-            )
-            == "too_slow"
-        ):
+        if not within:
+            return
+        deadline = self._meter.deadline(END_SECONDS)
+        state = self._wait_until(lambda: self._clocks_agree(within), deadline, REQUEST_POLL_SECONDS)
+        if state == "too_slow":
             self.evidence.slow.append(_("The machine was too slow to compare clocks."))
 
     def _clocks_agree(self, within: float) -> bool:
@@ -302,13 +316,10 @@ class ScenarioRun:
                 self.evidence.slow.append(_("The history of {name} could not be read: {error}", name=name, error=error))
 
     def _observe_subscribers(self) -> None:
-        topics = self._topics()
-        last_seqs = {
-            topic: max(
-                (operation.seq for operation in self.evidence.acknowledged if operation.channel == topic), default=0
-            )
-            for topic in topics
-        }
+        last_seqs = {}
+        for topic in self._topics():
+            seqs = [operation.seq for operation in self.evidence.acknowledged if operation.channel == topic]
+            last_seqs[topic] = max(seqs, default=0)
         deadline = self._meter.deadline(END_SECONDS)
         for listener in self._listeners:
             state = self._wait_until(partial(_has_received, listener, last_seqs), deadline, POLL_SECONDS)

@@ -32,7 +32,9 @@ class Text(msgspec.Struct, frozen=True):
     en: str = ""
 
     def in_language(self, language: str) -> str:
-        return " ".join(((self.pt if language == "pt" else self.en) or self.en or self.pt).split())
+        preferred_text = self.pt if language == "pt" else self.en
+        text = preferred_text or self.en or self.pt
+        return " ".join(text.split())
 
 
 class Texts(msgspec.Struct, frozen=True):
@@ -42,7 +44,8 @@ class Texts(msgspec.Struct, frozen=True):
     en: tuple[str, ...] = ()
 
     def in_language(self, language: str) -> tuple[str, ...]:
-        return (self.pt if language == "pt" else self.en) or self.en or self.pt
+        preferred_texts = self.pt if language == "pt" else self.en
+        return preferred_texts or self.en or self.pt
 
 
 class ClusterPart(msgspec.Struct, frozen=True):

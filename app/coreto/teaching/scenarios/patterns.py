@@ -48,7 +48,7 @@ def pattern_text(pattern: Mapping[str, Any]) -> str:
 
 
 def mistakes(pattern: Mapping[str, Any], key: Key, *, allows_times: bool) -> Iterator[Difference]:
-    """Yield the errors in a pattern. If `allows_times` is true, the pattern may have the key `times`: the minimum number of
+    """Yield the errors in a pattern. With `allows_times`, it may have the key `times`: the minimum number of
     matching events."""
     kind = pattern.get(KIND)
     if not isinstance(kind, str):

@@ -53,8 +53,7 @@ def built_in() -> dict[str, Scenario]:
 
 
 def read(name_or_path: str, runner: CommandRunner) -> Scenario:
-    """Read a scenario. `name_or_path`: the name of a built-in scenario, or the path of a file. Raise `ScenarioError` if the
-    scenario has errors."""
+    """Read a built-in scenario or a file. Raise `ScenarioError` if the scenario has errors."""
     return _checked(_read_file(name_or_path), runner)
 
 
@@ -99,7 +98,8 @@ def _mistakes(scenario: Scenario, runner: CommandRunner) -> Iterator[Difference]
 
 
 def _number_mistakes(scenario: Scenario) -> Iterator[Difference]:
-    cluster, work = scenario.cluster, scenario.workload
+    cluster = scenario.cluster
+    work = scenario.workload
     limits: list[tuple[Key, float, float, float]] = [
         (("cluster", "servers"), cluster.servers, 1, model.SERVERS_MAX),
         (("workload", "writers"), work.writers, 1, model.WRITERS_MAX),
@@ -195,7 +195,9 @@ def _step_mistakes(scenario: Scenario, runner: CommandRunner) -> Iterator[Differ
 
 def _placeholder_mistakes(values: Iterable[Any], key: Key) -> Iterator[Difference]:
     for value in values:
-        for name in unknown_placeholders(value) if isinstance(value, str) else ():
+        if not isinstance(value, str):
+            continue
+        for name in unknown_placeholders(value):
             yield (
                 key,
                 _(
@@ -255,7 +257,9 @@ def _picture_mistakes(scenario: Scenario) -> Iterator[Difference]:
         elif pattern:
             yield from patterns.mistakes(pattern, ("picture", key), allows_times=False)
             yield from _placeholder_mistakes(pattern.values(), ("picture", key))
-    for key in DIAGRAM_ONLY if picture.plots else ():
+    if not picture.plots:
+        return
+    for key in DIAGRAM_ONLY:
         if getattr(picture, key) != getattr(model.PicturePart(), key):
             yield ("picture", key), _("this setting is only for diagrams, but the scenario draws plots")
 

@@ -59,9 +59,13 @@ def stored_only_once(evidence: Evidence) -> Iterator[Finding]:
             counts = Counter((row.user, row.message) for row in rows)
             for row in rows:
                 if counts.pop((row.user, row.message), 1) > 1:
-                    description = _("The message '{text}' is stored more than once in the channel {channel} on the server "
-                             "{server}.", text=row.message,
-                             channel=channel, server=server)  # fmt: skip
+                    description = _(
+                        "The message '{text}' is stored more than once in the channel {channel} on the server "
+                        "{server}.",
+                        text=row.message,
+                        channel=channel,
+                        server=server,
+                    )
                     yield Finding(row.id, description)
 
 
@@ -77,9 +81,14 @@ def refused_are_not_stored(evidence: Evidence) -> Iterator[Finding]:
             for row in rows:
                 if (channel, row.message) in refused_operations:
                     code = refused_operations[channel, row.message].code
-                    description = _("The message '{text}' was refused ({code}), but is stored in the channel {channel} on "
-                             "the server {server}.", text=row.message,
-                             code=code, channel=channel, server=server)  # fmt: skip
+                    description = _(
+                        "The message '{text}' was refused ({code}), but is stored in the channel {channel} on "
+                        "the server {server}.",
+                        text=row.message,
+                        code=code,
+                        channel=channel,
+                        server=server,
+                    )
                     yield Finding(row.id, description)
 
 
@@ -89,9 +98,13 @@ def numbered_without_gaps(evidence: Evidence) -> Iterator[Finding]:
         for channel, rows in histories.items():
             for number, row in enumerate(rows, 1):
                 if row.seq != number:
-                    description = _("On {server}, the message at position {number} of the channel {channel} has the "
-                             "number {seq}.", number=number,
-                             channel=channel, seq=row.seq, server=server)  # fmt: skip
+                    description = _(
+                        "On {server}, the message at position {number} of the channel {channel} has the number {seq}.",
+                        number=number,
+                        channel=channel,
+                        seq=row.seq,
+                        server=server,
+                    )
                     yield Finding(row.id, description)
             yield from _not_increasing(
                 rows,
@@ -114,40 +127,56 @@ def wall_clock_never_decreases(evidence: Evidence) -> Iterator[Finding]:
         for rows in histories.values():
             for previous, row in pairwise(rows):
                 if row.time < previous.time:  # messages of one batch have the same time
-                    description = _("The message '{text}' comes after '{before}', but shows an earlier "
-                             "time.", text=row.message,
-                             before=previous.message)  # fmt: skip
+                    description = _(
+                        "The message '{text}' comes after '{before}', but shows an earlier time.",
+                        text=row.message,
+                        before=previous.message,
+                    )
                     yield Finding(row.id, description)
 
 
 def histories_are_equal(evidence: Evidence) -> Iterator[Finding]:
     """All running servers have the same histories."""
-    (first, first_histories), *others = list(evidence.histories.items()) or [("", {})]
+    if not evidence.histories:
+        return
+    (first, first_histories), *others = evidence.histories.items()
     for server, histories in others:
         for channel in histories:
             for first_row, other_row in zip_longest(first_histories.get(channel, []), histories[channel]):
                 if first_row != other_row:
                     row = first_row or other_row
-                    description = _("Message {seq} of {channel} is not the same on {server} and {other}.", server=first,
-                             other=server, seq=row.seq, channel=channel)  # fmt: skip
+                    description = _(
+                        "Message {seq} of {channel} is not the same on {server} and {other}.",
+                        server=first,
+                        other=server,
+                        seq=row.seq,
+                        channel=channel,
+                    )
                     yield Finding(row.id, description)
                     break
 
 
 def logs_are_equal(evidence: Evidence) -> Iterator[Finding]:
     """All logs on disk contain the same entries; epochs never decrease, and Lamport values increase."""
-    (first, log), *others = list(evidence.logs.items()) or [("", [])]
+    if not evidence.logs:
+        return
+    (first, log), *others = evidence.logs.items()
     for previous, entry in pairwise(log):
         if entry.index != previous.index + 1 or entry.epoch < previous.epoch or entry.lamport <= previous.lamport:
-            description = _("On {server}'s disk, entry {index} does not match the entry before it.", server=first,
-                     index=entry.index)  # fmt: skip
+            description = _(
+                "On {server}'s disk, entry {index} does not match the entry before it.", server=first, index=entry.index
+            )
             yield Finding(_entry(entry.index), description)
     common_length = min((part[-1].index for part in evidence.logs.values() if part), default=0)
     for server, other_log in others:
         for first_entry, other_entry in zip(log[:common_length], other_log[:common_length], strict=False):
             if first_entry != other_entry:
-                description = _("The disks of {server} and {other} differ at entry {index}.", server=first, other=server,
-                         index=first_entry.index)  # fmt: skip
+                description = _(
+                    "The disks of {server} and {other} differ at entry {index}.",
+                    server=first,
+                    other=server,
+                    index=first_entry.index,
+                )
                 yield Finding(_entry(first_entry.index), description)
                 break
 
@@ -159,10 +188,14 @@ def log_respects_real_time(evidence: Evidence) -> Iterator[Finding]:
     for operation in sorted(evidence.acknowledged, key=lambda operation: operation.start):
         while ended and ended[-1].end < operation.start:
             candidate = ended.pop()
-            last = candidate if last is None or candidate.index > last.index else last
+            if last is None or candidate.index > last.index:
+                last = candidate
         if last is not None and operation.index <= last.index and operation is not last:
-            description = _("The message '{text}' was sent after '{before}' was acknowledged, but comes before it in the log.",
-                     text=operation.text, before=last.text)  # fmt: skip
+            description = _(
+                "The message '{text}' was sent after '{before}' was acknowledged, but comes before it in the log.",
+                text=operation.text,
+                before=last.text,
+            )
             yield Finding(operation.id, description)
 
 
@@ -180,8 +213,12 @@ def reads_are_consistent(evidence: Evidence) -> Iterator[Finding]:
                 )
                 break
         if page.index < highest_indexes.get(page.reader, 0):
-            description = _("{who} read the log up to entry {index}, after it had already read up to entry {before}.",
-                     who=page.reader, index=page.index, before=highest_indexes[page.reader])  # fmt: skip
+            description = _(
+                "{who} read the log up to entry {index}, after it had already read up to entry {before}.",
+                who=page.reader,
+                index=page.index,
+                before=highest_indexes[page.reader],
+            )
             yield Finding(_entry(page.index), description)
         highest_indexes[page.reader] = max(page.index, highest_indexes.get(page.reader, 0))
 
@@ -194,9 +231,14 @@ def writers_make_progress(evidence: Evidence) -> Iterator[Finding]:
             key=lambda operation: operation.end,
             default=None,
         )
-        description = _("{who} received no more acknowledgements; the last message that failed was '{text}' ({code}).",
-                 who=writer, text=last.text if last else "", code=last.code if last else "")  # fmt: skip
-        yield Finding(last.id or last.text if last else NO_ID, description)
+        description = _(
+            "{who} received no more acknowledgements; the last message that failed was '{text}' ({code}).",
+            who=writer,
+            text=last.text if last else "",
+            code=last.code if last else "",
+        )
+        message_id = (last.id or last.text) if last else NO_ID
+        yield Finding(message_id, description)
 
 
 def servers_have_caught_up(evidence: Evidence) -> Iterator[Finding]:
@@ -205,9 +247,14 @@ def servers_have_caught_up(evidence: Evidence) -> Iterator[Finding]:
         behind = [operation for operation in evidence.acknowledged if operation.index > applied]
         if behind:
             missing = min(behind, key=lambda operation: operation.index)
-            description = _("{server} lacks the message '{text}' (entry {index} of the log); it has applied only the entries "
-                     "up to {applied}.",
-                     server=server, text=missing.text, index=missing.index, applied=applied)  # fmt: skip
+            description = _(
+                "{server} lacks the message '{text}' (entry {index} of the log); it has applied only the entries "
+                "up to {applied}.",
+                server=server,
+                text=missing.text,
+                index=missing.index,
+                applied=applied,
+            )
             yield Finding(missing.id, description)
 
 
@@ -249,10 +296,14 @@ def bare_socket_gets_only_its_topics(evidence: Evidence) -> Iterator[Finding]:
     for listener in evidence.listened:
         for item in listener.bare:
             if item.topic not in listener.topics:
-                description = _("{who} also subscribed to {topics} with an ordinary ZeroMQ SUB socket, "
-                         "which received '{text}' from {topic}.",
-                         who=listener.name, topics=", ".join(listener.topics), text=item.message,
-                         topic=item.topic)  # fmt: skip
+                description = _(
+                    "{who} also subscribed to {topics} with an ordinary ZeroMQ SUB socket, "
+                    "which received '{text}' from {topic}.",
+                    who=listener.name,
+                    topics=", ".join(listener.topics),
+                    text=item.message,
+                    topic=item.topic,
+                )
                 yield Finding(item.id, description)
 
 
@@ -264,18 +315,32 @@ def _subscriber_findings(listener: SubscriberRecord, topic: str, rows: list[Publ
             continue
         row = rows_by_seq.get(item.seq)
         if item.seq != last + 1:
-            description = _("{who} received message {seq} of {topic} after message {last}.", who=listener.name, seq=item.seq,
-                     topic=topic, last=last)  # fmt: skip
+            description = _(
+                "{who} received message {seq} of {topic} after message {last}.",
+                who=listener.name,
+                seq=item.seq,
+                topic=topic,
+                last=last,
+            )
             yield Finding(row.id if row else f"{topic} {item.seq}", description)
         elif row is not None and row.message != item.message:
-            description = _("{who} received '{text}', but the stored message is '{stored}'.", who=listener.name,
-                     text=item.message, stored=row.message)  # fmt: skip
+            description = _(
+                "{who} received '{text}', but the stored message is '{stored}'.",
+                who=listener.name,
+                text=item.message,
+                stored=row.message,
+            )
             yield Finding(row.id, description)
         last = item.seq
     if listener.complete and last < len(rows):
         missing = rows_by_seq.get(last + 1, rows[-1])
-        description = _("{who} never received '{text}', message {seq} of {topic}.", who=listener.name, text=missing.message,
-                 seq=missing.seq, topic=topic)  # fmt: skip
+        description = _(
+            "{who} never received '{text}', message {seq} of {topic}.",
+            who=listener.name,
+            text=missing.message,
+            seq=missing.seq,
+            topic=topic,
+        )
         yield Finding(missing.id, description)
 
 
@@ -355,13 +420,16 @@ def check_rules(scenario: Scenario, evidence: Evidence, names: Mapping[str, str]
     rows = [_rule_result(name, "hold", rule(evidence)) for name, rule in INVARIANTS.items()]
     rows += [_rule_result(name, "hold", ASSUMPTIONS[name](evidence)) for name in expect.hold if name in ASSUMPTIONS]
     rows += [_rule_result(name, "break", ASSUMPTIONS[name](evidence)) for name in expect.broken]
-    optional_rules: list[tuple[bool, str, Callable[[], Iterator[Finding]]]] = [
-        (bool(scenario.steps), "steps", lambda: (Finding(NO_ID, description) for description in evidence.steps_missed)),
-        (bool(expect.happen), "happened", lambda: _missing_events(scenario, evidence, names)),
-        (bool(expect.never), "never", lambda: _forbidden_events(scenario, evidence, names)),
-        (bool(expect.clocks_within), "clocks", lambda: _clock_findings(evidence, expect.clocks_within)),
-    ]
-    return (*rows, *(_rule_result(name, "hold", find()) for is_required, name, find in optional_rules if is_required))
+    if scenario.steps:
+        missed_steps = (Finding(NO_ID, description) for description in evidence.steps_missed)
+        rows.append(_rule_result("steps", "hold", missed_steps))
+    if expect.happen:
+        rows.append(_rule_result("happened", "hold", _missing_events(scenario, evidence, names)))
+    if expect.never:
+        rows.append(_rule_result("never", "hold", _forbidden_events(scenario, evidence, names)))
+    if expect.clocks_within:
+        rows.append(_rule_result("clocks", "hold", _clock_findings(evidence, expect.clocks_within)))
+    return tuple(rows)
 
 
 def verdict_of(rules: tuple[RuleResult, ...], evidence: Evidence) -> Verdict:
@@ -369,7 +437,8 @@ def verdict_of(rules: tuple[RuleResult, ...], evidence: Evidence) -> Verdict:
     broken = [row for row in rules if not row.passed]
     if not evidence.slow:
         return "invalid" if broken else "valid"
-    return "invalid" if any(row.wanted == "hold" and row.rule not in TIME_LIMIT_RULES for row in broken) else "unknown"
+    is_safety_violated = any(row.wanted == "hold" and row.rule not in TIME_LIMIT_RULES for row in broken)
+    return "invalid" if is_safety_violated else "unknown"
 
 
 def figures_of(evidence: Evidence, stalled: float) -> Figures:
@@ -408,9 +477,11 @@ def _missing_events(scenario: Scenario, evidence: Evidence, names: Mapping[str, 
         match_count = sum(patterns.matches_event(pattern, event) for event in evidence.events)
         if match_count < times:
             description = _(
-                "Expected at least {times} of these events, but found {found}: {event}."
-            , found=match_count, times=times,
-                     event=patterns.pattern_text(pattern))  # fmt: skip
+                "Expected at least {times} of these events, but found {found}: {event}.",
+                found=match_count,
+                times=times,
+                event=patterns.pattern_text(pattern),
+            )
             yield Finding(NO_ID, description)
 
 
@@ -426,9 +497,13 @@ def _clock_findings(evidence: Evidence, within: float) -> Iterator[Finding]:
     pair = clocks_too_far_apart(evidence.clocks, within)
     if pair is not None:
         name, other_name, seconds = pair
-        description = _("The clock of {one} is {seconds} s ahead of the clock of {other}; at most {within} s are "
-                 "allowed.", one=name,
-                 other=other_name, seconds=f"{seconds:.3f}", within=f"{within:g}")  # fmt: skip
+        description = _(
+            "The clock of {one} is {seconds} s ahead of the clock of {other}; at most {within} s are allowed.",
+            one=name,
+            other=other_name,
+            seconds=f"{seconds:.3f}",
+            within=f"{within:g}",
+        )
         yield Finding(name, description)
     elif not evidence.clocks:
         yield Finding(NO_ID, _("No clock could be read."))

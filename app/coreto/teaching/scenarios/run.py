@@ -76,9 +76,12 @@ class CrashCollector:
 def run_scenario(scenario: Scenario, options: RunOptions) -> ScenarioReport:
     """Run a scenario on its own cluster and return the report; after an error the verdict is `unknown`."""
     started_at = time.monotonic()
-    meter, crashes = StallMeter(), CrashCollector()
+    meter = StallMeter()
+    crashes = CrashCollector()
     meter.start()
-    evidence, names, error_text = Evidence(), dict[str, str](), ""
+    evidence = Evidence()
+    names: dict[str, str] = {}
+    error_text = ""
     try:
         with ScenarioCluster(scenario.cluster, options.language, options.sink, options.log) as stage:
             evidence, names = _run_steps(scenario, stage, meter, options)
@@ -142,7 +145,8 @@ def _window(part: PicturePart, events: Sequence[Event], names: Mapping[str, str]
     everything = whole_window(events)
     if not (part.begin or part.end):
         return everything if part.plots or part.channel else default_window(events)
-    since, until = everything.since, everything.until
+    since = everything.since
+    until = everything.until
     if part.begin:
         since = _moment(part.begin, events, names, since)
     if part.end:

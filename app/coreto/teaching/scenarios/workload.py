@@ -244,13 +244,14 @@ class Listener:
 
 def consecutive_ranges(topics_and_seqs: Iterable[tuple[str, int]]) -> Iterator[tuple[str, int, int]]:
     """Yield the received messages in order, as ranges of consecutive seqs: (topic, first, last)."""
-    run: tuple[str, int, int] | None = None
+    current_topic: str | None = None
+    first = last = 0
     for topic, seq in topics_and_seqs:
-        if run is not None and (topic, seq) == (run[0], run[2] + 1):
-            run = topic, run[1], seq
-            continue
-        if run is not None:
-            yield run
-        run = topic, seq, seq
-    if run is not None:
-        yield run
+        if topic != current_topic or seq != last + 1:
+            if current_topic is not None:
+                yield current_topic, first, last
+            current_topic = topic
+            first = seq
+        last = seq
+    if current_topic is not None:
+        yield current_topic, first, last

@@ -55,7 +55,8 @@ class Experiment(ABC):
 
     def __init__(self, context: Context, planned: Sequence[Move]) -> None:
         self.trace = Trace()
-        self._context, self._planned = context, planned
+        self._context = context
+        self._planned = planned
         self._sockets: list[Socket] = []
         self._move = 0
 
@@ -83,7 +84,8 @@ class Experiment(ABC):
         self.trace.programs.append(Program(name, sockets, {kind: [] for kind in counted}))
 
     def _open(self, kind: int, *, bind: str = "", connect: str = "") -> Socket:
-        self._sockets.append(socket := self._context.socket(kind))
+        socket = self._context.socket(kind)
+        self._sockets.append(socket)
         socket.rcvtimeo = socket.sndtimeo = ARRIVAL_MS
         if bind:
             socket.bind(f"inproc://{bind}")

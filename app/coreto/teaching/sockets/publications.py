@@ -13,7 +13,8 @@ class Publications(Experiment):
     """The moves `subscribe`, `join`, `leave` and `publish`."""
 
     def _set_up(self) -> None:
-        self._front, self._back = self._open(zmq.XSUB, bind="in"), self._open(zmq.XPUB, bind="out")
+        self._front = self._open(zmq.XSUB, bind="in")
+        self._back = self._open(zmq.XPUB, bind="out")
         self._publishers = {name: self._open(zmq.PUB, connect="in") for name in self._actors("publish") or ["s1"]}
         self._readers: dict[str, Socket] = {}
         self._joining: list[Move] = []
@@ -73,7 +74,8 @@ class Publications(Experiment):
 
     def _deliver(self, path: tuple[str, ...]) -> bool:
         """Receive what has reached the readers; return whether there was anything."""
-        for name in (names := sorted(readable(self._readers))):
+        names = sorted(readable(self._readers))
+        for name in names:
             topic, text = (frame.decode() for frame in self._readers[name].recv_multipart())
             self._seen(name, "got").append(text)
             self._row("publication", *path, name, text=f"{topic}: {text}")

@@ -19,7 +19,8 @@ class Requests(Experiment):
 
     def _set_up(self) -> None:
         self._via = ("broker",) if any(move.target == "broker" for move in self._planned) else ()
-        self._front, self._back = self._open(zmq.ROUTER, bind="front"), self._open(zmq.DEALER, bind="back")
+        self._front = self._open(zmq.ROUTER, bind="front")
+        self._back = self._open(zmq.DEALER, bind="back")
         self._clients = {name: self._open(zmq.REQ, connect="front") for name in self._actors("request", "reopen")}
         reached = ["s1", "s2"] if self._via else ["s1"]
         self._servers = {
@@ -60,10 +61,13 @@ class Requests(Experiment):
 
     def _serve(self) -> bool:
         """Let each server that owes no reply take a request; return whether any did."""
-        for name in (names := readable(self._servers)):
+        names = readable(self._servers)
+        for name in names:
             raw = self._servers[name].recv()
             data = decode(raw)[0]["data"]
-            text, self._last_client[name], self.trace.encoded = data["message"], data["user"], split(raw)
+            text = data["message"]
+            self._last_client[name] = data["user"]
+            self.trace.encoded = split(raw)
             self._seen(name, "got").append(text)
             if text.encode() in raw:
                 self._seen(name, "readable").append(text)
@@ -86,8 +90,10 @@ class Requests(Experiment):
         frames = self._back.recv_multipart()
         if not is_lost:
             self._front.send_multipart(frames)
-        for name in (names := readable(self._clients)):
-            self._seen(name, "got").append(text := self._clients[name].recv_string())
+        names = readable(self._clients)
+        for name in names:
+            text = self._clients[name].recv_string()
+            self._seen(name, "got").append(text)
             self._row("reply", server, *self._via, name, text=text)
         if not names:
             self._seen(server, "lost").append("OK")

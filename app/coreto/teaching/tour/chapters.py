@@ -340,13 +340,15 @@ def stored_lines(evidence: Evidence) -> Iterator[str]:
 
 
 JOURNAL = "journal.jsonl"
-DIAGRAM, PLOT = "diagram.svg", "plot.svg"
+DIAGRAM = "diagram.svg"
+PLOT = "plot.svg"
 
 
 def draw_results(journal: Path, notify: Notify) -> tuple[Path, ...]:
     """Draw the plots and the diagram of a finished run; return their files."""
     _header, events = read_journal(journal)
-    diagram, plot = journal.with_name(DIAGRAM), journal.with_name(PLOT)
+    diagram = journal.with_name(DIAGRAM)
+    plot = journal.with_name(PLOT)
     write_new(diagram, draw_svg(events, DiagramFilter(window=_window(events))), notify)
     write_new(plot, plot_svg(events), notify)
     return journal, diagram, plot
