@@ -10,12 +10,14 @@ from dataclasses import dataclass, field
 
 import pytest
 
+from coreto.client.admin import Coordinator, ElectionOutcome
 from coreto.client.cluster_state import ClusterStatus, SurveyedServer
 from coreto.client.conversations import ActiveUser, PlacesState, PlaceState
+from coreto.client.direct_requests import Answer
 from coreto.client.errors import ClientError, GivenUpError, RefusedError
 from coreto.client.membership import Members
 from coreto.client.name_codes import Codes
-from coreto.client.reference_list import ListedServer
+from coreto.client.reference_list import ListedServer, ServerAnswer
 from coreto.faults.active import FaultsInForce, RoleState
 from coreto.faults.fault import ControlRequest
 from coreto.journal.event import Event
@@ -339,7 +341,21 @@ class FakeChat:
     def cancel_background(self):
         pass
 
-    def clocks(self):
+    def hold_election(self, name_or_rank=""):
+        self._ask()
+        answer = Answer({"election": "OK", "coordinator": "s3", "epoch": 1}, 0.0, 0.0)
+        answers = [ServerAnswer(ListedServer("s1", 1, "", coordinator=False), answer)]
+        return ElectionOutcome(answers, Coordinator("s3", 1), Coordinator("s3", 1))
+
+    def announce(self, name_or_rank, proxy):
+        self._ask()
+        return name_or_rank, True
+
+    def taken_names(self):
+        self._ask()
+        return {*self.people, *self.rooms}
+
+    def clocks(self, name_or_rank=""):
         self._ask()
         told = {"cluster_offset": -0.0015, "drift": 300.2, "error_bound": 0.002, "adjustment": 0.0015, "lamport": 42}
         return [
@@ -394,6 +410,9 @@ class FakeControl:
             "typed": "192.168.0.10:5580/abc234",
             "screens": "http://192.168.0.10:5580/#k=w",
         }
+
+    def publisher_address(self):
+        return "tcp://127.0.0.1:5557"
 
     def wake(self, name):
         self._answer()

@@ -40,7 +40,7 @@ OFFLINE = {
     "quit",
 }
 """Commands that ask the cluster nothing, and so cannot fail for it."""
-FREE = {"address", "text", "number", "amount", "file"}
+FREE = {"address", "text", "number", "count", "amount", "file"}
 """Kinds of arguments of which nobody knows what they could be."""
 
 every_command = pytest.mark.parametrize("command", COMMANDS, ids=lambda command: command.name)

@@ -32,7 +32,8 @@ def exec_(call, cluster):
 
 def test_coreto_exec_executes_a_command_from_a_shell(cluster):
     finished = run("exec", "--lang", "en", "--data", cluster.ready[FOLDER], "election")
-    assert (finished.returncode, finished.stdout, finished.stderr) == (0, "The coordinator is s3.\n", "")
+    answer = "The coordinator is s3. To ask for an election, type /hold-election.\n"
+    assert (finished.returncode, finished.stdout, finished.stderr) == (0, answer, "")
     finished = run("exec", "--lang", "pt", "--data", cluster.ready[FOLDER], "kill s9")
     assert (finished.returncode, finished.stdout) == (1, "")
     assert "não existe" in finished.stderr

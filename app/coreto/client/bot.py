@@ -2,19 +2,45 @@
 
 from __future__ import annotations
 
+import itertools
 import random
 import threading
-from collections.abc import Sequence
+import time
+from collections.abc import Collection, Sequence
 
 from coreto.client.client import Client
 from coreto.client.errors import ClientError, RefusedError
 from coreto.client.refusals import translated_refusal
 from coreto.texts import _
+from coreto.wire.limits import HISTORY_ROWS_MAX
 
 CHANNELS = ("geral", "redes", "lab")
 """Channels to which a bot publishes messages."""
+PREFIX = "bot"
+"""What comes before the number in a bot's name."""
+WATCH_SECONDS = 2.0
+"""A bot that writes nothing for this long is taken for stopped."""
 _CHANNEL_EXISTS_RULES = ("channel_exists", "")
 """Rules of refusals that may mean that a channel already exists. External servers do not send a rule."""
+
+
+def bot_names(count: int, taken_names: Collection[str] = (), prefix: str = PREFIX) -> list[str]:
+    """Return the first `count` of the names bot1, bot2, … that are not taken."""
+    names = (f"{prefix}{number}" for number in itertools.count(1))
+    return list(itertools.islice((name for name in names if name not in taken_names), count))
+
+
+def current_writers(client: Client) -> set[str]:
+    """Watch the bots' channels for `WATCH_SECONDS`, and return the users who write in them meanwhile."""
+    last_seqs = {}
+    for channel in set(CHANNELS) & set(client.channels()):
+        last_seqs[channel] = max((row.seq or 0 for row in client.history(channel=channel, limit=1)), default=0)
+    time.sleep(WATCH_SECONDS)
+    writers = set()
+    for channel in set(CHANNELS) & set(client.channels()):  # a bot that has just started may have created one
+        rows = client.history(channel=channel, after=last_seqs.get(channel, 0), limit=HISTORY_ROWS_MAX)
+        writers |= {row.user for row in rows}
+    return writers
 
 
 class Bot:

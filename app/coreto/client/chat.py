@@ -12,6 +12,7 @@ from typing import Any
 import msgspec
 import zmq
 
+from coreto.client.admin import ElectionOutcome, announce_coordinator, request_election
 from coreto.client.client import Client
 from coreto.client.clocks import read_clocks, set_clock_of
 from coreto.client.cluster_state import SURVEY_MS, TIMESTAMP_KEY, ClusterStatus, SurveyedServer, best_status, survey
@@ -21,7 +22,7 @@ from coreto.client.directory import Directory
 from coreto.client.errors import ClientError, RefusedError, UnreachableError
 from coreto.client.inbox import ChannelChange, InboxWorker, Received
 from coreto.client.membership import Members, Membership
-from coreto.client.reference_list import ListedServer, read_list
+from coreto.client.reference_list import ListedServer, find, read_list
 from coreto.client.session_driver import SLICE_SECONDS, SessionDriver
 from coreto.core.client.inbox import LATEST
 from coreto.core.client.session import RequestResult
@@ -197,9 +198,28 @@ class NetworkChat(Client):
     def election(self) -> dict[str, Any]:
         return self._ask_as_admin("election")
 
-    def clocks(self) -> list[dict[str, Any]]:
-        """Return a table row for the clock of each live server."""
-        return read_clocks(self._context, self._live_servers())
+    def hold_election(self, name_or_rank: str = "") -> ElectionOutcome:
+        """Ask one server, or all live servers, to hold an election."""
+        return request_election(self._context, self._selected_servers(name_or_rank), self._timestamp)
+
+    def announce(self, name_or_rank: str, proxy: str) -> tuple[str, bool]:
+        """Announce a server as the coordinator, at the proxy's address for publishers. Return the server's name, and
+        whether anybody has subscribed to announcements."""
+        server = find(self._live_servers(), name_or_rank)
+        return server.name, announce_coordinator(self._context, proxy, server, self._key())
+
+    def _selected_servers(self, name_or_rank: str) -> list[ListedServer]:
+        servers = self._live_servers()
+        return [find(servers, name_or_rank)] if name_or_rank else servers
+
+    def taken_names(self) -> set[str]:
+        """Return the names of all users and channels. May be called from any thread, also while a message waits."""
+        with self._admin_lock:
+            return {*self._admin.users(), *self._admin.channels()}
+
+    def clocks(self, name_or_rank: str = "") -> list[dict[str, Any]]:
+        """Return a table row for the clock of one server, or of each live server."""
+        return read_clocks(self._context, self._selected_servers(name_or_rank))
 
     def set_clock(self, name_or_rank: str, unix_time: float) -> tuple[str, float]:
         """Set the clock of a server, given by name or rank. Return the server's name and its new time."""

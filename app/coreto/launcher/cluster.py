@@ -17,12 +17,15 @@ from typing import Any, NamedTuple, Protocol
 import msgspec
 from msgspec.structs import replace
 
+from coreto.client.client import Client
 from coreto.faults.fault import ControlRequest
 from coreto.faults.roles import Restart
 from coreto.journal.file import fan_out
 from coreto.journal.sink import EventRing, Sink, nowhere
+from coreto.launcher.admin.bot_pool import BotPool
 from coreto.launcher.admin.control import ControlWorker
 from coreto.launcher.admin.requests import (
+    Bots,
     Endpoints,
     Events,
     Info,
@@ -126,6 +129,7 @@ class Cluster:
             self.context, self._supervisor, self._events, self._control.submit, outputs.on_failure
         )
         self._network = OwnNetwork(description.addresses, self.folder.path, self._events.note)
+        self.bots = BotPool(lambda: Client(self.broker, context=self.context), outputs.notify, outputs.on_failure)
         self._voters_elsewhere: tuple[str, ...] = ()
         """The voters that were not in this folder at the start."""
         self._next_trim_at = time.monotonic() + TRIM_SECONDS
@@ -179,6 +183,7 @@ class Cluster:
         self._check_abort = _abort_wait
         self._control.stop()  # first, so that it restarts no role
         self._control.join()
+        self.bots.close()
         self._other_machines.stop()
         all_roles_stopped = self._supervisor.stop()
         self._stream.close()
@@ -347,6 +352,10 @@ class Cluster:
             case InForce():
                 warnings = (*self._events.troubles.in_force(), *self._network.warnings)
                 return {**self._supervisor.injector.handle(request), "warnings": msgspec.to_builtins(warnings)}
+            case Bots(count=count, unused_names=unused_names):
+                if count is not None:
+                    self.bots.resize(count, unused_names)
+                return {"bots": self.bots.names()}
             case OpenToNetwork():
                 self._switch_to(self._network.choose(self.description, request))
                 if request.terminals:

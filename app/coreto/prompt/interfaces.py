@@ -11,6 +11,7 @@ from typing import Any, Protocol
 
 import msgspec
 
+from coreto.client.admin import ElectionOutcome
 from coreto.client.cluster_state import ClusterStatus, SurveyedServer
 from coreto.client.conversations import PlacesState
 from coreto.client.inbox import ChannelChange
@@ -256,6 +257,16 @@ class ChatConnection(ConversationStore, Protocol):
     def election(self) -> Mapping[str, Any]:
         """Return the name and the epoch of the coordinator."""
 
+    def hold_election(self, name_or_rank: str = "") -> ElectionOutcome:
+        """Ask one server, or all live servers, to hold an election."""
+
+    def announce(self, name_or_rank: str, proxy: str) -> tuple[str, bool]:
+        """Announce a server as the coordinator, at the proxy's address for publishers. Return the server's name, and
+        whether anybody has subscribed to announcements."""
+
+    def taken_names(self) -> set[str]:
+        """Return the names of all users and channels. May be called from any thread."""
+
     def servers(self) -> Sequence[Mapping[str, Any]]:
         """Return the live servers: `name`, `rank`, `address`, `coordinator`."""
 
@@ -304,9 +315,9 @@ class ChatConnection(ConversationStore, Protocol):
         """Cancel the current requests of `poll_cluster`, `names` and `background`. All later ones raise
         `GivenUpError`."""
 
-    def clocks(self) -> Sequence[Mapping[str, Any]]:
-        """Return the clock of every live server: `time`, `offset`, `drift`, `adjustment` and more. Unknown values are
-        None."""
+    def clocks(self, name_or_rank: str = "") -> Sequence[Mapping[str, Any]]:
+        """Return the clock of one server, or of every live server: `time`, `offset`, `drift`, `adjustment` and more.
+        Unknown values are None."""
 
     def set_clock(self, name_or_rank: str, moment: float) -> tuple[str, float]:
         """Set the clock of the server with this name or rank to `moment` (Unix seconds). Return the server's name and

@@ -31,7 +31,7 @@ from coreto.prompt.cluster.state import ClusterView, cut_off_in, may_have_cut_of
 from coreto.prompt.errors import ChatError, NotLoggedInError
 from coreto.prompt.interfaces import ChatConnection, HistoryRow, KnownNames, Memory, SavedUser
 from coreto.prompt.names.dialogue import NameDialogue
-from coreto.texts import _
+from coreto.texts import N_, _
 
 if TYPE_CHECKING:
     from coreto.prompt.cluster.scenario_player import ScenarioPlayer
@@ -42,6 +42,7 @@ NAMES_KEPT = 1_000
 """Maximum names kept for completion."""
 LEAVING_SECONDS = 1.0
 """Maximum wait for the servers when the user logs out or closes the prompt."""
+NO_SERVER_RUNS = N_("No server is running. To start them, type /restart all.")
 
 
 class ChatSession:
@@ -343,7 +344,10 @@ class ChatSession:
                 cause = _("No server answers. This prompt keeps trying, and says when they are back.")
             else:
                 cause = str(error)
-            self._update_view(unreachable_view(self.cluster, self._active_faults(), self._why_unreachable() or cause))
+            view = self.cluster
+            if not view.servers and (names := self.stopped_servers()):  # this prompt has never heard a server
+                view = msgspec.structs.replace(view, servers=names, voters=dict.fromkeys(names, "down"))
+            self._update_view(unreachable_view(view, self._active_faults(), self._why_unreachable(view) or cause))
             return
         self.is_abandoned = False
         self._formerly_cut_off = cut_off_in(self._last_status)
@@ -372,7 +376,18 @@ class ChatSession:
         except ClientError:
             return None
 
-    def _why_unreachable(self) -> str:
+    def stopped_servers(self) -> tuple[str, ...]:
+        """If the supervisor reports that none of its servers runs, return their names."""
+        if self.control is None:
+            return ()
+        try:
+            names = tuple(server["name"] for server in self.control.info().get("servers", ()))
+            roles = self.control.in_force().roles
+        except ClientError:
+            return ()
+        return () if any(role.name in names and role.state == "running" for role in roles) else names
+
+    def _why_unreachable(self, view: ClusterView) -> str:
         self.is_abandoned = self.control is not None and not self.control.is_running()
         if self.is_abandoned:
             return _(
@@ -381,8 +396,8 @@ class ChatSession:
             )
         faults = self._active_faults()
         states = {role.name: role.state for role in faults.roles} if faults else {}
-        if self.cluster.servers and all(states.get(name, "running") != "running" for name in self.cluster.servers):
-            return _("No server is running. To start them, type /restart all.")
+        if view.servers and all(states.get(name, "running") != "running" for name in view.servers):
+            return _(NO_SERVER_RUNS)
         match states.get("broker", "running"):
             case "running":
                 return ""

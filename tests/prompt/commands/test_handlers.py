@@ -237,7 +237,7 @@ def test_status_does_not_say_that_a_server_has_the_whole_log_while_it_lacks_entr
 
 
 def test_status_shows_the_cluster_and_updates_the_status_line(run, session, chat, monkeypatch):
-    assert run("/election") == "The coordinator is s3."
+    assert run("/election") == "The coordinator is s3. To ask for an election, type /hold-election."
     assert session.cluster.coordinator == "s3"
     assert run("/status").splitlines()[0] == "3 of 3 servers have the whole log."
     assert session.cluster.epoch == 4

@@ -7,6 +7,7 @@ import os
 import re
 import sys
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from io import StringIO
 from pathlib import Path
@@ -15,10 +16,11 @@ from typing import TextIO
 from coreto.cli.launch.role_options import default_folder, journal_address, role_address
 from coreto.cli.printing import CountingLine, say
 from coreto.cli.statuses import CommandError
-from coreto.client.bot import Bot
-from coreto.client.chat import NetworkChat
+from coreto.client.bot import Bot, bot_names, current_writers
+from coreto.client.chat import POLL_SETTINGS, NetworkChat
 from coreto.client.client import Client
 from coreto.client.errors import ClientError
+from coreto.core.settings import DEFAULTS, Settings
 from coreto.launcher.admin.control_client import RemoteJournalClient
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.program import stop_request
@@ -87,8 +89,8 @@ def run_chat(options: argparse.Namespace) -> int:
 
 def run_bot(options: argparse.Namespace) -> int:
     """Run bots until each has sent the requested number of messages, or until they are stopped."""
-    broker = role_address(options, options.broker, ports.BROKER)
-    runners = [_BotRunner(broker, f"{options.prefix}{number}", options) for number in range(1, options.count + 1)]
+    names = stop_request.unless_stopped("bot-names", partial(_unused_bot_names, options))
+    runners = [_BotRunner(name, options) for name in names]
     progress_line = CountingLine(sys.stderr)
     threads = ThreadGroup()
     bot_ended = stop_request.StoppableEvent()
@@ -105,6 +107,27 @@ def run_bot(options: argparse.Namespace) -> int:
         else:
             say(_("Bots sent {sent} messages; {failed} were refused or lost.", sent=sent, failed=failed))
     return next((runner.status for runner in runners if runner.status), REFUSED if failed else 0)
+
+
+def _unused_bot_names(options: argparse.Namespace) -> list[str]:
+    """Return a name for each bot. Skip those of bots that are running, in another window or on another machine."""
+    names = bot_names(options.count, prefix=options.prefix)
+    # After an error the bots start anyway: each reports its own error, and external servers may have no history.
+    with _bot_client(options, POLL_SETTINGS) as client, suppress(ClientError):
+        if set(names) & set(client.users()):
+            return bot_names(options.count, current_writers(client), options.prefix)
+    return names
+
+
+def _bot_client(options: argparse.Namespace, settings: Settings = DEFAULTS) -> Client:
+    return Client(
+        role_address(options, options.broker, ports.BROKER),
+        settings=settings,
+        timestamp=options.timestamp,
+        through="server" if options.direct else "either",
+        reference="" if options.broker else role_address(options, None, ports.REFERENCE),
+        directory=options.directory,
+    )
 
 
 def _wait_for_bots(
@@ -133,14 +156,8 @@ def _sent_and_failed(runners: Sequence[_BotRunner]) -> tuple[int, int]:
 
 
 class _BotRunner:
-    def __init__(self, broker: str, name: str, options: argparse.Namespace) -> None:
-        self._client = Client(
-            broker,
-            timestamp=options.timestamp,
-            through="server" if options.direct else "either",
-            reference="" if options.broker else role_address(options, None, ports.REFERENCE),
-            directory=options.directory,
-        )
+    def __init__(self, name: str, options: argparse.Namespace) -> None:
+        self._client = _bot_client(options)
         self.bot = Bot(self._client, name, options.rate, options.messages)
         self._as_data = options.json
         self.error: ClientError | None = None

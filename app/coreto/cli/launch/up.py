@@ -25,9 +25,8 @@ from coreto.cli.printing import CountingLine, alarm, say
 from coreto.cli.statuses import CommandError
 from coreto.cli.viewing.journal_output import header, journal_to
 from coreto.cli.windows_console import is_alone
-from coreto.client.bot import Bot
+from coreto.client.bot import bot_names
 from coreto.client.chat import NetworkChat, ask_reference
-from coreto.client.client import Client
 from coreto.client.errors import ClientError, UnreachableError
 from coreto.journal.file import fan_out
 from coreto.journal.sink import Sink
@@ -40,7 +39,6 @@ from coreto.launcher.program.gc_tuning import tune_garbage_collector
 from coreto.net.malloc_tuning import limit_arenas
 from coreto.net.own_address import LOOPBACK, host_of, is_loopback
 from coreto.net.sockets import AddressError
-from coreto.net.threads import ThreadGroup
 from coreto.output.control_characters import write_lines
 from coreto.prompt import RESTART_CLUSTER
 from coreto.prompt.chat.saved_users import FileMemory
@@ -54,8 +52,6 @@ JOIN_SECONDS = 5.0
 """Maximum wait for a cluster that is still starting."""
 NEIGHBOUR_MS = 300
 """Maximum wait for a reply from another cluster on this computer."""
-BOT_RATE = 1.0
-"""Messages per second from each bot."""
 
 
 def run_up(parsed: argparse.Namespace) -> int:
@@ -96,11 +92,10 @@ def _run_cluster(command_line_options: UpOptions, script: TextIO | None, sink: S
     if page:
         sinks.append(page.record)
     cluster = Cluster(cluster_description(options), _outputs(fan_out(*sinks), page, notify))
-    shutdown = ExitStack()  # in the opposite order: bots, page, cluster
+    shutdown = ExitStack()  # in the opposite order: page, cluster
     shutdown.callback(cluster.stop)
     if page:
         shutdown.callback(page.close)
-    bots = shutdown.enter_context(ThreadGroup())
     try:
         if not cluster.take_folder():
             return _join_running_cluster(cluster.folder, command_line_options, script)
@@ -114,7 +109,7 @@ def _run_cluster(command_line_options: UpOptions, script: TextIO | None, sink: S
         if not is_loopback(options.listen) and not cluster.description.successor:
             _print_invitation(cluster, options)
         notices = _neighbour_notices(cluster) if options.base_port != lab_options.base_port else []
-        return _serve(cluster, options, script, page, notices, bots), command_line_options
+        return _serve(cluster, options, script, page, notices), command_line_options
     except AddressError as error:
         error.flag = "--base-port"
         raise
@@ -144,15 +139,13 @@ def _serve(
     script: TextIO | None,
     page: LivePage | None,
     notices: list[str],
-    bots: ThreadGroup,
 ) -> int:
     page_address = _open_page(page, cluster, options) if page else ""
     if options.ready_json:
         write_lines(sys.stdout, [json.dumps(cluster.info())])
     elif page_address and options.no_repl and script is None:
         say(_page_line(page_address, options))
-    for number in range(1, options.bots + 1):
-        _start_bot(cluster, f"bot{number}", bots)
+    cluster.bots.resize(options.bots, bot_names(options.bots))
     if options.no_repl and script is None:
         stop_request.wait()
     chat = teacher_chat(cluster.folder, cluster.info(), cluster.context)
@@ -286,23 +279,3 @@ def _neighbour_notices(cluster: Cluster) -> list[str]:
             "that you have just started is separate."
         )
     ]
-
-
-def _start_bot(cluster: Cluster, name: str, threads: ThreadGroup) -> None:
-    client = Client(cluster.broker, context=cluster.context)
-    bot = Bot(client, name, BOT_RATE, None)
-
-    def run() -> None:
-        try:
-            bot.run()
-        except ClientError as error:
-            if not threads.stopping.is_set():
-                say(_("{name} stopped: {reason}", name=name, reason=error))
-        finally:
-            client.close()
-
-    def stop() -> None:
-        bot.stop()
-        client.give_up(for_good=True)
-
-    threads.start(name, run, stop)

@@ -6,25 +6,30 @@ If a server does not answer, the command prints the reason and fails.
 from __future__ import annotations
 
 import argparse
-import threading
-import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from coreto.cli.launch.role_options import role_address
 from coreto.cli.operate.find_cluster import live_servers
 from coreto.cli.printing import show
 from coreto.cli.statuses import FAILED
+from coreto.client.admin import announce_coordinator, request_election
 from coreto.client.clocks import clock_row, set_clock_of
-from coreto.client.direct_requests import Answer, ask_direct, publish_direct
+from coreto.client.direct_requests import Answer, ask_direct
 from coreto.client.reference_list import ListedServer, ServerAnswer, ask_each, find
 from coreto.launcher.config import addresses as ports
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context, end_context, make_context
-from coreto.output.results import Column, Done, Facts, Rows
+from coreto.output.results import Facts
+from coreto.prompt.cluster.admin_results import (
+    admin_table,
+    announcement_note,
+    announcement_result,
+    election_rows,
+    election_table,
+)
 from coreto.prompt.cluster.tables import clock_table, clock_was_set, status_facts
-from coreto.texts import N_, _
-from coreto.wire.publication import write_announcement
+from coreto.texts import _
 from coreto.wire.timestamps import TimestampKind
 
 
@@ -89,28 +94,10 @@ def exit_status(answers: Sequence[ServerAnswer]) -> int:
     return next((answer.error.status for answer in answers if answer.error is not None), 0)
 
 
-AGREE_SECONDS = 8.0
-"""Maximum wait for the servers to agree on a coordinator."""
-POLL_SECONDS = 0.2
-
-HEADINGS = {
-    "name": N_("name"),
-    "rank": N_("rank"),
-    "address": N_("address"),
-    "coordinator": N_("coordinator"),
-    "answer": N_("answer"),
-    "epoch": N_("epoch"),
-    "error": N_("problem"),
-}
-
-Established = tuple[str, int]
-"""Name of a coordinator, and its epoch."""
-
-
 def list_servers(admin: Admin) -> int:
     keys = ("name", "rank", "address", "coordinator")
     rows = [{key: getattr(server, key) for key in keys} for server in admin.live_servers()]
-    _show_table(admin, _("Live servers: {count}", count=len(rows)), "servers", rows)
+    show(admin_table(_("Live servers: {count}", count=len(rows)), rows), {"servers": rows}, as_json=admin.as_json)
     return 0
 
 
@@ -138,27 +125,10 @@ def poll_clock(admin: Admin) -> int:
 
 def hold_election(admin: Admin) -> int:
     """Request an election; print each server's reply, and whether the coordinator or its epoch has changed."""
-    servers = admin.selected_servers()
-    before = _agreed_coordinator(admin.ask_each(servers, "status"))
-    answers = admin.ask_each(servers, "election")
-    after = _wait_for_agreement(admin, servers)
-    rows = [
-        {
-            "name": answer.server.name,
-            "rank": answer.server.rank,
-            "answer": answer.get("election"),
-            "coordinator": answer.get("coordinator"),
-            "epoch": answer.get("epoch"),
-            "error": str(answer.error) if answer.error else None,
-        }
-        for answer in answers
-    ]
-    verdict = _verdict(before, after)
-    summary = {"changed": before != after, "coordinator": after[0] if after else None, "verdict": verdict}
-    _show_table(admin, _("Replies to the election request"), "answers", rows, extra_json=summary)
-    if not admin.as_json:
-        show(Done(verdict), {}, as_json=False)
-    return exit_status(answers) or (0 if after else FAILED)
+    outcome = request_election(admin.context, admin.selected_servers(), admin.options.timestamp)
+    table = election_table(outcome)
+    show(table, {"answers": election_rows(outcome), **table.facts}, as_json=admin.as_json)
+    return exit_status(outcome.answers) or (0 if outcome.after else FAILED)
 
 
 def set_clock(admin: Admin) -> int:
@@ -175,72 +145,8 @@ def set_clock(admin: Admin) -> int:
 def announce(admin: Admin) -> int:
     """Publish a coordinator's name on the topic `servers`."""
     server = admin.find(admin.options.coordinator)
-    frames = write_announcement(server.name, server.rank, 0, 1, time.time())
-    has_subscribers = publish_direct(admin.context, admin.proxy, frames, key=admin.key)
-    note = _(
-        "This is not an election: Coreto's servers keep the coordinator that a majority elected, and show {name} "
-        "only as the announced coordinator. Servers and clients from other groups that believe announcements will "
-        "follow {name}.",
-        name=server.name,
-    )
-    confirmation = _("Announced {name} as coordinator to all subscribers.", name=server.name)
-    if not has_subscribers:
-        confirmation = _(
-            "Announced {name} as coordinator, but no program receives announcements at the moment.", name=server.name
-        )
+    has_subscribers = announce_coordinator(admin.context, admin.proxy, server, admin.key)
+    note = announcement_note(server.name)
     data = {"announced": server.name, "rank": server.rank, "heard": has_subscribers, "note": note}
-    show(Done(f"{confirmation}\n{note}"), data, as_json=admin.as_json)
+    show(announcement_result(server.name, has_subscribers=has_subscribers), data, as_json=admin.as_json)
     return 0
-
-
-# Elections.
-
-
-def _agreed_coordinator(statuses: Sequence[ServerAnswer]) -> Established | None:
-    usable_statuses = [status for status in statuses if status.answer is not None and status.get("epoch") is not None]
-    views = {(str(status.get("coordinator") or ""), int(status.get("epoch"))) for status in usable_statuses}
-    view = views.pop() if len(views) == 1 else None
-    return view if view is not None and view[0] else None
-
-
-def _wait_for_agreement(admin: Admin, servers: Sequence[ListedServer]) -> Established | None:
-    deadline = time.monotonic() + AGREE_SECONDS
-    while True:
-        view = _agreed_coordinator(admin.ask_each(servers, "status"))
-        if view is not None or time.monotonic() > deadline:
-            return view
-        threading.Event().wait(POLL_SECONDS)
-
-
-def _verdict(before: Established | None, after: Established | None) -> str:
-    if after is None:
-        return _("The servers do not agree on a coordinator: is a majority of them running?")
-    name, epoch = after
-    if before == after:
-        return _("Nothing changed: {name} is still the coordinator, in epoch {epoch}.", name=name, epoch=epoch)
-    if before is None:
-        return _("{name} is the coordinator now, in epoch {epoch}; there was none before.", name=name, epoch=epoch)
-    return _(
-        "{name} is the coordinator now, in epoch {epoch}; the previous coordinator was {old}, in epoch {old_epoch}.",
-        name=name,
-        epoch=epoch,
-        old=before[0],
-        old_epoch=before[1],
-    )
-
-
-# Tables.
-
-
-def _show_table(
-    admin: Admin,
-    title: str,
-    json_key: str,
-    rows: Sequence[Mapping[str, Any]],
-    *,
-    extra_json: Mapping[str, Any] | None = None,
-) -> None:
-    keys = [key for key in HEADINGS if any(row.get(key) is not None for row in rows)]
-    columns = tuple(Column(key, _(HEADINGS[key])) for key in keys)
-    cells = tuple(tuple(row.get(key) for key in keys) for row in rows)
-    show(Rows(title, columns, cells), {json_key: list(rows), **(extra_json or {})}, as_json=admin.as_json)

@@ -20,7 +20,9 @@ from coreto.faults.active import FaultsInForce
 from coreto.faults.fault import ControlRequest
 from coreto.faults.roles import Restart
 from coreto.journal.events import AnyEvent, Event
+from coreto.journal.traffic_events import CLIENTS
 from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX, Events, Info, InForce, NetworkAccess, OpenToNetwork
+from coreto.launcher.config.addresses import BROKER, XSUB
 from coreto.launcher.data.key_file import read_key
 from coreto.launcher.monitoring.notices import awaited_voters_notice
 from coreto.net.own_address import own_addresses
@@ -72,6 +74,10 @@ _REFUSAL_MESSAGES = {
     "not_opened": N_("The cluster goes on as before, because the change has failed. {reason}"),
     "faults_many": N_("At most {limit} faults can be active at the same time. To end all of them, type /heal."),
 }
+_NO_CLIENT_LINK = N_(
+    "Coreto can disturb the messages of the clients only at the broker: write `broker` in place of {name}, or type "
+    "/pause {name}."
+)
 
 
 class JournalClient(ABC):
@@ -116,6 +122,9 @@ class JournalClient(ABC):
                     code=code,
                 )
             )
+        if code == "no_link" and CLIENTS in (fields["source"], fields["target"]):
+            name = fields["target"] if fields["source"] == CLIENTS else fields["source"]
+            raise RefusedError(_(_NO_CLIENT_LINK, name=name), code)
         raise RefusedError(_(_REFUSAL_MESSAGES[code], **fields), str(code))
 
 
@@ -162,6 +171,15 @@ class ControlClient(JournalClient):
     def key(self) -> ClusterKey | None:
         """Return the key that the cluster requires now, or None while only this computer can reach it."""
         return read_key(self._control_file.parent) if is_open(self.info()["broker"]) else None
+
+    def publisher_address(self) -> str:
+        """Return the proxy's address for publishers on this computer."""
+        info = self.info()
+        broker = str((info.get("successor") or info.get("near") or info)["broker"])
+        if broker.startswith("inproc:"):
+            return "inproc://xsub"
+        scheme_and_host, _colon, port = broker.rpartition(":")
+        return f"{scheme_and_host}:{int(port) - BROKER + XSUB}"
 
     def open(self, host: str = "", *, terminals: bool = False) -> NetworkAccess:
         """Choose the address for invitations, or let other machines in (see `OpenToNetwork`)."""

@@ -51,6 +51,14 @@ class OpenToNetwork(ControlRequest, frozen=True, tag="open"):
     terminals: bool = False
 
 
+class Bots(ControlRequest, frozen=True, tag="bots"):
+    """Keep `count` bots running; the default request changes nothing. Return the names of the running bots."""
+
+    count: int | None = None
+    unused_names: tuple[str, ...] = ()
+    """`count` names for new bots."""
+
+
 class Endpoints(msgspec.Struct, frozen=True):
     """Where clients on the cluster's own computer reach it."""
 
@@ -76,7 +84,7 @@ class NetworkAccess(msgspec.Struct, frozen=True):
 EVENTS_PER_REPLY_MAX = 2_000
 """Maximum events in one reply."""
 
-AnyRequest = Info | InForce | Events | ShowPage | OpenToNetwork | Inject | Heal | AnyRoleFault
+AnyRequest = Info | InForce | Events | ShowPage | OpenToNetwork | Bots | Inject | Heal | AnyRoleFault
 
 
 class RequestRefusedError(Exception):

@@ -49,11 +49,16 @@ COMMANDS: dict[AccessLevel, frozenset[str]] = {
             "read",
         ]
     ),
-    "watch": frozenset(["servers", "status", "members", "clocks", "election", "log", "why", "trace", "faults", "help"]),
+    "watch": frozenset(
+        ["servers", "status", "members", "clocks", "poll-clock", "election", "log", "why", "trace", "faults", "help"]
+    ),
     "teach": frozenset(
         [
             *(fault.command() for fault in (*ROLE_FAULTS, *LINK_FAULTS, Heal)),
             "set-clock",
+            "hold-election",
+            "announce",
+            "bots",
             "promote",
             "remove",
             "class",

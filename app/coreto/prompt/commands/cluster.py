@@ -20,6 +20,7 @@ from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX
 from coreto.output.dates import MomentError, read_moment
 from coreto.output.results import Column, Done, Drawing, Facts, Rows
 from coreto.output.tables import clock_time
+from coreto.prompt.cluster.admin_results import announcement_result, election_table
 from coreto.prompt.cluster.diagram_events import events_around, events_of_entry, last_events
 from coreto.prompt.cluster.health import check_health, health_of, health_table
 from coreto.prompt.cluster.tables import (
@@ -182,6 +183,16 @@ def _clocks(session: ChatSession) -> Rows:
     return _explain_if_empty(msgspec.structs.replace(table, footer=footer), session)
 
 
+@command(
+    "/poll-clock [SERVER]",
+    N_("read the clock of one server or of all"),
+    "/poll-clock s1",
+    also="consultar-relogio",
+)
+def _poll_clock(session: ChatSession, server: str = "") -> Rows:
+    return _explain_if_empty(clock_table(session.chat.clocks(server)), session)
+
+
 def _left_out_clocks_footer(journal: JournalClient) -> str:
     last_round = next((event for event in reversed(journal.events()) if isinstance(event, ClockRound)), None)
     rows = [row for row in last_round.clocks if row.left_out] if last_round is not None else []
@@ -200,6 +211,13 @@ def _set_clock(session: ChatSession, server: str, time: str) -> Done:
     try:
         moment = read_moment(time)
     except MomentError as error:
+        if time.startswith(("+", "-")):
+            message = _(
+                "/set-clock takes a time of day. To make a clock jump, type /skew {name} {jump}.",
+                name=server,
+                jump=time,
+            )
+            raise UsageError(message) from None
         raise UsageError(f"{error}.") from None
     return clock_was_set(*session.chat.set_clock(server, moment))
 
@@ -213,9 +231,46 @@ def _set_clock(session: ChatSession, server: str, time: str) -> Done:
 def _election(session: ChatSession) -> Done:
     coordinator = session.chat.election().get("coordinator")
     session.set_coordinator(coordinator)
-    if not coordinator:
-        return Done(_("The servers have no coordinator at the moment."))
-    return Done(_("The coordinator is {coordinator}.", coordinator=coordinator))
+    if coordinator:
+        answer = _("The coordinator is {coordinator}.", coordinator=coordinator)
+    else:
+        answer = _("The servers have no coordinator at the moment.")
+    if session.control is None:
+        return Done(answer)
+    return Done(" ".join([answer, _("To ask for an election, type /hold-election.")]))
+
+
+@command(
+    "/hold-election [SERVER]",
+    N_("ask one server or all to hold an election"),
+    "/hold-election s1",
+    also="convocar-eleicao",
+)
+def _hold_election(session: ChatSession, server: str = "") -> Rows:
+    session.need_control()
+    outcome = session.chat.hold_election(server)
+    table = election_table(outcome)
+    if outcome.after is None:
+        raise ChatError(table.footer)
+    if outcome.before != outcome.after:
+        return table
+    reason = _("A server that still hears the coordinator starts no election. To see one, type /kill coordinator.")
+    return msgspec.structs.replace(table, footer=f"{table.footer} {reason}")
+
+
+@command(
+    "/announce SERVER",
+    N_("announce a coordinator to all subscribers, without an election"),
+    "/announce s1",
+    "/announce 2",
+    also="anunciar",
+)
+def _announce(session: ChatSession, server: str) -> Done:
+    control = session.need_control()
+    if any(role.name == "proxy" and role.state != "running" for role in control.in_force().roles):
+        raise ChatError(_("The proxy is not running, so nothing was announced: type /restart proxy."))
+    name, has_subscribers = session.chat.announce(server, control.publisher_address())
+    return announcement_result(name, has_subscribers=has_subscribers)
 
 
 # What happened.

@@ -7,6 +7,8 @@ from typing import Any
 
 import msgspec
 
+from coreto.client.bot import bot_names
+from coreto.launcher.admin.requests import Bots
 from coreto.output.results import Done, Fact, Facts, Rows
 from coreto.prompt.cluster.invitation import invite
 from coreto.prompt.commands.cluster import index_of
@@ -19,6 +21,8 @@ from coreto.texts import N_, _
 from coreto.wire.names import clean_name, comparable
 from coreto.wire.refusal import RefusalError
 
+BOTS_MAX = 50
+"""Maximum bots that /bots starts."""
 SLOW_SECONDS_MAX = 3_600
 """Maximum seconds between two messages in slow mode."""
 PORTUGUESE = {
@@ -110,6 +114,27 @@ def _manage_names(session: ChatSession, action: str, rest: str) -> Done | Rows:
 )
 def _invite(session: ChatSession, what: str = "chat", address: str = "") -> Facts:
     return invite(session.need_control(), what, address)
+
+
+@command("/bots [COUNT]", N_("keep this many bots chatting; 0 stops them"), "/bots 2", "/bots 0", also="robos")
+def _bots(session: ChatSession, count: str = "") -> Done:
+    control = session.need_control()
+    request = _bots_request(session, count) if count else Bots()
+    names = control.ask(request).get("bots")
+    if not names:
+        return Done(_("No bots are running. To start two, type /bots 2."))
+    return Done(
+        _("Bots running: {names}. To read them, type /join geral. To stop them, type /bots 0.", names=", ".join(names))
+    )
+
+
+def _bots_request(session: ChatSession, count_text: str) -> Bots:
+    if count_text not in map(str, range(BOTS_MAX + 1)):
+        raise UsageError(_("Type a number of bots from 0 to {limit}. For example: /bots 2", limit=BOTS_MAX))
+    count = int(count_text)
+    if not count:
+        return Bots(0)  # needs no server, so it also works while the cluster is broken
+    return Bots(count, tuple(bot_names(count, session.chat.taken_names())))
 
 
 def _set_closed(session: ChatSession, *, is_closed: bool) -> None:

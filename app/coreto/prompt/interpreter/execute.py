@@ -13,7 +13,7 @@ from coreto.prompt.interpreter.name_suggestions import nearest
 from coreto.prompt.interpreter.parse import Parsed, is_command, parse
 from coreto.prompt.names.dialogue import CodeError
 from coreto.prompt.names.protection import NO, YES, answer_banner, login_line, offer_protection
-from coreto.prompt.session import ChatSession
+from coreto.prompt.session import NO_SERVER_RUNS, ChatSession
 from coreto.texts import _
 from coreto.wire.name_codes import has_stray_code
 from coreto.wire.names import comparable
@@ -22,7 +22,7 @@ FORGOTTEN_SLASH = ("help", "ajuda", "exit", "quit", "sair")
 """Words that a newcomer types for the prompt, and not for the channel."""
 OUTAGES = ("no_quorum", "no_coordinator", "silence", "unknown")
 """Error codes of a cluster that cannot serve at the moment."""
-READ_ONLY_COMMANDS = ("history", "search", "users", "channels", "export", "status", "members", "election")
+READ_ONLY_COMMANDS = ("history", "search", "users", "channels", "export", "status", "members", "election", "bots")
 """Commands that store nothing, so their failure must not speak of storing."""
 SENDING_COMMANDS = ("", "publish", "me")
 """Commands that say themselves what may have become of their message."""
@@ -88,11 +88,16 @@ def _call(session: ChatSession, parsed: Parsed) -> Result:
                 message += " " + _("The command may still be carried out.")
             raise _with_message(error, message.strip()) from None
         if name in READ_ONLY_COMMANDS and isinstance(error, RefusedError):
-            raise _with_message(
-                error,
-                _("The servers cannot answer: they have no coordinator. Type /status to see which are missing."),
-            ) from None
+            raise _with_message(error, _why_no_answer(session, name) or str(error)) from None
         raise
+
+
+def _why_no_answer(session: ChatSession, command_name: str) -> str:
+    if session.stopped_servers():
+        return _(NO_SERVER_RUNS)
+    if command_name == "status":
+        return session.latest_cluster_view().trouble
+    return _("The servers cannot answer: they have no coordinator. Type /status to see which are missing.")
 
 
 def _with_message(error: ClientError, message: str) -> ClientError:

@@ -34,6 +34,7 @@ none; `leave` ends the prompt."""
 _LANES: dict[str, Lane] = {
     **dict.fromkeys(("who", "unread", "read", "log"), "here"),
     "invite": "cluster",
+    "bots": "cluster",
     "quit": "leave",
 }
 """The lanes of some commands. For all other commands, the group decides."""

@@ -1,0 +1,76 @@
+"""The election and the announcement of the course's admin tool, for `coreto admin` and for the prompt."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from coreto.client.cancellation import is_cancelled
+from coreto.client.direct_requests import publish_direct
+from coreto.client.reference_list import ListedServer, ServerAnswer, ask_each
+from coreto.net.security import ClusterKey
+from coreto.net.sockets import Context
+from coreto.wire.publication import write_announcement
+from coreto.wire.timestamps import TimestampKind
+
+AGREE_SECONDS = 8.0
+"""Maximum wait for the servers to agree on a coordinator."""
+POLL_SECONDS = 0.2
+"""Seconds between two checks of whether they agree."""
+
+
+class Coordinator(NamedTuple):
+    """A coordinator on which the servers agree."""
+
+    name: str
+    epoch: int
+
+
+class ElectionOutcome(NamedTuple):
+    """The replies to a request for an election, and the coordinator before and after it; None if there was none."""
+
+    answers: Sequence[ServerAnswer]
+    before: Coordinator | None
+    after: Coordinator | None
+
+
+def request_election(
+    context: Context, servers: Sequence[ListedServer], timestamp: TimestampKind = "float"
+) -> ElectionOutcome:
+    """Ask each of the servers to hold an election, and wait until they agree on a coordinator."""
+
+    def current_coordinator() -> Coordinator | None:
+        return _agreed_coordinator(ask_each(context, servers, "status", timestamp))
+
+    before = current_coordinator()
+    answers = ask_each(context, servers, "election", timestamp)
+    deadline = time.monotonic() + AGREE_SECONDS
+    after = current_coordinator()
+    while servers and after is None and time.monotonic() < deadline and not is_cancelled():
+        threading.Event().wait(POLL_SECONDS)
+        after = current_coordinator()
+    return ElectionOutcome(answers, before, after)
+
+
+def announce_coordinator(context: Context, proxy: str, server: ListedServer, key: ClusterKey | None) -> bool:
+    """Publish on the topic `servers` that a server is the coordinator; return whether anybody has subscribed to it.
+
+    `proxy` is the proxy's address for publishers.
+    """
+    frames = write_announcement(server.name, server.rank, 0, 1, time.time())
+    return publish_direct(context, proxy, frames, key=key)
+
+
+def _agreed_coordinator(statuses: Sequence[ServerAnswer]) -> Coordinator | None:
+    """Return the coordinator that all servers which answered follow, or None if they differ or follow none."""
+    coordinators = {
+        Coordinator(str(status.get("coordinator") or ""), int(status.get("epoch")))
+        for status in statuses
+        if status.get("epoch") is not None
+    }
+    if len(coordinators) != 1:
+        return None
+    coordinator = coordinators.pop()
+    return coordinator if coordinator.name else None

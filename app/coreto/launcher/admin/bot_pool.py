@@ -1,0 +1,98 @@
+"""The bots that run inside a cluster's own process: those of `coreto up --bots` and of /bots."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import NamedTuple
+
+from coreto.client.bot import Bot
+from coreto.client.client import Client
+from coreto.client.errors import ClientError
+from coreto.net.threads import ThreadError, ThreadGroup
+from coreto.texts import _
+
+BOT_RATE = 1.0
+"""Messages per second from each bot."""
+RETRY_SECONDS = 1.0
+"""Seconds between two attempts of a bot to log in."""
+OUTAGES = ("no_quorum", "no_coordinator", "silence", "unknown", "overloaded")
+"""The codes of errors after which a bot tries to log in again."""
+
+
+class _RunningBot(NamedTuple):
+    bot: Bot
+    client: Client
+    stopped: threading.Event
+
+    def stop(self) -> None:
+        self.stopped.set()
+        self.bot.stop()
+        self.client.give_up(for_good=True)
+
+
+class BotPool:
+    """Keeps a number of bots running, each in a thread. Any thread may call the methods; only `close` waits."""
+
+    def __init__(
+        self,
+        new_client: Callable[[], Client],
+        notify: Callable[[str], None],
+        on_failure: Callable[[ThreadError], object],
+    ) -> None:
+        """`notify` tells the user why a bot has stopped by itself."""
+        self._new_client = new_client
+        self._notify = notify
+        self._threads = ThreadGroup(on_failure)
+        self._lock = threading.RLock()
+        self._running: dict[str, _RunningBot] = {}
+        self._idle_names: list[str] = []
+        """The names of stopped bots. New bots take them first, so that the list of users does not grow."""
+
+    def names(self) -> list[str]:
+        """Return the names of the running bots, the oldest first."""
+        with self._lock:
+            return list(self._running)
+
+    def resize(self, count: int, unused_names: Sequence[str]) -> None:
+        """Stop the newest bots, or start more, until `count` are running. `unused_names`: `count` names for them."""
+        with self._lock:
+            while len(self._running) > count:
+                name, running_bot = self._running.popitem()
+                running_bot.stop()
+                self._idle_names.insert(0, name)
+            for name in [*self._idle_names, *unused_names]:
+                if len(self._running) < count and name not in self._running:
+                    self._start(name)
+
+    def close(self) -> None:
+        """Stop all bots, and wait for their threads."""
+        self._threads.close()
+
+    def _start(self, name: str) -> None:
+        if name in self._idle_names:
+            self._idle_names.remove(name)
+        client = self._new_client()
+        running_bot = _RunningBot(Bot(client, name, BOT_RATE, None), client, threading.Event())
+        self._running[name] = running_bot
+        self._threads.start(name, partial(self._run, running_bot), running_bot.stop)
+
+    def _run(self, running_bot: _RunningBot) -> None:
+        with running_bot.client:
+            while not running_bot.stopped.is_set():
+                try:
+                    running_bot.bot.run()
+                except ClientError as error:
+                    if error.code not in OUTAGES:
+                        self._on_refused(running_bot, error)
+                        return
+                    running_bot.stopped.wait(RETRY_SECONDS)
+
+    def _on_refused(self, running_bot: _RunningBot, error: ClientError) -> None:
+        name = running_bot.bot.name
+        with self._lock:
+            if running_bot.stopped.is_set():
+                return
+            del self._running[name]
+        self._notify(_("{name} stopped: {reason}", name=name, reason=error))
