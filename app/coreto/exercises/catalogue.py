@@ -18,9 +18,11 @@ from coreto.exercises.schedule import (
     delays,
     draw_faults,
     duplicates,
+    forgetful_bridges,
     losses,
     partitions,
     permanent_crashes,
+    power_cuts,
     restarts,
 )
 from coreto.texts import N_
@@ -62,7 +64,9 @@ class Exercise(NamedTuple):
 _BAD_LINKS = (losses, delays, duplicates)
 _PERFECT = Level(N_("a perfect network"))
 _LOSSES = Level(N_("delays, losses and duplicates"), _BAD_LINKS)
-_RESTARTS = Level(N_("crashes and restarts"), (*_BAD_LINKS, restarts, restarts), has_permanent_crashes=True)
+_RESTARTS = Level(
+    N_("crashes and restarts"), (*_BAD_LINKS, restarts, power_cuts, forgetful_bridges), has_permanent_crashes=True
+)
 _PARTITIONS = Level(N_("partitions"), (*_BAD_LINKS, restarts, partitions, partitions))
 
 _ALL = (

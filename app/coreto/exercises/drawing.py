@@ -13,8 +13,9 @@ LANE_WIDTH = 4
 MARGIN = " " * 13
 """Room for the number and the time of a step."""
 TEXT_WIDTH_MIN = 30
-FIRST_STEPS, LAST_STEPS = 18, 6
-"""Of a longer counterexample, the terminal shows only the beginning and the end."""
+WHOLE_STEPS_MAX, FIRST_STEPS, LAST_STEPS = 40, 15, 8
+"""Of a longer counterexample, the terminal shows the beginning, the end, the faults and the evidence."""
+FAULT_KINDS = (StepKind.CRASH.value, StepKind.RESTART.value, StepKind.NETWORK.value)
 
 
 def draw(steps: list[ToldStep], columns: int) -> Iterator[str]:
@@ -25,8 +26,9 @@ def draw(steps: list[ToldStep], columns: int) -> Iterator[str]:
     yield (
         _("node").rjust(len(MARGIN) - 2) + "  " + "".join(str(node).ljust(LANE_WIDTH) for node in node_numbers).rstrip()
     )
-    if len(steps) > FIRST_STEPS + LAST_STEPS:
-        steps = steps[:FIRST_STEPS] + steps[-LAST_STEPS:]
+    if len(steps) > WHOLE_STEPS_MAX:
+        middle = [step for step in steps[FIRST_STEPS:-LAST_STEPS] if step.is_evidence or step.kind in FAULT_KINDS]
+        steps = steps[:FIRST_STEPS] + middle + steps[-LAST_STEPS:]
     previous_number = 0
     for step in steps:
         if step.number > previous_number + 1:

@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 from functools import cached_property
+from itertools import product
 from random import Random
 from typing import Any, NamedTuple
 
@@ -18,8 +19,10 @@ LATENCY_MIN, LATENCY_MAX = 0.005, 0.05
 """Seconds that a message travels if no fault delays it."""
 DELAY_MIN, DELAY_MAX = 0.3, 1.5
 """Seconds that a delay adds."""
-TRIGGER_SECONDS = 1.0
+TRIGGER_SECONDS = 1.5
 """A crash that waits for its trigger is dropped after this many seconds."""
+QUICK_DOWNTIME = 0.02
+"""A node that restarts so soon is back before anybody misses it."""
 NODE_COUNTS = (3, 3, 3, 4, 5)
 """Mostly three nodes, because their runs are the easiest to read."""
 
@@ -155,13 +158,13 @@ def draw_faults(random: Random, nodes: range, sources: Sequence[FaultSource]) ->
 
 def losses(random: Random, nodes: range, time: float) -> list[Fault]:
     sender, receiver = _draw_link(random, nodes)
-    return [LinkFault(time, _seconds(random, 0.3, 3.0), LinkEffect.LOSE, sender, receiver)]
+    return [LinkFault(time, _seconds(random, 1.0, 3.0), LinkEffect.LOSE, sender, receiver)]
 
 
 def delays(random: Random, nodes: range, time: float) -> list[Fault]:
     sender, receiver = _draw_link(random, nodes)
     delay = _seconds(random, DELAY_MIN, DELAY_MAX)
-    return [LinkFault(time, _seconds(random, 0.3, 3.0), LinkEffect.DELAY, sender, receiver, delay)]
+    return [LinkFault(time, _seconds(random, 1.0, 3.0), LinkEffect.DELAY, sender, receiver, delay)]
 
 
 def duplicates(random: Random, _nodes: range, time: float) -> list[Fault]:
@@ -170,10 +173,27 @@ def duplicates(random: Random, _nodes: range, time: float) -> list[Fault]:
 
 
 def restarts(random: Random, nodes: range, time: float) -> list[Fault]:
-    """Crash one node, or several, as a power cut does."""
+    """Crash one node, all but one, or all."""
     victims = random.sample(nodes, random.choice((1, len(nodes) - 1, len(nodes))))
     trigger = random.choice(list(Trigger))
-    return [Crash(time, node, random.choice((0.02, _seconds(random, 0.1, 3.0))), trigger) for node in victims]
+    return [Crash(time, node, random.choice((QUICK_DOWNTIME, _seconds(random, 0.1, 3.0))), trigger) for node in victims]
+
+
+def power_cuts(random: Random, nodes: range, time: float) -> list[Fault]:
+    """Crash every node as soon as it reports something. Only what was stored by then survives."""
+    return [Crash(time, node, _seconds(random, 0.1, 3.0), Trigger.AFTER_REPORT) for node in nodes]
+
+
+def forgetful_bridges(random: Random, nodes: range, time: float) -> list[Fault]:
+    """Leave one node as the only link between two groups, and restart it right after it has answered one of them."""
+    bridge, *others = random.sample(nodes, len(nodes))
+    middle = len(others) // 2
+    duration = _seconds(random, 1.0, 3.0)
+    faults: list[Fault] = [Crash(time, bridge, QUICK_DOWNTIME, Trigger.AFTER_SEND)]
+    for one, other in product(others[:middle], others[middle:]):
+        faults.append(LinkFault(time, duration, LinkEffect.LOSE, one, other))
+        faults.append(LinkFault(time, duration, LinkEffect.LOSE, other, one))
+    return faults
 
 
 def partitions(random: Random, nodes: range, time: float) -> list[Fault]:

@@ -154,7 +154,7 @@ class _Session:
         if self._failed_seed is None:
             return
         _print("", *draw(self._steps, columns(sys.stdout)), "")
-        _print(*_wrap(_("! marks where the bug shows. Steps that had no part in it are left out.")))
+        _print(*_wrap(_("! marks where the bug shows. Some steps are left out, such as most heartbeats.")))
         if not self._is_debugging:
             _print(_("To repeat it, with your print() and breakpoint():"), "  " + self._repeat_command())
         if self._options.page is None:

@@ -46,7 +46,8 @@ const lostMessages = (step, row) =>
 function eventMark(step, row, width) {
   if (step.kind === "network") return html`<rect class="fault" y=${rowY(row) - 0.3} width=${width} height="0.6" />`;
   if (step.kind === "crash") return cross(laneX(step.node), rowY(row), 0.35);
-  return html`<circle class=${step.is_evidence ? "is-evidence" : ""} cx=${laneX(step.node)} cy=${rowY(row)} r="0.28" />`;
+  return html`<circle class=${step.is_evidence ? "is-evidence" : ""} cx=${laneX(step.node)} cy=${rowY(row)} r="0.45" />
+    <text class="node-number" x=${laneX(step.node)} y=${rowY(row) + 0.25}>${step.node}</text>`;
 }
 
 /** @param {{ steps: Step[], index: number }} props `index` is the row of the chosen step */
@@ -55,7 +56,7 @@ export function Diagram({ steps, index }) {
   const width = nodes.length * LANE_WIDTH;
   const height = HEADING_HEIGHT + steps.length * ROW_HEIGHT;
   return html`<svg aria-hidden="true" width="${width}rem" height="${height}rem" viewBox="0 0 ${width} ${height}">
-    <marker id="head" viewBox="0 0 10 10" refX="15" refY="5" markerUnits="userSpaceOnUse" markerWidth="0.55" markerHeight="0.55" orient="auto"><path d="M0 0L10 5L0 10z" /></marker>
+    <marker id="head" viewBox="0 0 10 10" refX="18" refY="5" markerUnits="userSpaceOnUse" markerWidth="0.55" markerHeight="0.55" orient="auto"><path d="M0 0L10 5L0 10z" /></marker>
     <rect class="chosen" y=${rowY(index) - ROW_HEIGHT / 2} width=${width} height=${ROW_HEIGHT} />
     ${nodes.map((_node, position) => html`<text x=${laneX(position + 1)} y="1.2">${position + 1}</text>`)}
     ${steps.map(lanes)}

@@ -8,8 +8,8 @@ import { guide } from "./guide.js";
 const SOLVED_PREFIX = "exercise/"; // as in page/teaching/progress.py
 
 const texts = section({
-  en: { kind: "exercise", solved: "solved", start: "Begin in a terminal:" },
-  pt: { kind: "exercício", solved: "resolvido", start: "Comece em um terminal:" },
+  en: { kind: "exercise", solved: "solved", start: "· begin in a terminal:" },
+  pt: { kind: "exercício", solved: "resolvido", start: "· comece em um terminal:" },
 });
 
 /** @param {{ lesson: string }} props */
