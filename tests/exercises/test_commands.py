@@ -62,6 +62,14 @@ def test_printed_command_repeats_the_failure_with_her_print_and_breakpoint():
     assert all(step["sentence"] in repeated.stdout for step in failure["steps"])
 
 
+@pytest.mark.parametrize("language", ["en", "pt"])
+def test_failure_in_the_manual_is_that_of_the_starter(language):
+    starter = starter_path("lamport", language)
+    shown = starter.with_name("README.md").read_text("utf-8").partition("```text\n")[2].partition("```")[0]
+    assert shown
+    assert shown in coreto("simulate", starter, language=language).stdout
+
+
 def test_quitting_the_debugger_ends_the_command_without_a_verdict():
     Path("mine.py").write_text(
         solution_text("lamport", {"self.clock = clock": "breakpoint()\n        self.clock = clock"})

@@ -17,7 +17,7 @@ def test_correct_program_passes_every_level(name):
 
 @pytest.mark.parametrize("mistake", MISTAKES, ids=lambda mistake: mistake.name)
 def test_mistake_is_caught_by_the_judge_with_the_default_seeds(mistake):
-    _level, failed_run = first_failure(solution_text(mistake.exercise, mistake.edits))
+    _level, failed_run = first_failure(solution_text(mistake.exercise, mistake.edits), levels=[mistake.level])
     assert failed_run.failure.line is None, "the edit must not merely raise an exception"
 
 

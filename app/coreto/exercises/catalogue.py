@@ -69,7 +69,7 @@ _RESTARTS = Level(
 )
 _PARTITIONS = Level(N_("partitions"), (*_BAD_LINKS, restarts, partitions, partitions))
 
-_ALL = (
+_IN_ORDER = (
     Exercise(
         "lamport",
         N_("Write a Lamport clock"),
@@ -104,4 +104,4 @@ _ALL = (
         (_PERFECT, _LOSSES, _RESTARTS, _PARTITIONS),
     ),
 )
-EXERCISES = {exercise.name: exercise for exercise in _ALL}
+EXERCISES = {exercise.name: exercise for exercise in _IN_ORDER}

@@ -60,13 +60,13 @@ def add_guards(tree: ast.Module) -> None:
                 node.body.insert(position, _statement("__count__", node.body[position]))
 
 
-def _call(function: str, place: ast.expr | ast.stmt, *arguments: ast.expr) -> ast.Call:
-    name = ast.copy_location(ast.Name(function, ast.Load()), place)
-    return ast.copy_location(ast.Call(name, list(arguments), []), place)
+def _call(function: str, location: ast.expr | ast.stmt, *arguments: ast.expr) -> ast.Call:
+    name = ast.copy_location(ast.Name(function, ast.Load()), location)
+    return ast.copy_location(ast.Call(name, list(arguments), []), location)
 
 
-def _statement(function: str, place: ast.expr | ast.stmt) -> ast.Expr:
-    return ast.copy_location(ast.Expr(_call(function, place)), place)
+def _statement(function: str, location: ast.expr | ast.stmt) -> ast.Expr:
+    return ast.copy_location(ast.Expr(_call(function, location)), location)
 
 
 def _in_repeatable_order(items: Iterable[object]) -> Iterable[object]:

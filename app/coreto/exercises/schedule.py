@@ -68,8 +68,8 @@ class Partition:
     def end(self) -> float:
         return self.time + self.duration
 
-    def separates(self, one: int, other: int, now: float) -> bool:
-        return self.time <= now < self.end and (one in self.side) != (other in self.side)
+    def separates(self, sender: int, receiver: int, now: float) -> bool:
+        return self.time <= now < self.end and (sender in self.side) != (receiver in self.side)
 
 
 class Trigger(Enum):
@@ -128,9 +128,9 @@ class Schedule:
         """The time from which the nodes are left in peace."""
         return max([self.faults_end, *(request.time for request in self.requests)])
 
-    def latency(self, one: int, other: int) -> float:
+    def latency(self, sender: int, receiver: int) -> float:
         """Return the seconds that a message needs between two nodes. It is the same in both directions."""
-        random = Random(f"{self.seed}/latency/{min(one, other)}/{max(one, other)}")
+        random = Random(f"{self.seed}/latency/{min(sender, receiver)}/{max(sender, receiver)}")
         return round(random.uniform(LATENCY_MIN, LATENCY_MAX), 3)
 
     def clock_at_start(self, node: int) -> float:
@@ -190,9 +190,9 @@ def forgetful_bridges(random: Random, nodes: range, time: float) -> list[Fault]:
     middle = len(others) // 2
     duration = _seconds(random, 1.0, 3.0)
     faults: list[Fault] = [Crash(time, bridge, QUICK_DOWNTIME, Trigger.AFTER_SEND)]
-    for one, other in product(others[:middle], others[middle:]):
-        faults.append(LinkFault(time, duration, LinkEffect.LOSE, one, other))
-        faults.append(LinkFault(time, duration, LinkEffect.LOSE, other, one))
+    for left_node, right_node in product(others[:middle], others[middle:]):
+        faults.append(LinkFault(time, duration, LinkEffect.LOSE, left_node, right_node))
+        faults.append(LinkFault(time, duration, LinkEffect.LOSE, right_node, left_node))
     return faults
 
 
@@ -217,5 +217,5 @@ def _draw_link(random: Random, nodes: range) -> tuple[int | None, int | None]:
     return random.choice(((sender, receiver), (sender, None), (None, receiver), (None, None)))
 
 
-def _seconds(random: Random, least: float, most: float) -> float:
-    return round(random.uniform(least, most), 2)
+def _seconds(random: Random, seconds_min: float, seconds_max: float) -> float:
+    return round(random.uniform(seconds_min, seconds_max), 2)

@@ -79,8 +79,10 @@ class Judge:
         calls = [
             call_text("self.report", {name: kind.__name__ for name, kind in form.items()}) for form in self.report_forms
         ]
-        given = call_text("self.report", {name: excerpt(describe(value)) for name, value in result.items()})
-        sentence = _("This exercise expects {expected}, but got {given}.", expected=_(" or ").join(calls), given=given)
+        actual_call = call_text("self.report", {name: excerpt(describe(value)) for name, value in result.items()})
+        sentence = _(
+            "This exercise expects {expected}, but got {given}.", expected=_(" or ").join(calls), given=actual_call
+        )
         raise Misuse("report", sentence)
 
 
