@@ -199,7 +199,7 @@ class LivePage:
         with suppress(OSError, ValueError):  # it has crashed
             pid = int(process.receive())
             shared_sockets = [share_socket(listener, pid) for listener in self._listeners]
-            process.send(msgspec.structs.replace(self._setup, listening=shared_sockets))
+            process.send(msgspec.structs.replace(self._setup, socket_handles=shared_sockets))
             events_to_resend = list(self._sent_state_events)
             while not self._closed.is_set() and (line := process.receive()):
                 process.send([*events_to_resend, *self._answer_fetch(msgspec.json.decode(line, type=Fetch))])
