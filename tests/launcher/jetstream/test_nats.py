@@ -119,7 +119,7 @@ def test_message_is_stored_while_any_one_nats_server_is_paused(tmp_path):
 @needs("nats-server")
 def test_moving_the_log_to_a_nats_stream_and_back_keeps_every_message(tmp_path):
     data, said = tmp_path / "data", list[str]()
-    there, back = partial(move_to_stream, place=OWN, progress=quiet), partial(move_to_disk, progress=quiet)
+    there, back = partial(move_to_stream, nats_urls=OWN, progress=quiet), partial(move_to_disk, progress=quiet)
     for move in (None, there, back):
         if move is not None:
             with OfflineFolder(data) as offline:

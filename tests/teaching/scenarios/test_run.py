@@ -133,7 +133,7 @@ class TestWithoutARule:
         assert finding.message in ("s1", "s2", "s3")
 
     def test_missing_message_that_is_not_fetched_from_history_makes_a_run_invalid(self, monkeypatch, soon):
-        monkeypatch.setattr(InboxWorker, "_ask", lambda self, fetch, code, readers, now: None)
+        monkeypatch.setattr(InboxWorker, "_send_fetch", lambda self, fetch, code, readers, now: None)
         finding = assert_broken(run(built_in("slow-joiner")), "heard")
         assert "never received" in finding.what
 
