@@ -5,6 +5,7 @@ import secrets
 import pytest
 
 from coreto import LocalCluster
+from tests.embedded.programs import SECONDS
 
 
 @pytest.fixture(scope="module")
@@ -18,6 +19,12 @@ def ana(local):
     with local.client() as client:
         client.login("ana")
         yield client
+
+
+@pytest.fixture
+def patient_polls(monkeypatch):
+    """A poll waits for the servers' reply even on an overloaded machine."""
+    monkeypatch.setattr("coreto.client.subscription_driver.REPLY_GRACE", SECONDS)
 
 
 @pytest.fixture

@@ -1,5 +1,6 @@
 """Generated sequences of what programs do to clients, subscriptions and a cluster: each reader gets the history."""
 
+import asyncio
 import gc
 import secrets
 from contextlib import suppress
@@ -32,6 +33,10 @@ class Reader:
 
     def read(self, seconds):
         self.got.append(self.messages.receive(seconds))
+
+    async def read_for_ever(self):
+        async for message in self.messages:
+            self.got.append(message)
 
 
 class Programs(RuleBasedStateMachine):
@@ -80,6 +85,44 @@ class Programs(RuleBasedStateMachine):
             with suppress(TimedOutError):
                 self.interruptions.append(interrupted(lambda reader=reader: reader.read(0.02), step))
 
+    @rule(kind=KINDS)
+    def poll(self, kind):
+        self.publish(kind, 1)
+        stored = len(self.history(kind))
+        for reader in self.readers:
+            if reader.kind == kind:
+                with suppress(TimedOutError):
+                    while True:
+                        reader.read(0)
+                assert reader.got[-1].seq >= stored
+
+    @rule(kind=KINDS, turns=st.integers(0, 12))
+    def wait_in_tasks_and_cancel_them(self, kind, turns):
+        async def run():
+            tasks = [asyncio.create_task(reader.read_for_ever()) for reader in self.readers]
+            for turn in range(turns):
+                if turn % 4 == 2:
+                    self.publish(kind, 2)
+                await asyncio.sleep(0.001 * (turn % 3))
+            for task in tasks:
+                task.cancel()
+            outcomes = await asyncio.gather(*tasks, return_exceptions=True)
+            assert all(isinstance(outcome, asyncio.CancelledError) for outcome in outcomes), outcomes
+
+        asyncio.run(run())
+
+    @rule(kind=KINDS)
+    def await_a_message(self, kind):
+        async def read_until(reader, seq):
+            while not reader.got or reader.got[-1].seq < seq:
+                reader.got.append(await asyncio.wait_for(anext(reader.messages), STATE_SECONDS))
+
+        self.publish(kind, 1)
+        stored = len(self.history(kind))
+        for reader in self.readers:
+            if reader.kind == kind:
+                asyncio.run(read_until(reader, stored))
+
     @rule(kind=KINDS, step=st.integers(1, 150))
     def interrupt_a_write(self, kind, step):
         self.interruptions.append(interrupted(lambda: self.publish(kind, 1), step))
@@ -121,8 +164,8 @@ class Programs(RuleBasedStateMachine):
 
 
 @pytest.mark.filterwarnings("ignore::ResourceWarning")  # pyzmq's, for a socket that was being opened
-def test_each_reader_gets_the_history(local, monkeypatch):
+def test_each_reader_gets_the_history(local, monkeypatch, patient_polls):
     monkeypatch.setattr("coreto.core.client.inbox.HISTORY_ROWS_MAX", 3)
-    monkeypatch.setattr("coreto.client.topic_reader.HINTS_MAX", 6)
-    limits = settings(max_examples=repetitions(3), stateful_step_count=20, phases=[Phase.generate])
+    monkeypatch.setattr("coreto.client.subscription_driver.HINTS_MAX", 6)
+    limits = settings(max_examples=repetitions(3), stateful_step_count=25, phases=[Phase.generate])
     run_state_machine_as_test(lambda: Programs(local), settings=limits)

@@ -2,14 +2,17 @@
 
 import gc
 import signal
+import sys
+import time
 from contextlib import closing
+from types import SimpleNamespace
 
 import pytest
 import zmq
 
 from coreto import LocalCluster
 from coreto.client import ClientError, ClosedError, RefusedError
-from tests.embedded.programs import SECONDS
+from tests.embedded.programs import SECONDS, run_python
 from tests.support.plain import PlainClient
 from tests.support.ports import free_base_port
 from tests.support.running import holdings
@@ -59,7 +62,7 @@ def test_given_folder_is_kept_and_has_one_cluster_at_a_time(tmp_path):
 
 def test_folder_with_other_files_is_refused(tmp_path):
     (tmp_path / "thesis.txt").touch()
-    with pytest.raises(ClientError, match="contains other files"):
+    with pytest.raises(ClientError, match=r"contains other files.* with `data`"):
         LocalCluster(data=tmp_path)
 
 
@@ -93,6 +96,55 @@ def test_own_sockets_reach_the_addresses(local, ana, room):
 
 def test_command_returns_its_data(local, room):
     assert local.execute(f"publish {room} oi", user="bia")["message"]["seq"] == 1
+
+
+def test_log_lists_what_earlier_commands_have_done(local):
+    local.execute("kill s1")
+    local.execute("restart s1")
+    texts = [row["text"] for row in local.execute("log")["rows"]]
+    assert "s1 is down: it was killed on purpose" in texts
+    assert len(local.execute("log 1")["rows"]) == 1
+
+
+def test_commands_know_the_users_messages_without_an_open_channel(local, ana, room):
+    ana.login("dora")
+    ana.mark_place("dora", room, joined=True)
+    ana.publish("ana", room, "needle")
+    assert [message["place"] for message in local.execute("search needle")["messages"]] == [room]
+    assert local.execute("unread", user="dora")["rows"] == [{"place": room, "unread": 1, "mentions": 0}]
+    assert {"channel": room, "joined": True, "unread": 1} in local.execute("channels", user="dora")["rows"]
+    assert "ana" in [row["user"] for row in local.execute("who", user="dora")["rows"]]
+
+
+def test_thread_that_outlives_the_main_one_can_ask_all_servers(tmp_path):
+    program = """
+        import threading
+        from coreto import LocalCluster
+
+        def ask():
+            threading.main_thread().join()
+            print(len(cluster.execute("servers")["rows"]))
+
+        cluster = LocalCluster(1)
+        threading.Thread(target=ask).start()
+    """
+    assert run_python(tmp_path, "-c", program) == "1\n"
+
+
+@pytest.mark.parametrize(
+    ("library", "module", "question"),
+    [("gevent", "gevent.monkey", "is_module_patched"), ("eventlet", "eventlet.patcher", "is_monkey_patched")],
+)
+def test_start_with_green_threads_is_refused(monkeypatch, library, module, question):
+    monkeypatch.setitem(sys.modules, module, SimpleNamespace(**{question: lambda _module: True}))
+    with pytest.raises(ClientError, match=f"{library} has replaced"):
+        LocalCluster(1)
+
+
+def test_start_with_a_stopped_clock_is_refused(monkeypatch):
+    monkeypatch.setattr("coreto.embedded.patched_python.time", SimpleNamespace(monotonic=lambda: 1.0, sleep=time.sleep))
+    with pytest.raises(ClientError, match="freezegun"):
+        LocalCluster(1)
 
 
 @pytest.mark.parametrize(("line", "cause"), [("kill s9", "s9"), ("kil s1", "/kill"), ("message ana oi", "user=")])

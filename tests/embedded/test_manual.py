@@ -1,5 +1,6 @@
 """The examples of the manual, as a reader would run them. `test_readme.py` keeps the Portuguese ones the same."""
 
+import os
 import re
 import subprocess
 import sys
@@ -16,7 +17,7 @@ def examples(page):
     return re.findall(r"^```python\n(.*?)^```$", (ROOT / page).read_text("utf-8"), re.MULTILINE | re.DOTALL)
 
 
-FIRST, BOT, FIXTURE, NOTEBOOK, ASYNCIO = examples("docs/en/python.md")
+FIRST, POLLING, BOT, FIXTURE, NOTEBOOK, ASYNCIO = examples("docs/en/python.md")
 
 
 def test_example_of_the_readme_prints_its_message_and_leaves_no_file(tmp_path):
@@ -51,7 +52,24 @@ def test_notebook_draws_the_election(tmp_path):
 
 
 def test_asyncio_example_receives(tmp_path):
-    assert run_python(tmp_path, "-c", ASYNCIO) == "oi\n"
+    assert sorted(run_python(tmp_path, "-c", ASYNCIO).splitlines()) == ["lab oi", "sala oi"]
+
+
+def test_polling_example_takes_what_is_waiting(tmp_path):
+    patient = "import coreto.client.subscription_driver as driver; driver.REPLY_GRACE = 60.0\n"
+    assert run_python(tmp_path, "-c", patient + POLLING) == "0\n1\n2\n3 stored\n"
+
+
+def test_examples_pass_strict_mypy(tmp_path):
+    files = []
+    for number, example in enumerate(examples("docs/en/python.md")):
+        files.append(tmp_path / f"example_{number}.py")
+        files[-1].write_text(example, "utf-8")
+    options = ["--strict", "--config-file=", "--follow-imports=silent", f"--cache-dir={ROOT / '.cache/mypy-manual'}"]
+    environment = os.environ | {"MYPYPATH": str(ROOT / "app")}
+    command = [sys.executable, "-m", "mypy", *options, *files]
+    checked = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
+    assert checked.stdout == f"Success: no issues found in {len(files)} source files\n", checked.stderr
 
 
 def test_example_of_the_clients_docstring_works_in_a_new_cluster_and_again(local, ana):

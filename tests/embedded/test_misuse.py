@@ -125,3 +125,27 @@ def test_forked_child_uses_the_client_and_its_exit_leaves_the_unclosed_cluster_a
     """
     assert run_python(tmp_path, "-Wignore::DeprecationWarning", "-c", program) == "child True\n0 child True\n2\n"
     assert not list(tmp_path.glob("coreto-*"))
+
+
+@pytest.mark.skipif(not hasattr(os, "fork"), reason="Windows has no fork")
+def test_forked_child_holds_neither_the_ports_nor_the_folder_but_keeps_its_own_socket(tmp_path):
+    program = """
+        import os, socket
+        from coreto import LocalCluster
+
+        ours, theirs = socket.socketpair()
+        socket.setdefaulttimeout(60)
+        with LocalCluster(1, data="chat") as cluster:
+            if os.fork() == 0:
+                ours.close()
+                theirs.send(b"forked")
+                os._exit(len(theirs.recv(1)))
+            print(ours.recv(6).decode(), os.get_blocking(ours.fileno()))
+            cluster.execute("kill s1")
+            cluster.execute("restart s1")
+        with LocalCluster(1, data="chat", base_port=int(cluster.broker.rpartition(":")[2])) as again:
+            print(again.client().users())
+        ours.close()
+        print(os.wait()[1])
+    """
+    assert run_python(tmp_path, "-Wignore::DeprecationWarning", "-c", program) == "forked True\n[]\n0\n"

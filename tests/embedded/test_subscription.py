@@ -1,11 +1,14 @@
 """`Client.subscribe` with a real cluster."""
 
+import time
 from contextlib import suppress
+from types import SimpleNamespace
 
 import pytest
 
 from coreto import Client, LocalCluster
 from coreto.client import RefusedError, TimedOutError
+from coreto.client.session_driver import SessionDriver
 from coreto.core.client.session import Session
 from coreto.core.settings import Settings
 from tests.embedded.programs import SECONDS
@@ -21,7 +24,7 @@ def idle(messages, seconds=0.05):
 
 def test_client_finds_the_proxy_and_needs_no_polls(local, room, monkeypatch):
     monkeypatch.setattr("coreto.core.client.inbox.POLL_INTERVAL", 1e12)
-    monkeypatch.setattr("coreto.client.topic_reader.TAIL_POLL", 1e12)
+    monkeypatch.setattr("coreto.client.subscription_driver.TAIL_POLL", 1e12)
     with Client(local.broker, settings=Settings(tail_poll=1e12)) as client:
         messages, got = client.subscribe(channel=f" {room} "), []
 
@@ -35,24 +38,72 @@ def test_client_finds_the_proxy_and_needs_no_polls(local, room, monkeypatch):
 
 
 @pytest.mark.parametrize("through", ["broker", "either", "server"])
-def test_polling_without_a_wait_gets_the_message(local, room, through):
+def test_poll_gets_each_stored_message_at_once(local, room, through, patient_polls):
     with Client(local.broker, through=through) as client:
-        messages, got = client.subscribe(channel=room), []
+        messages = client.subscribe(channel=room)
         assert idle(messages) == "No message has arrived in 0.05 s."
-        client.publish("ana", room, "oi")
+        for text in "abc":
+            client.publish("ana", room, text)
+            assert messages.receive(0).message == text
+            assert idle(messages, 0) == "No message has arrived in 0 s."
 
-        def poll():
-            with suppress(TimedOutError):
-                got.append(messages.receive(0))
-            return got
 
-        wait_until(poll, "the message arrives")
-        assert got == client.history(channel=room)
+def test_poll_gets_a_message_that_a_paused_proxy_holds_back(local, ana, room, patient_polls):
+    messages = ana.subscribe(channel=room)
+    idle(messages)
+    local.execute("pause proxy")
+    try:
+        ana.publish("ana", room, "oi")
+        assert messages.receive(0).message == "oi"
+    finally:
+        local.execute("restart proxy")
+
+
+def test_polls_of_a_stopped_cluster_wait_only_once_and_say_that_it_is_silent(tmp_path, caplog, monkeypatch):
+    port = free_base_port()
+    with Client(f"localhost:{port}", settings=Settings(client_deadline=SECONDS)) as client:
+        with LocalCluster(1, data=tmp_path / "chat", base_port=port) as cluster:
+            cluster.execute("login ana")
+            messages = client.subscribe(user="ana")
+        assert "has not answered" in idle(messages, 0)
+        with monkeypatch.context() as patch:
+            patch.setattr("coreto.client.subscription_driver.ABSENCE_SECONDS", SECONDS)
+            patch.setattr(SessionDriver, "wait", lambda *_arguments: pytest.fail("the poll waits"))
+            assert "has not answered" in idle(messages, 0)
+
+        # The program does something else for longer than its fetch may take. Meanwhile the cluster comes back.
+        with LocalCluster(1, data=tmp_path / "chat", base_port=port) as cluster:
+            cluster.execute("message ana oi", user="ana")
+            much_later = SimpleNamespace(monotonic=lambda: time.monotonic() + 2 * SECONDS)
+            for module in ("subscription", "subscription_driver", "session_driver"):
+                monkeypatch.setattr(f"coreto.client.{module}.time", much_later)
+            monkeypatch.setattr("coreto.client.subscription_driver.REPLY_GRACE", SECONDS)
+            assert messages.receive(0).message == "oi"
+    assert "is not serving" not in caplog.text
+
+
+def test_several_channels_begin_where_after_says_and_outlast_the_deletion_of_one(ana, room, patient_polls):
+    other = ana.create_channel(f"{room}-2", "ana")["channel"]
+    for channel in (room, other, room, other):
+        ana.publish("ana", channel, "old")
+    messages = ana.subscribe(channel=[room, other, f" {room}"], after={room: 1})
+    ana.publish("ana", other, "new")
+    assert {(message.topic, message.seq) for message in (messages.receive(0), messages.receive(0))} == {
+        (room, 2),
+        (other, 3),
+    }
+    ana.change_channel("ana", room, remove=True)
+    with pytest.raises(RefusedError, match="was deleted") as caught:
+        messages.receive(0)
+    assert caught.value.name == room
+    ana.publish("ana", other, "last")
+    assert messages.receive(0).message == "last"
+    idle(messages, 0)
 
 
 def test_slow_reader_fetches_only_one_page_ahead(ana, room, monkeypatch):
     monkeypatch.setattr("coreto.core.client.inbox.HISTORY_ROWS_MAX", 3)
-    monkeypatch.setattr("coreto.client.topic_reader.HINTS_MAX", 4)
+    monkeypatch.setattr("coreto.client.subscription_driver.HINTS_MAX", 4)
     messages = ana.subscribe(channel=room)
     idle(messages)
     for number in range(20):
@@ -119,6 +170,9 @@ def test_impossible_subscription_is_refused_at_once(ana, room):
         ({"channel": room, "user": "ana"}, ValueError, "one of the two"),
         ({"channel": room, "after": -1}, ValueError, "it is -1"),
         ({"channel": room, "after": "3"}, ValueError, "it is '3'"),
+        ({"channel": [room, "other"], "after": 1}, ValueError, "dictionary"),
+        ({"channel": room, "after": {"other": 0}}, ValueError, "`after` names other"),
+        ({"channel": list(map(str, range(101)))}, ValueError, "at most 100"),
         ({"channel": room, "after": 1}, RefusedError, "its latest is 0"),
         ({"channel": "nowhere"}, RefusedError, "nowhere"),
         ({"user": "nobody"}, RefusedError, "nobody"),

@@ -520,6 +520,7 @@ class _Run:
 
     def measure(self) -> Sample:
         with Client(self._job.broker, context=self._context) as client:
+            client.is_command_line = True
             if self._job.checked:
                 client.login(self._user)
                 client.create_channel(self._channel)

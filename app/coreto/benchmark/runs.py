@@ -14,7 +14,6 @@ import signal
 import sqlite3
 import statistics
 import tempfile
-import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -34,6 +33,7 @@ from coreto.launcher.config.addresses import free_base_port
 from coreto.launcher.data.folder import DataFolder
 from coreto.launcher.supervision.runner import StartError
 from coreto.launcher.supervision.spawn import ChildProcess, run_child
+from coreto.net import cancellation
 from coreto.net.own_address import LOOPBACK
 from coreto.net.sockets import make_context
 from coreto.net.threads import ThreadGroup
@@ -174,6 +174,8 @@ def _run(benchmark: Benchmark, case: Case, target: Target | None) -> Run:
     watch = MachineWatch(folder)
     try:
         sample = _sample(benchmark, case, target)
+    except TimedOutError:  # a `TimeoutError` too, but it ends the benchmark
+        raise
     except TimeoutError as error:
         sample = Sample({}, str(error))
     return Run(sample.values, watch.state(), sample.void)
@@ -446,7 +448,7 @@ def _coordinator(client: Client) -> tuple[str, int]:
         status = client.status()
         if status["coordinator"]:
             return str(status["coordinator"]), int(status["epoch"])
-        threading.Event().wait(POLL_SECONDS)
+        cancellation.sleep(POLL_SECONDS)
     raise TimeoutError(_("No coordinator was elected within {seconds} s.", seconds=int(FAILOVER_SECONDS)))
 
 
@@ -458,7 +460,7 @@ def _seconds_until_newer_epoch(load: LoadGenerator, epoch: int, start_time: floa
         newer = next((request.moment for request in answered if request.epoch > epoch), None)
         if newer is not None:
             return newer - start_time
-        threading.Event().wait(POLL_SECONDS)
+        cancellation.sleep(POLL_SECONDS)
     raise TimeoutError(
         _(
             "No write was acknowledged within {seconds} s after the coordinator was killed.",

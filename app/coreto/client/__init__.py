@@ -3,6 +3,7 @@
 from coreto.client.client import Client
 from coreto.client.conversations import PlacesState, PlaceState
 from coreto.client.errors import (
+    ArgumentError,
     ClientError,
     ClosedError,
     GivenUpError,
@@ -15,6 +16,7 @@ from coreto.client.subscription import Subscription
 from coreto.wire.publication import Publication
 
 __all__ = [
+    "ArgumentError",
     "Client",
     "ClientError",
     "ClosedError",

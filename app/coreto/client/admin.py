@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 import time
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -10,6 +9,7 @@ from typing import NamedTuple
 from coreto.client.cancellation import is_cancelled
 from coreto.client.direct_requests import publish_direct
 from coreto.client.reference_list import ListedServer, ServerAnswer, ask_each
+from coreto.net import cancellation
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context
 from coreto.wire.publication import write_announcement
@@ -49,7 +49,7 @@ def request_election(
     deadline = time.monotonic() + AGREE_SECONDS
     after = current_coordinator()
     while servers and after is None and time.monotonic() < deadline and not is_cancelled():
-        threading.Event().wait(POLL_SECONDS)
+        cancellation.sleep(POLL_SECONDS)
         after = current_coordinator()
     return ElectionOutcome(answers, before, after)
 

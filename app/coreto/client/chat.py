@@ -23,13 +23,15 @@ from coreto.client.errors import ClientError, RefusedError, UnreachableError
 from coreto.client.inbox import ChannelChange, InboxWorker, Received
 from coreto.client.membership import Members, Membership
 from coreto.client.reference_list import ListedServer, find, read_list
-from coreto.client.session_driver import SLICE_SECONDS, SessionDriver
+from coreto.client.session_driver import SessionDriver
 from coreto.core.client.inbox import LATEST
 from coreto.core.client.session import RequestResult
 from coreto.core.settings import DEFAULTS
+from coreto.net import cancellation
+from coreto.net.cancellation import CHECK_SECONDS
 from coreto.net.request_frames import DELIMITER
 from coreto.net.security import ClusterKey, is_open
-from coreto.net.sockets import Context, connected_socket, end_context, make_context
+from coreto.net.sockets import Context, connected_socket, end_context, make_context, wait_for_message
 from coreto.texts import _
 from coreto.wire.envelope import names_in, read_reply, write_request
 from coreto.wire.name_codes import new_code
@@ -79,6 +81,7 @@ class NetworkChat(Client):
         inbox: InboxWorker | None = None,
         is_reference_guessed: bool = False,
         directory: Directory | None = None,
+        is_command_line: bool = True,
     ) -> None:
         """`name` returns the client's routing id (see `Client`). If the id comes from `OwnerSecret.new_routing_id`, the
         client has the rights of the cluster's owner.
@@ -120,6 +123,9 @@ class NetworkChat(Client):
         self._admin = Client(broker, context=shared_context, settings=ADMIN_SETTINGS, name=name, **client_options)
         """For questions about the cluster, which must not wait behind a message."""
         self._admin_lock = threading.Lock()
+        for client in (self, self._poll_client, self.background, self._admin):
+            client.is_command_line = is_command_line
+            client.lists_all_conversations = False  # a prompt or a tab subscribes to each of them
         self._membership = Membership(shared_context, self._live_servers, timestamp, self._ask_as_admin)
         self._skips_reference_until = -math.inf
         self._is_interactive = False
@@ -134,7 +140,7 @@ class NetworkChat(Client):
     def _request_timeout(self, now: float) -> float:
         if not self._is_interactive:
             return super()._request_timeout(now)
-        return QUEUED_SECONDS if now < self._timed_out_at + SLICE_SECONDS else PERSON_SECONDS
+        return QUEUED_SECONDS if now < self._timed_out_at + CHECK_SECONDS else PERSON_SECONDS
 
     def _data_or_raise(self, driver: SessionDriver, result: RequestResult, *, is_write: bool) -> dict[str, Any]:
         if result.code in ("silence", "unknown", "no_coordinator"):
@@ -254,6 +260,7 @@ class NetworkChat(Client):
         try:
             server_rows = self._request_server_list(REFERENCE_MS if is_likely_up else POLL_MS)
         except ClientError:
+            cancellation.check()  # a cancelled request says nothing about the reference
             server_rows = None
         self._reference_was_up = server_rows is not None
         return server_rows
@@ -381,7 +388,7 @@ def ask_reference(
     socket = connected_socket(context, zmq.DEALER, address, queue_until_connected=True)
     try:
         socket.send_multipart((DELIMITER, write_request(service, {}, 1, time.time(), timestamp)))
-        if not socket.poll(timeout_ms or REFERENCE_MS):
+        if not wait_for_message(socket, timeout_ms or REFERENCE_MS):
             raise UnreachableError(
                 _(
                     "The reference does not answer at {address}: give its address with --reference.",

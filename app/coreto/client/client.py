@@ -7,43 +7,45 @@ import math
 import secrets
 import time
 import weakref
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from types import TracebackType
-from typing import Any, Self
+from typing import Any, Protocol, Self, get_args, runtime_checkable
 
-import msgspec
+import zmq
 
-from coreto.client.cancellation import is_cancelled
+from coreto.client import arguments
 from coreto.client.connections import ConnectionConfig, Connections
 from coreto.client.conversations import PlacesState
-from coreto.client.directory import Directory
+from coreto.client.directory import Directory, log_warning
 from coreto.client.errors import (
+    ArgumentError,
     ClientError,
-    GivenUpError,
-    ProtocolError,
     RefusedError,
     TimedOutError,
     UnreachableError,
+    new_cancel_token,
 )
 from coreto.client.name_codes import Codes, stored_name
-from coreto.client.refusals import error_text_of, invalid_history, read_page, refusal_of, with_translated_note
+from coreto.client.paging import Ask, Pager
+from coreto.client.refusals import error_text_of, read_page, refusal_of
 from coreto.client.session_driver import SessionDriver
-from coreto.client.socket_guard import SocketGuard
+from coreto.client.socket_guard import InUseError, SocketGuard
 from coreto.client.subscription import Subscription
-from coreto.client.topic_reader import Cursor, TopicReader
+from coreto.client.subscription_driver import SubscriptionDriver, SubscriptionState
+from coreto.client.topic_reader import first_cursor
 from coreto.core.client.endpoint_choice import Through
 from coreto.core.client.inbox import LATEST, Fetch
 from coreto.core.client.session import RequestResult, Session
 from coreto.core.lamport import Lamport
 from coreto.core.settings import DEFAULTS, Settings
-from coreto.net.sockets import Context
+from coreto.net import cancellation
+from coreto.net.cancellation import CHECK_SECONDS, CancelToken
+from coreto.net.sockets import AddressError, Context
 from coreto.texts import N_, _
-from coreto.wire.codec import UndecodableError
-from coreto.wire.envelope import names_in
+from coreto.wire.limits import HISTORY_ROWS_DEFAULT, IGNORED_MAX
 from coreto.wire.name_codes import NAME_CODE, new_code
-from coreto.wire.publication import Publication, read_history_row
-from coreto.wire.request_readers import read_index
+from coreto.wire.publication import Publication
 from coreto.wire.services import USER_FIELDS, WRITES
 from coreto.wire.timestamps import TimestampKind
 
@@ -53,10 +55,8 @@ SEARCH_SECONDS = 7.0
 """The same for a client of a cluster that has already answered this process: it may have to try each server in turn."""
 SILENT_SECONDS = 5.0
 """The same while another computer neither accepts nor refuses the connection, because the network may be slow."""
-PAGES_MAX = 1_000
-"""Maximum pages of a list of names."""
-TOPICS_LIMIT = 250
-"""Channels in a request for channel topics. All their topics fit into one reply."""
+CHANNELS_MAX = 100
+"""Maximum channels of one subscription."""
 _TIME_SHIFT = 20
 """Shifting nanoseconds by this many bits gives approximately milliseconds."""
 _TIME_MASK = 2**48 - 1
@@ -69,8 +69,19 @@ def new_request_id() -> str:
     return base64.urlsafe_b64encode(coarse_time.to_bytes(6, "big") + secrets.token_bytes(10)).decode().rstrip("=")
 
 
+@runtime_checkable
+class EmbeddedCluster(Protocol):
+    """What a client needs from a `LocalCluster`."""
+
+    broker: str
+    reference: str
+    servers: dict[str, str]
+
+    def _adopt(self, client: Client) -> None: ...
+
+
 class Client:
-    """A client of the broker at `address`, which has the form `tcp://HOST:PORT`.
+    """A client of the broker at `address`: `HOST:PORT`, `tcp://HOST:PORT`, or a `LocalCluster`.
 
         with Client("tcp://127.0.0.1:5555") as client:
             client.login("ana")
@@ -95,7 +106,7 @@ class Client:
 
     def __init__(
         self,
-        address: str,
+        address: str | EmbeddedCluster,
         *,
         context: Context | None = None,
         settings: Settings = DEFAULTS,
@@ -107,25 +118,46 @@ class Client:
     ) -> None:
         """`name` returns a routing id for each new connection. If the id is empty, ZeroMQ chooses one. Clients with
         the same `directory` share what they learn about the servers."""
-        self.address = address
+        cluster = None
+        if isinstance(address, EmbeddedCluster):
+            cluster = address
+            address = cluster.broker
+            reference = reference or cluster.reference
+            directory = directory or Directory.of_servers(dict(cluster.servers))
+        self.address = arguments.full_address("address", address)
+        reference = arguments.full_address("reference", reference) if reference else ""
+        arguments.check_choice("through", through, get_args(Through))
+        arguments.check_choice("timestamp", timestamp, get_args(TimestampKind))
+        arguments.check_callable("name", name)
+        arguments.check_type("settings", settings, Settings)
+        if context is not None:
+            arguments.check_type("context", context, zmq.Context)
         self._timestamp = timestamp
         self._settings = settings
         self._lamport = Lamport()
-        self._config = config = ConnectionConfig(address, reference, through, timestamp, directory or Directory(), name)
-        self._directory = config.directory
-        self._session = Session(new_request_id, settings, config.directory.round_trips)
-        driver = partial(SessionDriver, config=config, settings=settings, lamport=self._lamport, session=self._session)
-        self._guard = SocketGuard(self, context, driver)
+        self._directory = directory or Directory()
+        self._config = ConnectionConfig(self.address, reference, through, timestamp, self._directory, name)
+        self._session = Session(new_request_id, settings, self._directory.round_trips)
+        open_driver = partial(
+            SessionDriver, config=self._config, settings=settings, lamport=self._lamport, session=self._session
+        )
+        self._guard = SocketGuard(self, context, open_driver)
         self._subscriptions: weakref.WeakValueDictionary[int, Subscription] = weakref.WeakValueDictionary()
-        is_known = directory is not None and directory.latest is not None and directory.latest.cluster != ""
-        self._connect_seconds = SEARCH_SECONDS if is_known else CONNECT_SECONDS
+        self._connect_seconds = SEARCH_SECONDS if self._cluster_id() else CONNECT_SECONDS
+        self._operation_token = new_cancel_token()
+        """That of the operation which has used the sockets last."""
+        self._lifetime_token = new_cancel_token()
         self.replied_at = ""
         """The server at whose own port the latest reply arrived, or an empty string for the broker."""
-        self._given_up = False
-        self._ending = False
+        self.is_command_line = False
+        """Whether errors advise the flags of Coreto's commands, and not the arguments of this class."""
+        self.lists_all_conversations = True
+        """If not, `places` returns only the conversations that fit into one reply."""
         self.codes = Codes()
         """The codes of protected names. Each request carries the code of its user."""
         self._unconfirmed_codes = Codes()
+        if cluster is not None:
+            cluster._adopt(self)
 
     # Services.
 
@@ -140,6 +172,7 @@ class Client:
     def protect(self, user: str, code: str = "") -> str:
         """Log a user in, and protect the name; return its code. Without `code`, a new one is made if this client knows
         none. After an error it is safe to call this again."""
+        arguments.check_type("user", user, str)
         code = code or self.codes.of(user) or self._unconfirmed_codes.of(user) or new_code()
         self._unconfirmed_codes.keep(user, code)  # the request may succeed although its reply is lost
         self.ask("protect", user=user, name_code=code)
@@ -158,11 +191,12 @@ class Client:
 
     def users(self) -> list[str]:
         """Return the names of all users, sorted."""
-        return self._all_names("users")
+        return self._pager().names("users")
 
     def create_channel(self, channel: str, user: str = "") -> dict[str, Any]:
         """Create a channel that only `user` can change later; return the data of the reply."""
-        return self.ask("channel", channel=channel, **({"user": user} if user else {}))
+        creator = {"user": user} if user else {}
+        return self.ask("channel", channel=channel, **creator)
 
     def change_channel(
         self, user: str, channel: str, *, topic: str | None = None, rename: str = "", remove: bool = False
@@ -171,34 +205,39 @@ class Client:
 
         The teacher's programs can change every channel.
         """
-        change = {"remove": True} if remove else {"rename": rename} if rename else {"topic": topic or ""}
-        return self.ask("change_channel", user=user, channel=channel, **change)
+        if remove:
+            return self.ask("change_channel", user=user, channel=channel, remove=True)
+        if rename:
+            return self.ask("change_channel", user=user, channel=channel, rename=rename)
+        return self.ask("change_channel", user=user, channel=channel, topic=topic or "")
 
     def channel_topics(self) -> dict[str, str]:
         """Return the topic of each channel that has one."""
-        return self._channel_texts("topics")
+        return {str(name): str(topic) for name, topic in self._pager().channel_details("topics").items()}
 
     def topic_authors(self) -> dict[str, str]:
         """Return the user who set the topic of each channel that has one."""
-        pages = self._pages("channels", limit=TOPICS_LIMIT)
-        return {name: str(author["user"]) for page in pages for name, author in page.get("authors", {}).items()}
+        return {name: str(author["user"]) for name, author in self._pager().channel_details("authors").items()}
 
     def renamed_channels(self) -> dict[str, str]:
         """Return a dictionary from the former name of each renamed channel to its new name."""
-        return self._channel_texts("renamed")
+        return {str(name): str(new_name) for name, new_name in self._pager().channel_details("renamed").items()}
 
     def channels(self) -> list[str]:
         """Return the names of all channels, sorted."""
-        return self._all_names("channels")
+        return self._pager().names("channels")
 
     def publish(self, user: str, channel: str, text: str) -> dict[str, Any]:
         """Publish a message to a channel; return the `seq`, `index` and `id` of the message."""
+        arguments.check_type("text", text, str, bytes, bytearray)
         return self.ask("publish", user=user, channel=channel, message=text)
 
     def message(self, src: str, dst: str, text: str, *, warn: bool = False) -> dict[str, Any]:
         """Send a direct message; return the `seq`, `index` and `id` of the message. With `warn`, it is refused if the
         name `dst` may have changed hands since the last message from `src` to it."""
-        return self.ask("message", src=src, dst=dst, message=text, **({"warn": True} if warn else {}))
+        arguments.check_type("text", text, str, bytes, bytearray)
+        warning = {"warn": True} if warn else {}
+        return self.ask("message", src=src, dst=dst, message=text, **warning)
 
     def history(
         self,
@@ -208,43 +247,54 @@ class Client:
         peer: str = "",
         after: int | None = None,
         before: int | None = None,
-        limit: int = 100,
+        limit: int = HISTORY_ROWS_DEFAULT,
     ) -> list[Publication]:
-        """Return a page of messages, the oldest first: those in a channel, those sent to one user, or those between two
-        users (`user` and `peer`)."""
-        query = {"channel": channel, "user": user, "peer": peer, "after": after, "before": before}
-        data = self.ask(
-            "history", limit=limit, **{key: value for key, value in query.items() if value not in ("", None)}
-        )
-        return self._parse_messages(data, channel)
+        """Return the last `limit` messages, or the first `limit` that follow `after`, the oldest first: those in a
+        channel, those sent to one user, or those between two users (`user` and `peer`). `after` and `before` are a
+        `seq`, or with `peer` an `index`. Fewer than `limit` means that there are no more.
 
-    def subscribe(self, *, channel: str = "", user: str = "", after: int | None = None) -> Subscription:
-        """Return the messages that are stored from now on in a channel, or sent to a user: each once, and in order.
-        With `after`, begin after the message with that `seq`; 0 gives the whole history."""
-        if bool(channel) == bool(user):
-            raise ValueError(_("Subscribe either to a channel or to a user: give one of the two."))
-        if after is not None and (not isinstance(after, int) or after < 0):
-            raise ValueError(_("`after` must be the seq of a message, or 0; it is {value}.", value=repr(after)))
-        data = self.ask("history", **{"user" if user else "channel": channel or user}, limit=1, level="linear")
-        topic = stored_name(str(channel or user))
-        page = read_page(self.address, Fetch(topic, bool(user), LATEST), data)
-        latest = page.messages[-1].seq if page.messages else 0
-        if after is not None and after > latest:
-            sentence = _(
-                "{name} has no message {after}: its latest is {latest}.", name=topic, after=after, latest=latest
-            )
-            raise RefusedError(sentence, "refused", "after_unknown")
-        cluster = self._directory.latest.cluster if self._directory.latest else ""
-        cursor = Cursor(topic, bool(user), latest if after is None else int(after), page.created, page.index, cluster)
-        reader = partial(
-            TopicReader,
-            cursor=cursor,
+        If a channel has fewer messages than `after`, it counts as deleted and created again, and is read from its
+        beginning.
+        """
+        query: dict[str, Any] = {}
+        for argument, name in (("channel", channel), ("user", user), ("peer", peer)):
+            if name not in ("", None):
+                query[argument] = name
+        for argument, position in (("after", after), ("before", before)):
+            if position is not None and str(position) != "":
+                query[argument] = arguments.whole_number(argument, position)
+        return self._pager().history(query, arguments.whole_number("limit", limit or HISTORY_ROWS_DEFAULT))
+
+    def subscribe(
+        self, *, channel: str | Iterable[str] = "", user: str = "", after: int | Mapping[str, int] | None = None
+    ) -> Subscription:
+        """Return the messages that are stored from now on in one or several channels, or sent to a user: each once,
+        and in order within its channel. With `after`, begin after the message with that `seq`; 0 gives the whole
+        history. For several channels, `after` is 0 or a dictionary from names to seqs."""
+        channels = arguments.names(channel)
+        if bool(channels) == bool(user):
+            raise ArgumentError(_("Subscribe either to a channel or to a user: give one of the two."))
+        if len(channels) > CHANNELS_MAX:
+            raise ArgumentError(_("`channel` can name at most {limit} channels.", limit=CHANNELS_MAX))
+        names = {stored_name(str(name)): name for name in channels or [user]}
+        start_seqs = arguments.start_seqs(after, list(names))
+        ask = self._begin_operation()
+        state = SubscriptionState(cursors=[], cluster="", index=0)
+        for topic, name in names.items():
+            data = ask("history", {"user" if user else "channel": name, "limit": 1, "level": "linear"})
+            last_page = read_page(self.address, Fetch(topic, bool(user), LATEST), data)
+            state.cursors.append(first_cursor(topic, bool(user), start_seqs.get(topic), last_page))
+            state.index = max(state.index, last_page.index)
+        state.cluster = self._cluster_id()
+        open_driver = partial(
+            SubscriptionDriver,
+            state=state,
             config=self._config,
             settings=self._settings,
             lamport=self._lamport,
             codes=self.codes,
         )
-        subscription = Subscription(self, cursor, self._guard.given_context, reader)
+        subscription = Subscription(self, state, self._guard.given_context, open_driver)
         self._subscriptions[id(subscription)] = subscription
         self._guard.check_open()  # another thread may have closed the client, and missed this subscription
         return subscription
@@ -258,52 +308,29 @@ class Client:
         limit: int = 50,
         progress: Callable[[float], None] | None = None,
     ) -> list[Publication]:
-        """Return the newest messages that contain all words of `text`, the oldest of them first. The servers search the
-        whole history, in authors and texts, and ignore case and accents.
+        """Return the newest `limit` messages that contain all words of `text`, the oldest of them first. The servers
+        search the whole history, in authors and texts, and ignore case and accents.
 
         `places` are channels, and user names with @ in front. Without them, all channels and all direct messages from
         and to `user` are searched. `progress` receives the share of the log that has been searched, from 0 to 1.
         """
-        matches: list[Publication] = []
-        before = 0
-        while len(matches) < limit:
-            data = self.ask(
-                "search", user=user, text=text, places=list(places), before=before, limit=limit - len(matches)
-            )
-            matches[:0] = self._parse_messages(data, "")
-            oldest_searched = read_index(data.get("before"))
-            if data.get("more") is not True or not 0 < oldest_searched < (before or math.inf):
-                break
-            before = oldest_searched
-            if progress is not None:
-                progress(1 - before / max(before, read_index(data.get("index"))))
-        return matches
-
-    def _parse_messages(self, data: dict[str, Any], channel: str) -> list[Publication]:
-        try:
-            return [
-                read_history_row(
-                    row.get("dst") or row.get("channel", channel), with_translated_note(row), direct="dst" in row
-                )
-                for row in data.get("messages", [])
-            ]
-        except (UndecodableError, AttributeError, TypeError) as error:
-            raise invalid_history(self.address, error) from None
+        if progress is not None:
+            arguments.check_callable("progress", progress)
+        query = {"user": user, "text": text, "places": arguments.names(places)}
+        return self._pager().search(query, arguments.whole_number("limit", limit), progress)
 
     def places(self, user: str, *, after: int = 0, ignored: Sequence[str] = ()) -> PlacesState:
         """Return a user's conversations with their unread counts, and the other active users.
 
         If `after` is given, return only the conversations that were joined, left or read after this log index. Messages
-        from `ignored` users do not count as unread.
+        from `ignored` users do not count as unread. The servers count at most 100 unread messages in each channel, and
+        in all direct chats together, and name the 50 users who were active last.
         """
-        data = self.ask("places", user=user, after=after, ignored=list(ignored))
-        try:
-            return msgspec.convert(data, PlacesState)
-        except msgspec.ValidationError as error:
-            raise ProtocolError(
-                _("{address} did not send a valid list of conversations: {error}.", address=self.address, error=error),
-                "protocol",
-            ) from None
+        ignored = arguments.names(ignored)
+        if len(ignored) > IGNORED_MAX:
+            log_warning(_("Only the first {limit} names in `ignored` are ignored.", limit=IGNORED_MAX))
+        query = {"user": user, "after": after, "ignored": ignored}
+        return self._pager().places(query, with_omitted=self.lists_all_conversations)
 
     def mark_place(self, user: str, place: str = "", *, read: int = 0, joined: bool | None = None) -> dict[str, Any]:
         """Store how far a user has read a conversation, or that they joined or left it; return the data of the reply.
@@ -325,44 +352,72 @@ class Client:
     # Requests.
 
     def ask(self, service: str, **data: Any) -> dict[str, Any]:  # noqa: ANN401 -- the fields of any service
-        """Send a request to any service and return the data of the reply; raise `ClientError` if it fails."""
+        """Send one request to any service and return the data of the reply; raise `ClientError` if it fails."""
+        arguments.check_type("service", service, str)
+        return self._ask(new_cancel_token(), service, data)
+
+    def _begin_operation(self) -> Ask:
+        """Return the function that sends the requests of one operation. `give_up` cancels them together."""
+        return partial(self._ask, new_cancel_token())
+
+    def _pager(self) -> Pager:
+        return Pager(self._begin_operation(), self.address)
+
+    def _ask(self, token: CancelToken, service: str, data: dict[str, Any]) -> dict[str, Any]:
+        arguments.check_request(data)
         data = self.codes.added_to(service, data)
         try:
-            return self._ask_once(service, data)
+            return self._ask_once(token, service, data)
         except RefusedError as refusal:
             if refusal.rule != "name_admitted":
                 raise
         # Our code is older than that of the device which has the name now.
-        self._ask_once("protect", {"user": data.get(USER_FIELDS[service]), NAME_CODE: data.get(NAME_CODE)})
-        return self._ask_once(service, data)
+        self._ask_once(token, "protect", {"user": data.get(USER_FIELDS[service]), NAME_CODE: data.get(NAME_CODE)})
+        return self._ask_once(token, service, data)
 
-    def _ask_once(self, service: str, data: dict[str, Any]) -> dict[str, Any]:
-        return self._guard.use(lambda driver: self._exchange(driver, service, data))
+    def _ask_once(self, token: CancelToken, service: str, data: dict[str, Any]) -> dict[str, Any]:
+        """Wait until no other thread uses the sockets, and exchange one request."""
+        exchange = partial(self._exchange, token=token, service=service, data=data)
+        while True:
+            try:
+                return self._guard.use(exchange, CHECK_SECONDS)
+            except InUseError:
+                cancellation.check(token, self._lifetime_token)
 
-    def _exchange(self, driver: SessionDriver, service: str, data: dict[str, Any]) -> dict[str, Any]:
-        started, connections = time.monotonic(), driver.connections
-        connections.open(started)
-        if not self._ending:
-            self._given_up = False
-        request_number = self._session.submit(service, data, started, self._request_timeout(started))
-        while not is_cancelled():
+    def _exchange(
+        self, driver: SessionDriver, token: CancelToken, service: str, data: dict[str, Any]
+    ) -> dict[str, Any]:
+        self._operation_token = token
+        cancellation.check(token, self._lifetime_token)
+        started_at = time.monotonic()
+        connections = driver.connections
+        try:
+            connections.open(started_at)
+        except AddressError as error:  # ZeroMQ has more rules than `full_address` knows
+            raise ArgumentError(str(error)) from None
+        request_number = self._session.submit(service, data, started_at, self._request_timeout(started_at))
+        while True:
             now = time.monotonic()
             for result in driver.turn(now):
                 if result.number == request_number:
                     self.replied_at = driver.replied_at or ""
                     return self._data_or_raise(driver, result, is_write=service in WRITES)
-            connect_deadline = math.inf if connections.was_connected else started + self._connect_timeout(connections)
+            connect_deadline = math.inf
+            if not connections.was_connected:
+                connect_deadline = started_at + self._connect_timeout(connections)
             if now > connect_deadline:
                 driver.close()
                 raise UnreachableError(self._unreachable_text(), "silence")
-            if self._given_up:
-                break
             self._guard.check_open()
             driver.wait(connect_deadline)
-        driver.close()
-        raise GivenUpError(
-            _("You stopped waiting for the reply. The servers may still carry out your request."), "unknown"
-        )
+            if cancellation.is_cancelled(token, self._lifetime_token):
+                driver.close()  # so that the request is not sent later
+                cancellation.check(token, self._lifetime_token)
+
+    def _cluster_id(self) -> str:
+        """Return the id of the cluster, or an empty string if none has answered this client or shared its list."""
+        server_list = self._directory.latest
+        return server_list.cluster if server_list else ""
 
     def _connect_timeout(self, connections: Connections) -> float:
         seconds = max(self._connect_seconds, SILENT_SECONDS if connections.is_broker_far_and_silent else 0.0)
@@ -378,8 +433,9 @@ class Client:
 
         If `for_good` is true, all later requests fail immediately.
         """
-        self._ending = self._ending or for_good
-        self._given_up = True
+        self._operation_token.cancel()
+        if for_good:
+            self._lifetime_token.cancel()
 
     @property
     def entrance(self) -> str:
@@ -411,23 +467,6 @@ class Client:
         self.close()
 
     # Results.
-
-    def _channel_texts(self, key: str) -> dict[str, str]:
-        pages = [page.get(key) for page in self._pages("channels", limit=TOPICS_LIMIT)]
-        return {str(name): str(text) for page in pages if isinstance(page, dict) for name, text in page.items()}
-
-    def _all_names(self, service: str) -> list[str]:
-        return [name for page in self._pages(service) for name in names_in(service, page)]
-
-    def _pages(self, service: str, **query: object) -> Iterator[dict[str, Any]]:
-        """Request the pages of a list of names, one after the other."""
-        for _number in range(PAGES_MAX):
-            page = self.ask(service, **query)
-            yield page
-            names = names_in(service, page)
-            if page.get("more") is not True or not names:
-                return
-            query["after"] = names[-1]
 
     def _data_or_raise(self, driver: SessionDriver, result: RequestResult, *, is_write: bool) -> dict[str, Any]:
         if result.code == "ok":
@@ -465,7 +504,14 @@ class Client:
         )
 
     def _unreachable_text(self) -> str:
-        return _(
-            "No answer from {address}: is the cluster running there? Choose another address with --host or --broker.",
-            address=self.address,
-        )
+        if self.is_command_line:
+            advice = N_(
+                "No answer from {address}: is the cluster running there? Choose another address with --host or "
+                "--broker."
+            )
+        else:
+            advice = N_(
+                "No answer from {address}: is the cluster running there? Start it, or give the client another "
+                "`address`."
+            )
+        return _(advice, address=self.address)

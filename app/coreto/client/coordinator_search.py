@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 import time
 from collections import Counter
 from collections.abc import Iterable, Mapping
@@ -11,6 +10,7 @@ from typing import Any
 from coreto.client.directory import Directory
 from coreto.client.errors import TimedOutError
 from coreto.client.reference_list import ListedServer, ask_each
+from coreto.net import cancellation
 from coreto.net.sockets import Context
 from coreto.texts import _
 from coreto.wire.timestamps import TimestampKind
@@ -46,7 +46,7 @@ def wait_established(context: Context, addresses: Mapping[str, str], seconds: fl
                     seconds=f"{round(seconds, 1):g}",
                 )
             )
-        threading.Event().wait(max(0.0, next_poll_at - time.monotonic()))
+        cancellation.sleep(max(0.0, next_poll_at - time.monotonic()))
 
 
 def coordinator_contacts(

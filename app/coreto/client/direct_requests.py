@@ -12,9 +12,10 @@ import zmq
 from coreto.client.errors import ProtocolError, RefusedError, TimedOutError, UnreachableError
 from coreto.client.refusals import error_text_of
 from coreto.core.client.round_trips import TRIPS_TO_CONNECT
+from coreto.net import cancellation
 from coreto.net.request_frames import DELIMITER
 from coreto.net.security import ClusterKey, inner_address, is_open
-from coreto.net.sockets import AddressError, Context, Socket, connected_socket
+from coreto.net.sockets import AddressError, Context, Socket, connected_socket, wait_for_message
 from coreto.texts import _
 from coreto.wire.codec import UndecodableError
 from coreto.wire.envelope import read_reply, write_request
@@ -95,8 +96,9 @@ def ask_direct(
         connect_ms = (
             round(1000 * (sent_at - started_at)) if is_open(address) else 0
         )  # connecting took some round trips too
+        cancellation.check()
         socket.send_multipart((DELIMITER, write_request(service, data, 1, time.time(), timestamp)))
-        if not socket.poll((timeout_ms or ANSWER_MS) + connect_ms):
+        if not wait_for_message(socket, (timeout_ms or ANSWER_MS) + connect_ms):
             raise TimedOutError(
                 _("{address} received the request, but did not answer in time: try again.", address=address), "unknown"
             )
@@ -173,7 +175,7 @@ def _wait_connected(monitor: Socket, address: str, timeout_ms: int = 0, handshak
     deadline = connect_deadline
     is_connected = False
     was_closed = False
-    while monitor.poll(_ms_until(deadline)):
+    while wait_for_message(monitor, _ms_until(deadline)):
         event, value = _EVENT.unpack(monitor.recv_multipart()[0])
         if event == zmq.EVENT_HANDSHAKE_SUCCEEDED:
             return True
@@ -238,7 +240,7 @@ def _data_or_raise(address: str, raw: bytes) -> dict[str, Any]:
 
 def _has_subscriber(socket: Socket, topic: bytes) -> bool:
     deadline = time.monotonic() + SUBSCRIPTIONS_MS / 1000
-    while socket.poll(_ms_until(deadline)):
+    while wait_for_message(socket, _ms_until(deadline)):
         subscription = socket.recv()
         if subscription[0] == _SUBSCRIBED and topic.startswith(subscription[1:]):
             return True

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from coreto.texts import ExplainedError
+from coreto.net.cancellation import CancelToken
+from coreto.texts import ExplainedError, _
 
 
 class ClientError(ExplainedError):
@@ -25,14 +26,22 @@ class RefusedError(ClientError):
     status = 1
 
 
+class ArgumentError(RefusedError, ValueError):
+    """Raised if an argument is invalid; nothing was sent. It is a `ValueError` too."""
+
+    def __init__(self, sentence: str, code: str = "bad_request", rule: str = "") -> None:
+        super().__init__(sentence, code, rule)
+
+
 class UnreachableError(ClientError):
     """Raised if no program answers at the address."""
 
     status = 4
 
 
-class TimedOutError(ClientError):
-    """Raised if the connection works, but no reply arrives in time; or if `Subscription.receive` times out."""
+class TimedOutError(ClientError, TimeoutError):
+    """Raised if the connection works, but no reply arrives in time; or if `Subscription.receive` times out. It is a
+    `TimeoutError` too, and so an `OSError`."""
 
     status = 5
 
@@ -51,3 +60,14 @@ class GivenUpError(ClientError):
     """Raised if the user cancels the wait for a reply. The request may still take effect."""
 
     status = 130
+
+
+def new_cancel_token() -> CancelToken:
+    """Return a token for an operation that sends requests. Once it is cancelled, they raise `GivenUpError`."""
+    return CancelToken(_given_up_error)
+
+
+def _given_up_error() -> GivenUpError:
+    return GivenUpError(
+        _("You stopped waiting for the reply. The servers may still carry out your request."), "unknown"
+    )

@@ -10,19 +10,17 @@ import itertools
 import time
 from collections import defaultdict, deque
 from collections.abc import Callable
-from contextlib import suppress
 
 import msgspec
-import zmq
 
 from coreto.client.connections import Connection, ConnectionConfig, Connections, Reply
 from coreto.client.directory import Directory, log_warning
 from coreto.client.name_codes import Codes
+from coreto.client.proxy_connection import ProxyConnection
 from coreto.core.client.inbox import LATEST, ChannelChange, Fetch, Inbox
 from coreto.core.lamport import Lamport
 from coreto.core.settings import DEFAULTS
-from coreto.net.security import is_open
-from coreto.net.sockets import AddressError, Context, Socket, receive_all
+from coreto.net.sockets import Context, Socket
 from coreto.net.worker import Worker
 from coreto.texts import _
 from coreto.wire.codec import UndecodableError
@@ -37,9 +35,6 @@ RECEIVED_MAX = 100_000
 DRAIN_MAX = 256
 READERS_PER_CONNECTION = 8
 """Maximum readers that share a connection, because the broker limits the requests of each connection."""
-PING_TIMEOUT_MS = 1_200
-"""On a fast network, a proxy on another computer counts as lost after this many milliseconds without an answer. Then
-the history takes its place, so a false alarm loses no message."""
 PENDING_FETCHES_MAX = 10_000
 """Maximum requests that wait for a reply; replies to older ones are ignored."""
 
@@ -123,7 +118,9 @@ class InboxWorker(Worker):
         self._fetch_count = 0
         self._connections: list[Connections] = []
         """The connections for requests."""
-        self._proxy: Connection | None = None
+        self._proxy = ProxyConnection(context, self.directory)
+        self._proxy.on_opened = self._wait_on
+        self._proxy.on_closing = self._stop_waiting_on
         self._has_proxy = True
         self._proxy_lost_at = 0.0
         self.on_arrival: dict[int, Callable[[], None]] = {}
@@ -178,28 +175,12 @@ class InboxWorker(Worker):
     # The thread.
 
     def open(self) -> None:
-        self._connect_proxy(self._proxy_address)
-
-    def _connect_proxy(self, address: str) -> None:
-        events = zmq.EVENT_CONNECTED | zmq.EVENT_DISCONNECTED | zmq.EVENT_CONNECT_RETRIED
-        previous, self._proxy = (
-            self._proxy,
-            Connection(self._context, zmq.SUB, address, events, ping_timeout_ms=self._ping_timeout_ms(address)),
-        )
-        if previous is not None:
-            self._stop_waiting_on(previous)
-            previous.close()
-        self._sub_socket = self._proxy.socket
-        for topic, readers in self._subscribers.items():
-            for _reader in readers:
-                self._sub_socket.subscribe(topic)
-        self._wait_on(self._proxy)
+        self._proxy.open(self._proxy_address)
 
     def close(self) -> None:
         for connections in self._connections:
             connections.close()
-        if self._proxy is not None:
-            self._proxy.close()
+        self._proxy.close()
 
     def _wait_on(self, connection: Connection) -> None:
         self._selector.add(connection.socket, reports_sends=False)
@@ -232,16 +213,16 @@ class InboxWorker(Worker):
         topics = reader.inbox.names()
         for topic in topics - reader.subscribed:
             self._subscribers[topic].append(reader)
-            self._sub_socket.subscribe(topic)  # ZeroMQ counts subscriptions
+            self._proxy.subscribe(topic)
         for topic in reader.subscribed - topics:
-            self._sub_socket.unsubscribe(topic)
+            self._proxy.unsubscribe(topic)
             self._subscribers[topic].remove(reader)
             if not self._subscribers[topic]:
                 del self._subscribers[topic]
         reader.subscribed = topics
 
     def turn(self, ready: set[Socket], now: float) -> None:
-        for frames in receive_all(self._sub_socket, DRAIN_MAX):
+        for frames in self._proxy.receive(DRAIN_MAX):
             self._on_publication(frames, now)
         self._check_proxy(now)
         self._poll_connections(ready, now)
@@ -267,32 +248,17 @@ class InboxWorker(Worker):
         deadlines += [connections.deadline() for connections in self._connections]
         return min(deadlines, default=float("inf"))
 
-    def _ping_timeout_ms(self, address: str) -> int:
-        """Return the timeout of heartbeats to the proxy, in steps that double. Return 0, for no heartbeats, unless it
-        is on another computer and known to be Coreto's: some ZeroMQ libraries of other people do not answer them."""
-        if self.directory.latest is None or not is_open(address):
-            return 0
-        timeout_ms = PING_TIMEOUT_MS
-        while timeout_ms < 3000 * self.directory.round_trips.worst:
-            timeout_ms *= 2
-        return timeout_ms
-
     def _check_proxy(self, now: float) -> None:
-        assert self._proxy is not None
-        address = self.directory.address_of("proxy", self._proxy_address)
-        needed_timeout_ms, current_timeout_ms = self._ping_timeout_ms(address), self._proxy.ping_timeout_ms
-        if (
-            self._proxy.address != address or not needed_timeout_ms <= current_timeout_ms <= 4 * needed_timeout_ms
-        ):  # a socket's timeout cannot change
-            with suppress(AddressError):  # like a proxy that does not answer
-                self._connect_proxy(address)
+        is_kept = self._proxy.update(self.directory.address_of("proxy", self._proxy_address))
+        if not is_kept:
             for reader in self._readers.values():  # the history has what is published in between
                 reader.inbox.on_proxy(now, is_up=False)
-        for event in self._proxy.events():
-            self._proxy_lost_at = now if self._has_proxy else self._proxy_lost_at
-            self._has_proxy = event == zmq.EVENT_CONNECTED
+        for is_up in self._proxy.state_changes():
+            if self._has_proxy:
+                self._proxy_lost_at = now
+            self._has_proxy = is_up
             for reader in self._readers.values():
-                reader.inbox.on_proxy(now, is_up=self._has_proxy)
+                reader.inbox.on_proxy(now, is_up=is_up)
 
     def _poll_connections(self, ready: set[Socket], now: float) -> None:
         if len(self._readers) > READERS_PER_CONNECTION * len(self._connections):

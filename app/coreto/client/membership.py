@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
@@ -15,6 +14,7 @@ from coreto.client.errors import ClientError, ProtocolError, RefusedError, Timed
 from coreto.client.reference_list import ListedServer
 from coreto.client.refusals import translated_refusal
 from coreto.core.settings import DEFAULTS
+from coreto.net import cancellation
 from coreto.net.own_address import host_of
 from coreto.net.sockets import Context
 from coreto.texts import _
@@ -122,7 +122,7 @@ class Membership:
             except RefusedError as error:
                 if error.rule not in ("learner_behind", "change_under_way") or time.monotonic() >= deadline:
                     raise
-            threading.Event().wait(RETRY_SECONDS)
+            cancellation.sleep(RETRY_SECONDS)
 
     def _request_change(self, service: str, name: str) -> Members:
         try:
@@ -150,14 +150,14 @@ class Membership:
             silences = status.get("silences", ())  # seconds since each server last answered the coordinator
             if not any(elapsed <= silence < DEFAULTS.quorum_timeout for silence in silences):
                 return
-            threading.Event().wait(DEFAULTS.heartbeat)
+            cancellation.sleep(DEFAULTS.heartbeat)
 
     def find(self, name_or_rank: str) -> tuple[str, Members]:
         """Look up a member by name or rank; return its name and all members. Raise `RefusedError` if there is no such
         member."""
         for attempt in range(LOOKUPS_MAX):
             if attempt:
-                threading.Event().wait(RETRY_SECONDS)
+                cancellation.sleep(RETRY_SECONDS)
             members = self.members()
             if name := members.find(name_or_rank):
                 return name, members
@@ -183,7 +183,7 @@ class Membership:
         live_servers: Sequence[ListedServer] = ()
         for attempt in range(LOOKUPS_MAX):
             if attempt:
-                threading.Event().wait(RETRY_SECONDS)
+                cancellation.sleep(RETRY_SECONDS)
             live_servers = self._list_servers()
             for server in _candidates(live_servers):
                 try:

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterable, Sequence
+from functools import partial
 from typing import Any
 
 import msgspec
 
 from coreto.client.direct_requests import Answer, ask_direct
 from coreto.client.errors import ClientError, RefusedError
+from coreto.net import cancellation
 from coreto.net.sockets import Context
+from coreto.net.threads import ThreadGroup
 from coreto.texts import _
 from coreto.wire.request_readers import read_address
 from coreto.wire.timestamps import TimestampKind
@@ -79,20 +83,43 @@ def ask_each(
     data: dict[str, Any] | None = None,
 ) -> list[ServerAnswer]:
     """Send a request to several servers at the same time; return a reply or an error for each."""
+    unasked = deque(enumerate(servers))
+    replies: dict[int, ServerAnswer] = {}
+    failures: list[BaseException] = []
+    tokens = cancellation.active_tokens()
 
     def ask_one(server: ListedServer) -> ServerAnswer:
         try:
             answer = ask_direct(
                 context, server.address, service, timestamp=timestamp, timeout_ms=timeout_ms, **(data or {})
             )
-            return ServerAnswer(server, answer)
         except ClientError as error:
             return ServerAnswer(server, None, error)
+        return ServerAnswer(server, answer)
 
-    from concurrent.futures import ThreadPoolExecutor  # it loads `logging`, which would slow down every start
+    def ask_until_done() -> None:
+        while True:
+            try:
+                position, server = unasked.popleft()
+            except IndexError:
+                return
+            try:
+                replies[position] = cancellation.run_cancellable(partial(ask_one, server), *tokens)
+            except BaseException as failure:  # raised again in the caller's thread
+                failures.append(failure)
 
-    with ThreadPoolExecutor(PARALLEL_REQUESTS_MAX, "coreto-ask") as pool:
-        return list(pool.map(ask_one, servers))
+    # Not a `ThreadPoolExecutor`: it refuses all work once the main thread has ended, although other threads go on.
+    threads = ThreadGroup()
+    try:
+        for _thread in range(min(len(servers), PARALLEL_REQUESTS_MAX)):
+            threads.start("ask", ask_until_done, stop=unasked.clear)
+        threads.join(None)
+    finally:
+        threads.close(None)  # after Ctrl-C too, because the caller may end the context next
+    cancellation.check()
+    if failures:
+        raise failures[0]
+    return [replies[position] for position in range(len(servers))]
 
 
 def _parse_server(row: dict[str, Any]) -> ListedServer:

@@ -38,6 +38,12 @@ def refusal_of(code: str, data: Mapping[str, Any], fallback: str = "") -> Refuse
     return refusal
 
 
+def channel_removed(channel: str) -> RefusedError:
+    refusal = RefusedError(_("The channel {name} was deleted.", name=channel), "refused", "channel_removed")
+    refusal.name = channel
+    return refusal
+
+
 def read_page(address: str, fetch: Fetch, data: dict[str, Any]) -> HistoryPage:
     """Parse the history that `address` has sent, with its notes in the user's language."""
     try:

@@ -12,10 +12,9 @@ from coreto.client.connections import ConnectionConfig, Connections
 from coreto.core.client.session import RequestResult, Session
 from coreto.core.lamport import Lamport
 from coreto.core.settings import Settings
+from coreto.net.cancellation import CHECK_SECONDS
 from coreto.net.sockets import Context, Socket
 
-SLICE_SECONDS = 0.1
-"""Maximum seconds until a wait notices that another thread has cancelled it."""
 _TOKEN_DIGITS = 30
 """A longer token is none of ours."""
 
@@ -56,10 +55,15 @@ class SessionDriver:
         for attempt in self._session.take(is_direct=is_direct):
             self.connections.send(str(attempt.token).encode(), attempt.service, attempt.data, now)
 
+    def deadline(self) -> float:
+        """Return when the next turn is due."""
+        return min(self._session.deadline(), self.connections.deadline())
+
     def wait(self, until: float, other_sockets: Sequence[Socket] = ()) -> None:
-        """Wait until a turn is due or one of the `other_sockets` has a message, but no longer than `SLICE_SECONDS`."""
-        until = min(until, self._session.deadline(), self.connections.deadline())
-        seconds = min(max(0.0, until - time.monotonic()), SLICE_SECONDS)
+        """Wait until a turn is due or one of the `other_sockets` has a message, but no longer than `CHECK_SECONDS`. So
+        the caller soon notices that it has been cancelled."""
+        until = min(until, self.deadline())
+        seconds = min(max(0.0, until - time.monotonic()), CHECK_SECONDS)
         if sockets := [*self.connections.sockets, *other_sockets]:
             zmq.zmq_poll([(socket, zmq.POLLIN) for socket in sockets], math.ceil(seconds * 1000))
         else:

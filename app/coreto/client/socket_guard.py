@@ -34,13 +34,47 @@ class InUseError(Exception):
     """Raised if another thread has kept the sockets for the whole time limit."""
 
 
+class SharedContext:
+    """A ZeroMQ context that exists while at least one guard uses it. Any thread may call the methods."""
+
+    def __init__(self) -> None:
+        self._lock = threading.RLock()  # a finalizer may release the context at any line
+        self._users: set[object] = set()
+        self._context: Context | None = None
+        self._pid = os.getpid()
+
+    def acquire(self, user: object) -> Context:
+        self._reset_after_fork()
+        with self._lock:
+            self._users.add(user)
+            if self._context is None or self._context.closed:
+                self._context = make_context()
+            return self._context
+
+    def release(self, user: object) -> None:
+        self._reset_after_fork()
+        with self._lock:
+            self._users.discard(user)
+            if not self._users and self._context is not None:
+                self._context.destroy()
+
+    def _reset_after_fork(self) -> None:
+        if self._pid != os.getpid():
+            if self._context is not None:
+                self._context.term()  # in a forked process, pyzmq only marks it as closed
+            self._lock = threading.RLock()
+            self._users = set()
+            self._pid = os.getpid()
+
+
 class SocketGuard(Generic[Sockets]):
     """Opens sockets at their first use, and closes them at the latest when their `owner` is collected."""
 
     def __init__(self, owner: object, context: Context | None, open_sockets: Callable[[Context], Sockets]) -> None:
         """Without a `context`, the guard makes its own. Neither `open_sockets` nor its result may refer to `owner`."""
         self._given_context = context
-        self._own_context: Context | None = None
+        self._held_context: SharedContext | None = None
+        """The context of the open sockets, unless one was given."""
         self._open_sockets = open_sockets
         self._pid = os.getpid()
         self._lock = threading.RLock()
@@ -58,8 +92,15 @@ class SocketGuard(Generic[Sockets]):
         self._reset_after_fork()
         return self._given_context
 
-    def use(self, work: Callable[[Sockets], Result], wait_seconds: float = -1) -> Result:
-        """Call `work` as the only user of the sockets. If it takes long, it must call `check_open` now and then."""
+    def use(
+        self, work: Callable[[Sockets], Result], wait_seconds: float, shared: SharedContext | None = None
+    ) -> Result:
+        """Call `work` as the only user of the sockets. If it takes long, it must call `check_open` now and then.
+
+        Raise `InUseError` if another thread keeps them for `wait_seconds`. If the sockets are not open yet, and no
+        context was given, they are opened in `shared` or else in a context of their own. Only that can be destroyed
+        together with a socket that Ctrl-C has left half open.
+        """
         self._reset_after_fork()
         thread = threading.get_ident()
         if self._using_thread == thread:
@@ -68,7 +109,7 @@ class SocketGuard(Generic[Sockets]):
             if not self._lock.acquire(timeout=wait_seconds):
                 raise InUseError
             self._using_thread = thread
-            return self._run(work)
+            return self._run(work, shared)
         finally:
             # Ctrl-C strikes at a call. So none comes before the release, not even that of `suppress`.
             if self._using_thread == thread:
@@ -90,12 +131,12 @@ class SocketGuard(Generic[Sockets]):
             with self._lock:
                 self._close_sockets()
 
-    def _run(self, work: Callable[[Sockets], Result]) -> Result:
+    def _run(self, work: Callable[[Sockets], Result], shared: SharedContext | None) -> Result:
         try:
             self.check_open()
             if self._is_damaged:  # a second Ctrl-C has interrupted the release
                 self._close_sockets()
-            return work(self.sockets or self._open())
+            return work(self.sockets or self._open(shared))
         except ClientError:
             raise
         except BaseException as interruption:
@@ -106,12 +147,13 @@ class SocketGuard(Generic[Sockets]):
             if self._is_damaged or self.is_closed:
                 self._close_sockets()
 
-    def _open(self) -> Sockets:
+    def _open(self, shared: SharedContext | None) -> Sockets:
         self._finalizer = weakref.finalize(self._owner(), self.close)
         self._finalizer.atexit = False  # a daemon thread or an `atexit` function may still use the sockets
         context = self._given_context
         if context is None:
-            context = self._own_context = make_context()
+            self._held_context = shared or SharedContext()
+            context = self._held_context.acquire(self)
         self.sockets = self._open_sockets(context)
         return self.sockets
 
@@ -120,19 +162,23 @@ class SocketGuard(Generic[Sockets]):
             if self.sockets is not None:
                 self.sockets.close()
             self.sockets = None
-            if self._own_context is not None:
-                self._own_context.destroy()
+            if self._held_context is not None:
+                self._held_context.release(self)
         except BaseException as interruption:
             _drop_locals(interruption)
             raise
         if self._finalizer is not None:
             self._finalizer.detach()
-        self._own_context, self._is_damaged = None, False
+        self._held_context = None
+        self._is_damaged = False
 
     def _reset_after_fork(self) -> None:
         if self._pid != os.getpid():
             # The lock's holder does not exist here. Closing is safe: pyzmq leaves the parent's sockets alone.
-            self._lock, self._using_thread, self._given_context, self._is_damaged = threading.RLock(), None, None, True
+            self._lock = threading.RLock()
+            self._using_thread = None
+            self._given_context = None
+            self._is_damaged = True
             self._pid = os.getpid()
 
 

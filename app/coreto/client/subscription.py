@@ -1,59 +1,70 @@
-"""What `Client.subscribe` returns."""
+"""What `Client.subscribe` returns: one queue of unread messages, with a blocking front and a front for asyncio.
+
+A message leaves the queue only in the statement that returns it. So neither Ctrl-C nor a cancelled task can lose one.
+"""
 
 from __future__ import annotations
 
 import math
 import time
 from collections.abc import Callable
-from contextlib import suppress
 from functools import partial
-from typing import Self
+from typing import TYPE_CHECKING, Self
 
+from coreto.client import arguments
 from coreto.client.errors import ClosedError, TimedOutError
-from coreto.client.session_driver import SLICE_SECONDS
-from coreto.client.socket_guard import InUseError, SocketGuard
-from coreto.client.topic_reader import Cursor, TopicReader
+from coreto.client.socket_guard import InUseError, SharedContext, SocketGuard
+from coreto.client.subscription_driver import SubscriptionDriver, SubscriptionState
+from coreto.net import cancellation
+from coreto.net.cancellation import CHECK_SECONDS
 from coreto.net.sockets import Context
 from coreto.texts import _
 from coreto.wire.publication import Publication
 
+if TYPE_CHECKING:
+    from coreto.client.async_wait import AsyncWait
+
+_ASYNC_CONTEXT = SharedContext()
+"""A ZeroMQ context has two threads, so all subscriptions that are read with asyncio share one."""
+
 
 class Subscription:
-    """An iterator over the messages of a channel, or to a user. It ends when it is closed, or its client is.
+    """The messages of channels, or to a user, for `for` and for `async for`. It ends when it or its client is closed.
 
     It has no thread: unread messages stay on the servers, and are fetched a page at a time while somebody reads.
     """
 
     def __init__(
-        self, client: object, cursor: Cursor, context: Context | None, open_reader: Callable[[Context], TopicReader]
+        self,
+        client: object,
+        state: SubscriptionState,
+        context: Context | None,
+        open_driver: Callable[[Context], SubscriptionDriver],
     ) -> None:
         self._client = client
         """Kept alive, so that its `LocalCluster` is too."""
-        self._cursor = cursor
-        self._guard = SocketGuard(self, context, open_reader)
+        self._state = state
+        self._guard = SocketGuard(self, context, open_driver)
+        self._waiting_tasks: set[AsyncWait] = set()
 
     def receive(self, timeout: float | None = None) -> Publication:
-        """Return the next message. Raise `TimedOutError` after `timeout` seconds, or `RefusedError` if the channel was
-        deleted or the name needs a code. After an error or Ctrl-C, the next call goes on at the same message."""
-        deadline = math.inf if timeout is None else time.monotonic() + timeout
-        is_late = False
+        """Return the next message. Raise `TimedOutError` if there is none after `timeout` seconds (0 to poll), or
+        `RefusedError` if a channel was deleted or the name needs a code. After an error or Ctrl-C, the next call goes
+        on at the same message."""
+        seconds = math.inf if timeout is None else arguments.seconds("timeout", timeout)
+        called_at = time.monotonic()
         while not self._guard.is_closed:
             try:
-                return self._cursor.unread.popleft()
+                return self._state.unread.popleft()
             except IndexError:
                 pass
-            if is_late:
-                sentence = _("No message has arrived in {seconds} s.", seconds=f"{timeout:g}")
-                raise TimedOutError(f"{sentence} {self._cursor.outage}".strip(), "timeout")
-            left = max(0.0, deadline - time.monotonic())
-            with suppress(InUseError, ClosedError):
-                self._guard.use(partial(TopicReader.read, until=deadline), min(left, SLICE_SECONDS))
-            is_late = left == 0
+            self._fetch(called_at, seconds)
         raise ClosedError(_("This subscription has been closed, or its client has: subscribe again."), "closed")
 
     def close(self) -> None:
-        """End the subscription. A loop over it ends too, also in another thread."""
+        """End the subscription. A loop over it ends too, also in another thread or task."""
         self._guard.close()
+        self._wake_tasks()
 
     def __iter__(self) -> Self:
         return self
@@ -64,8 +75,99 @@ class Subscription:
         except ClosedError as closed:
             raise StopIteration(str(closed)) from None
 
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> Publication:
+        while not self._guard.is_closed:
+            try:
+                return self._state.unread.popleft()
+            except IndexError:
+                pass
+            await self._fetch_async()
+        raise StopAsyncIteration
+
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_exception: object) -> None:
         self.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_exception: object) -> None:
+        self.close()
+
+    @property
+    def _must_wait(self) -> bool:
+        return not self._state.unread and not self._guard.is_closed
+
+    def _wake_tasks(self) -> None:
+        """Call this after using the sockets: the tasks may wait for a signal that has been consumed."""
+        for task in self._waiting_tasks.copy():
+            task.wake()
+
+    # The blocking front.
+
+    def _fetch(self, called_at: float, seconds: float) -> None:
+        """Return when there is an unread message, or the subscription is closed."""
+        timeout_at = called_at + seconds
+        try:
+            while self._must_wait:
+                cancellation.check()
+                lock_seconds = min(max(0.0, timeout_at - time.monotonic()), CHECK_SECONDS)
+                try:
+                    self._guard.use(partial(self._read, called_at=called_at, seconds=seconds), lock_seconds)
+                except InUseError:  # another thread is reading, and fetches for us too
+                    if lock_seconds == 0:
+                        raise self._timeout_error(seconds, is_complete=True) from None
+        except ClosedError:
+            if not self._guard.is_closed:
+                raise
+        finally:
+            self._wake_tasks()
+
+    def _read(self, driver: SubscriptionDriver, called_at: float, seconds: float) -> None:
+        has_time = driver.read(called_at, called_at + seconds)
+        if not has_time and self._must_wait:
+            raise self._timeout_error(seconds, is_complete=driver.is_complete(called_at))
+
+    def _timeout_error(self, seconds: float, *, is_complete: bool) -> TimedOutError:
+        sentences = [_("No message has arrived in {seconds} s.", seconds=f"{seconds:g}")]
+        if self._state.outage:
+            sentences.append(self._state.outage)
+        elif not is_complete:
+            sentences.append(_("The cluster has not answered yet, so it may have messages."))
+        return TimedOutError(" ".join(sentences), "timeout", "" if is_complete else "no_answer")
+
+    # The front for asyncio.
+
+    async def _fetch_async(self) -> None:
+        """Like `_fetch`, without a time limit."""
+        import asyncio  # a program without an event loop starts faster without it
+
+        from coreto.client.async_wait import AsyncWait
+
+        await asyncio.sleep(0)  # other tasks run between two pages, even if the next one has arrived
+        wait = AsyncWait()
+        self._waiting_tasks.add(wait)
+        try:
+            while self._must_wait:
+                try:
+                    deadline = self._guard.use(partial(self._turn, wait=wait), 0, _ASYNC_CONTEXT)
+                except (InUseError, ClosedError):  # by another thread
+                    deadline = time.monotonic() + CHECK_SECONDS
+                if deadline is not None:
+                    await wait.wait(deadline)
+        finally:
+            self._waiting_tasks.remove(wait)
+            self._wake_tasks()
+
+    def _turn(self, driver: SubscriptionDriver, wait: AsyncWait) -> float | None:
+        """Take a turn. If it brings no message, prepare the wait, and return when that must end."""
+        driver.turn(time.monotonic())
+        if self._state.unread:
+            return None
+        wait.watch(driver.sockets)
+        return driver.deadline()

@@ -18,18 +18,22 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 from queue import Empty, SimpleQueue
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
-from coreto.client.errors import ClientError, ClosedError
+from coreto.client.errors import ClientError, ClosedError, new_cancel_token
+from coreto.embedded.advice import with_arguments_for_flags
+from coreto.embedded.forks import closed_in_children
 from coreto.launcher.cluster import Cluster, ClusterOutputs
 from coreto.launcher.config.addresses import ATTEMPTS, OFFSETS, Addresses, claim, free_base_port
 from coreto.launcher.config.description import ClusterDescription
 from coreto.launcher.data.folder_contents import read_contents
 from coreto.launcher.data.key_file import SECRET_BYTES
+from coreto.net import cancellation
+from coreto.net.cancellation import CHECK_SECONDS, CancelToken
 from coreto.net.own_address import LOOPBACK
 from coreto.net.owner_secret import OwnerSecret
 from coreto.net.sockets import AddressError
-from coreto.net.threads import CHECK_SECONDS, ThreadGroup
+from coreto.net.threads import ThreadGroup
 from coreto.texts import ExplainedError, _, language
 
 STARTS_MAX = 3
@@ -44,19 +48,28 @@ PORT_BLOCK = 64
 Result = TypeVar("Result")
 
 
+class _Job(NamedTuple):
+    """What to run in a new thread, and the token that cancels it."""
+
+    run: Callable[[Cluster], None]
+    token: CancelToken
+
+
 class ClusterThread:
     """Call `start` once. Any thread may call the other methods."""
 
     def __init__(self, servers: int, data: Path | None, base_port: int | None) -> None:
-        self._servers, self._data, self._base_port = servers, data, base_port
+        self._servers = servers
+        self._data = data
+        self._base_port = base_port
         self._language = language()
         self.owner = OwnerSecret(secrets.token_bytes(SECRET_BYTES))
         """Not the secret that the user's programs share, which would leave a file in their home."""
         self._pid = os.getpid()
         self._thread = ThreadGroup(self._fail)
-        self._jobs: SimpleQueue[tuple[Callable[[Cluster], None], Callable[[], None]] | None] = SimpleQueue()
-        """What to run in a new thread, and what cancels it; or None to stop."""
-        self._is_stopping = False
+        self._jobs: SimpleQueue[_Job | None] = SimpleQueue()
+        """None stops the cluster."""
+        self._stop_token = CancelToken(_closed_error)
         self._failure: Exception | None = None
         self._notices: deque[str] = deque(maxlen=NOTICES_MAX)
 
@@ -65,31 +78,32 @@ class ClusterThread:
         try:
             atexit.register(self.close)
             self._thread.start("cluster", self._run)
-            return self.call(lambda cluster: cluster, lambda: None)
+            return self.call(lambda cluster, _token: cluster)
         except BaseException:
             self.close()
             raise
 
-    def call(self, work: Callable[[Cluster], Result], cancel: Callable[[], None]) -> Result:
-        """Run `work` in another thread, and wait for it. `cancel` is called if nobody waits any longer."""
+    def call(self, work: Callable[[Cluster, CancelToken], Result]) -> Result:
+        """Run `work` in another thread, and wait for it. Its token is cancelled if nobody waits any longer."""
         self.check_running()
+        token = new_cancel_token()
         outcomes: SimpleQueue[Result | Exception] = SimpleQueue()
 
-        def job(cluster: Cluster) -> None:
+        def run(cluster: Cluster) -> None:
             try:
-                outcomes.put(work(cluster))
+                outcomes.put(work(cluster, token))
             except Exception as error:  # the caller raises it
                 outcomes.put(error)
 
         try:
-            self._jobs.put((job, cancel))
+            self._jobs.put(_Job(run, token))
             while True:
                 with suppress(Empty):
                     outcome = outcomes.get(timeout=CHECK_SECONDS)
                     break
                 self.check_running()
         except BaseException:
-            cancel()
+            token.cancel()
             raise
         self.check_running()
         if isinstance(outcome, Exception):
@@ -103,12 +117,11 @@ class ClusterThread:
     def check_running(self) -> None:
         self.check_process()
         if self._failure is not None:
-            raise ClientError(str(self._failure)) from self._failure.__cause__
-        if self._is_stopping:
-            raise ClosedError(_("This cluster has been closed: start a new one."), "closed")
+            raise ClientError(with_arguments_for_flags(str(self._failure))) from self._failure.__cause__
+        cancellation.check(self._stop_token)
 
     def request_stop(self) -> None:
-        self._is_stopping = True
+        self._stop_token.cancel()
         self._jobs.put(None)
 
     def close(self) -> None:
@@ -125,7 +138,7 @@ class ClusterThread:
 
     def _on_notice(self, notice: str) -> None:
         self._notices.append(notice)
-        logging.getLogger("coreto").info("%s", notice)
+        logging.getLogger("coreto").info("%s", with_arguments_for_flags(notice))
 
     def _run(self) -> None:
         with ExitStack() as stack:
@@ -136,12 +149,13 @@ class ClusterThread:
                 self._fail(ExplainedError(" ".join([*self._notices, str(error)])))
                 return
             commands = stack.enter_context(ThreadGroup(self._fail))
-            for job, cancel in iter(self._jobs.get, None):
-                commands.start("command", partial(job, cluster), cancel)
+            while job := self._jobs.get():
+                commands.start("command", partial(job.run, cluster), stop=job.token.cancel)
 
     def _start_in(self, folder: Path, stack: ExitStack, starts_left: int = STARTS_MAX) -> Cluster:
+        base_port = self._base_port or _claim_free_ports(stack)
         description = ClusterDescription(
-            addresses=Addresses("both", LOOPBACK, self._base_port or _claim_free_ports(stack)),
+            addresses=Addresses("both", LOOPBACK, base_port),
             servers=self._servers,
             data=folder,
             language=self._language,
@@ -152,16 +166,22 @@ class ClusterThread:
         try:
             with ExitStack() as attempt:
                 cluster = Cluster(description, ClusterOutputs(self._on_notice, on_failure=self._fail))
+                ports = {base_port + offset for offset in OFFSETS}
+                attempt.enter_context(closed_in_children(ports, cluster.folder.lock_file))
                 attempt.callback(cluster.stop)
                 _take_folder(cluster)
-                cluster.start(check=self.check_running)
+                cluster.start(self._stop_token)
+                attempt.enter_context(closed_in_children({cluster.control_port}))
                 stack.push(attempt.pop_all())
                 return cluster
-        except AddressError as error:
+        except AddressError:
             if self._base_port or starts_left == 1:
-                error.flag = "base_port"
                 raise
         return self._start_in(folder, stack, starts_left - 1)
+
+
+def _closed_error() -> ClosedError:
+    return ClosedError(_("This cluster has been closed: start a new one."), "closed")
 
 
 def _temporary_folder(stack: ExitStack) -> Path:
@@ -177,6 +197,7 @@ def _claim_free_ports(claims: ExitStack) -> int:
         blocks = {(base + offset) // PORT_BLOCK * PORT_BLOCK for offset in OFFSETS}
         with ExitStack() as attempt:
             if all(claim(block, attempt) for block in blocks):
+                claims.enter_context(closed_in_children(blocks))
                 claims.push(attempt.pop_all())
                 break
     return base
@@ -186,7 +207,10 @@ def _take_folder(cluster: Cluster) -> None:
     folder = cluster.folder.path
     if not cluster.take_folder():
         raise ExplainedError(
-            _("Another cluster is using the folder {folder}: close it, or choose another folder.", folder=folder)
+            _(
+                "Another cluster is using the folder {folder}: close it, or choose another folder with `data`.",
+                folder=folder,
+            )
         )
     if read_contents(cluster.folder).needs_other_machines:
         raise ExplainedError(

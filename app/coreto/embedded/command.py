@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 from contextlib import closing
+from functools import partial
 from typing import Any
 
 from coreto.client.chat import NetworkChat
 from coreto.client.directory import Directory
-from coreto.client.errors import RefusedError
+from coreto.client.errors import ClientError, RefusedError
+from coreto.embedded.advice import with_arguments_for_flags
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.cluster import Cluster
+from coreto.net.cancellation import CancelToken, run_cancellable
 from coreto.net.owner_secret import OwnerSecret
 from coreto.output.json_data import data_of
-from coreto.prompt.errors import ChatError, NotLoggedInError
-from coreto.prompt.interpreter.execute import execute
+from coreto.prompt.errors import NotLoggedInError
+from coreto.prompt.interpreter.execute import execute_alone
 from coreto.prompt.session import ChatSession
-from coreto.texts import _
+from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import bare
 
 
@@ -23,34 +26,34 @@ class Command:
     """Has a session of its own, like `coreto exec`. So no command depends on an earlier one."""
 
     def __init__(self, line: str, user: str, owner: OwnerSecret) -> None:
-        self._lines = [*([f'/login "{user}"'] if user else []), "/" + bare(line).removeprefix("/")]
+        self._line = "/" + bare(line).removeprefix("/")
+        self._user = user
         self._owner = owner
-        self._chat: NetworkChat | None = None
-        self._is_cancelled = False
 
-    def run(self, cluster: Cluster) -> dict[str, Any]:
-        control, endpoints = ControlClient(cluster.folder.control), cluster.endpoints()
-        self._chat = NetworkChat(
+    def run(self, cluster: Cluster, token: CancelToken) -> dict[str, Any]:
+        control = ControlClient(cluster.folder.control)
+        endpoints = cluster.endpoints()
+        chat = NetworkChat(
             broker=endpoints.broker,
             proxy=endpoints.proxy,
             reference=endpoints.reference,
             key=control.key,
             name=self._owner.new_routing_id,
             directory=Directory.of_servers(endpoints.servers),
+            is_command_line=False,
         )
-        with closing(self._chat):
-            session = ChatSession(self._chat)
-            session.attach(control)
+        with closing(chat):
             try:
-                results = [execute(session, line) for line in self._lines if not self._is_cancelled]
+                return run_cancellable(partial(self._execute, chat, control), token)
             except NotLoggedInError:
                 raise RefusedError(_('This command needs a user: add user="NAME".')) from None
-            except ChatError as error:
-                raise RefusedError(str(error), error.code) from None
-        return {} if self._is_cancelled else data_of(results[-1])
+            except ClientError as error:
+                error.args = (with_arguments_for_flags(str(error)),)
+                raise
+            except ExplainedError as error:
+                raise RefusedError(with_arguments_for_flags(str(error)), error.code) from None
 
-    def cancel(self) -> None:
-        """Send no further request. May be called from any thread."""
-        self._is_cancelled = True
-        if self._chat is not None:
-            self._chat.give_up(for_good=True)
+    def _execute(self, chat: NetworkChat, control: ControlClient) -> dict[str, Any]:
+        session = ChatSession(chat)
+        session.attach(control)
+        return data_of(execute_alone(session, self._line, self._user))

@@ -7,9 +7,11 @@ import weakref
 from pathlib import Path
 from typing import Any, Self
 
+from coreto.client.arguments import check_type
 from coreto.client.client import Client
-from coreto.client.directory import Directory
+from coreto.client.errors import ArgumentError
 from coreto.embedded.cluster_thread import ClusterThread
+from coreto.embedded.patched_python import check_python_is_unpatched
 from coreto.journal.event import Event
 from coreto.launcher.config.addresses import BASE_PORT_MAX, SERVERS_MAX
 from coreto.texts import _
@@ -33,8 +35,10 @@ class LocalCluster:
         _check_range("servers", servers, SERVERS_MAX)
         if base_port is not None:
             _check_range("base_port", base_port, BASE_PORT_MAX)
+        folder = None if data is None else _absolute_path(data)
+        check_python_is_unpatched()
         self._clients: weakref.WeakValueDictionary[int, Client] = weakref.WeakValueDictionary()
-        self._thread = ClusterThread(servers, None if data is None else Path(data).expanduser().absolute(), base_port)
+        self._thread = ClusterThread(servers, folder, base_port)
         # The garbage collector may run in one of the cluster's own threads, so it must not wait for them.
         weakref.finalize(self, self._thread.request_stop).atexit = False
         cluster = self._thread.start()
@@ -52,19 +56,21 @@ class LocalCluster:
 
     def client(self) -> Client:
         """Return a new client with the rights of an ordinary user. It is closed with the cluster at the latest."""
+        return Client(self)
+
+    def _adopt(self, client: Client) -> None:
+        """Close a new client together with this cluster, and keep the cluster running while the client exists."""
         self._thread.check_running()
-        client = Client(self.broker, reference=self.reference, directory=Directory.of_servers(dict(self.servers)))
         self._clients[id(client)] = client
-        weakref.finalize(client, lambda: self).atexit = False  # keeps the cluster for as long as the client
-        return client
+        weakref.finalize(client, lambda: self).atexit = False
 
     def execute(self, command: str, *, user: str = "") -> dict[str, Any]:
         """Run a command of the prompt as the teacher, logged in as `user` if one is given. Return the data that
         `coreto exec --json` prints."""
         from coreto.embedded.command import Command  # the start is faster without the prompt
 
-        running = Command(command, user, self._thread.owner)
-        return self._thread.call(running.run, running.cancel)
+        check_type("command", command, str)
+        return self._thread.call(Command(command, user, self._thread.owner).run)
 
     def events(self) -> list[Event]:
         """Return the latest events of the journal, for the functions that draw them. This also works after `close`."""
@@ -88,9 +94,16 @@ class LocalCluster:
         return f"<LocalCluster broker={self.broker} proxy={self.proxy} reference={self.reference}>"
 
 
+def _absolute_path(data: str | os.PathLike[str]) -> Path:
+    try:
+        return Path(data).expanduser().absolute()
+    except (TypeError, RuntimeError):  # the second: `~name` is nobody's home
+        raise ArgumentError(_("`data` must be the path of a folder; it is {value}.", value=repr(data))) from None
+
+
 def _check_range(name: str, value: object, maximum: int) -> None:
     if not isinstance(value, int) or not 1 <= value <= maximum:
-        raise ValueError(
+        raise ArgumentError(
             _(
                 "`{name}` must be a whole number from 1 to {most}; it is {value}.",
                 name=name,

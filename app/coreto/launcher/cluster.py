@@ -52,10 +52,12 @@ from coreto.launcher.supervision.readiness import AWAITED_SECONDS, wait_until_re
 from coreto.launcher.supervision.runner import Runner, StartError
 from coreto.launcher.supervision.supervisor import Supervisor
 from coreto.launcher.supervision.thread_runner import ThreadRunner
+from coreto.net import cancellation
+from coreto.net.cancellation import CancelToken, run_cancellable, wait_for_event
 from coreto.net.crash_log import explain
 from coreto.net.malloc_tuning import TRIM_SECONDS, give_memory_back
 from coreto.net.sockets import AddressError, end_context, make_context
-from coreto.net.threads import Check, ThreadError, escalate, keep_waiting, wait_checking
+from coreto.net.threads import ThreadError, escalate
 from coreto.texts import ExplainedError, _
 
 __all__ = ["Cluster", "ClusterOutputs", "StartError"]
@@ -112,15 +114,14 @@ class Cluster:
         )
         self._control.on_failure = outputs.on_failure
         self._stream = LogStream(self.folder.stream, description.addresses, self._on_mark, outputs.notify)
-        self._check_abort: Check = keep_waiting
-        """Called while a role is awaited; it raises to end the wait. During the start it is the caller's check. During
-        the stop it always raises, which frees the control thread."""
+        self._stop_token = CancelToken(_stopped_error)
+        """Cancelled by `stop`. That frees the control thread, if it waits for a role."""
         make_runner: Callable[..., Runner] = (
             ProcessRunner if description.processes else partial(ThreadRunner, self.context)
         )
         self._supervisor = Supervisor(
             replace(description, data=self.folder.path),
-            partial(make_runner, check=lambda: self._check_abort()),  # noqa: PLW0108 -- it changes
+            partial(make_runner, tokens=(self._stop_token,)),
             self._events,
             self._stream.servers,
             self._control.submit,
@@ -143,26 +144,27 @@ class Cluster:
             self.folder.sign()
         return has_lock
 
-    def start(self, *, waits_for_lab: bool = True, check: Check = keep_waiting) -> None:
+    def start(self, *tokens: CancelToken, waits_for_lab: bool = True) -> None:
         """Start every role, and wait until users can log in. Without `waits_for_lab`, do not wait for voters on other
-        machines. `check` is called regularly, and may raise an exception to give up."""
+        machines. `tokens` cancel the waits, but not an upgrade or a take-over that has begun."""
         description = self._read_folder(self.description)
         description = self._resting_servers.read(description)
         description = self._other_machines.prepare(description)
-        check()
-        self._check_abort = check
-        self._supervisor.start(description)
-        self._check_abort = keep_waiting
+        cancellation.check(*tokens)
+        run_cancellable(partial(self._supervisor.start, description), *tokens)
         self._after_roles_changed(description)
         self._control.start()  # from here on, only that thread changes anything
+        run_cancellable(partial(self._wait_until_ready, waits_for_lab=waits_for_lab), *tokens)
+        self._control.announce()
+
+    def _wait_until_ready(self, *, waits_for_lab: bool) -> None:
         is_awaiting = False
         if self._voters_elsewhere:
-            is_awaiting = not wait_checking(self._events.ready, AWAITED_SECONDS, check)
+            is_awaiting = not wait_for_event(self._events.ready, AWAITED_SECONDS)
         if is_awaiting and self._awaited_voters():
             self._events.notify(awaited_voters_notice(self._awaited_voters()))
         if waits_for_lab or not is_awaiting:
-            wait_until_ready(self._events, self._supervisor, self._awaited_voters, check)
-        self._control.announce()
+            wait_until_ready(self._events, self._supervisor, self._awaited_voters)
 
     def change(self, transform: Callable[[ClusterDescription], ClusterDescription]) -> None:
         """Soon, make the cluster match the description that `transform` returns for the current one. May be called from
@@ -180,7 +182,7 @@ class Cluster:
 
     def stop(self) -> None:
         """Stop every role and release the data folder."""
-        self._check_abort = _abort_wait
+        self._stop_token.cancel()
         self._control.stop()  # first, so that it restarts no role
         self._control.join()
         self.bots.close()
@@ -230,7 +232,7 @@ class Cluster:
             self._events.notify(str(refusal.fields["reason"]))
 
     def _apply(self, new_description: ClusterDescription) -> None:
-        self._check_abort()
+        cancellation.check(self._stop_token)
         description = self._other_machines.prepare(new_description)
         self._supervisor.apply(description)
         self._supervisor.publish()
@@ -258,6 +260,10 @@ class Cluster:
     @property
     def reference(self) -> str:
         return self.endpoints().reference
+
+    @property
+    def control_port(self) -> int:
+        return self._control.port
 
     def endpoints(self) -> Endpoints:
         return endpoints(self.description)
@@ -374,5 +380,5 @@ class Cluster:
                 return self._supervisor.injector.handle(request)
 
 
-def _abort_wait() -> None:
-    raise StartError(_("The cluster has been stopped."))
+def _stopped_error() -> StartError:
+    return StartError(_("The cluster has been stopped."))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import math
 import sys
 import threading
 import time
@@ -11,6 +12,7 @@ from collections.abc import Callable, Sequence
 
 import zmq
 
+from coreto.net import cancellation
 from coreto.net.open_file_limit import raise_files_limit
 from coreto.net.own_address import host_of
 from coreto.net.security import NEEDS_KEY, ClusterKey, is_network_trusted, is_open, present_key, require_key
@@ -294,6 +296,11 @@ def connection_of(frame: zmq.Frame) -> int:
         return -1
 
 
+def wait_for_message(socket: Socket, timeout_ms: int) -> bool:
+    """Return whether a message has arrived in time. The wait can be cancelled (see `cancellation`)."""
+    return cancellation.wait_in_slices(lambda seconds: socket.poll(math.ceil(seconds * 1000)), timeout_ms / 1000)
+
+
 def has_message(socket: Socket) -> bool:
     return bool(socket.get(_EVENTS) & _POLLIN)  # type: ignore[operator]  # this option is an int
 
@@ -322,7 +329,7 @@ def bind_with_retries(socket: Socket, address: str) -> None:
         except zmq.ZMQError as error:
             if error.errno not in _BUSY_ERRORS or is_last_attempt:
                 raise
-            threading.Event().wait(BIND_PAUSE)
+            cancellation.sleep(BIND_PAUSE)
         else:
             _bound_before.add(address)
             return

@@ -17,12 +17,8 @@ from coreto.texts import _
 
 STOP_SECONDS = 5.0
 """Maximum wait until a thread has stopped."""
-CHECK_SECONDS = 0.1
-"""Seconds between two calls of the `check` of `wait_checking`."""
 
 Thread = threading.Thread  # noqa: TID251
-Check = Callable[[], None]
-"""Raises an exception if a wait shall be given up."""
 
 
 class ThreadError(CrashError):
@@ -116,17 +112,3 @@ class ThreadGroup:
             work()
         except Exception as error:
             self._on_failure(error if isinstance(error, ThreadError) else ThreadError(name, error))
-
-
-def keep_waiting() -> None:
-    """The `Check` of a wait that nobody can cancel."""
-
-
-def wait_checking(event: threading.Event, seconds: float, check: Check) -> bool:
-    """Like `event.wait(seconds)`, but call `check` regularly."""
-    deadline = time.monotonic() + seconds
-    while not event.wait(min(CHECK_SECONDS, max(0.0, deadline - time.monotonic()))):
-        check()
-        if time.monotonic() >= deadline:
-            return False
-    return True

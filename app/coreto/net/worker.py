@@ -19,6 +19,7 @@ import zmq
 from coreto.faults.links import FaultTable
 from coreto.journal.heartbeat_window import HeartbeatWindow
 from coreto.net import seeded_delays
+from coreto.net.cancellation import CancelToken, wait_for_event
 from coreto.net.client_hosts import ClientHosts
 from coreto.net.connection_limiter import ConnectionLimiter, default_limits, has_open_address
 from coreto.net.crash_log import log_crash
@@ -26,7 +27,7 @@ from coreto.net.links import Link, OutgoingLink
 from coreto.net.selector import Selector
 from coreto.net.sockets import RECEIVED, Context, Frames, Socket, send
 from coreto.net.spin_guard import SpinGuard
-from coreto.net.threads import STOP_SECONDS, Check, ThreadError, ThreadGroup, escalate, keep_waiting, wait_checking
+from coreto.net.threads import STOP_SECONDS, ThreadError, ThreadGroup, escalate
 from coreto.texts import ExplainedError, _
 
 STOP = b"stop"
@@ -118,9 +119,9 @@ class Worker:
         self._control = sending_end
         self._thread.start(self.name, partial(self._run, receiving_end))
 
-    def wait_ready(self, check: Check = keep_waiting) -> None:
+    def wait_ready(self, *tokens: CancelToken) -> None:
         """Wait until the thread is ready; raise its error if it fails."""
-        if not wait_checking(self._ready, START_SECONDS, check):
+        if not wait_for_event(self._ready, START_SECONDS, *tokens):
             raise TimeoutError(self.name)
         if self.failure is not None:
             self.join()

@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from coreto.client.cancellation import is_cancelled, run_cancellable
 from coreto.client.cluster_state import ClusterStatus
-from coreto.client.errors import ClientError, GivenUpError, RefusedError
+from coreto.client.errors import ClientError, GivenUpError, RefusedError, new_cancel_token
 from coreto.faults.active import FaultsInForce
 from coreto.launcher.admin.control_client import ControlClient, JournalClient, RemoteJournalClient
+from coreto.net.cancellation import is_cancelled, run_cancellable
 from coreto.net.threads import ThreadGroup
 from coreto.output.render import DisplayOptions
 from coreto.output.results import ChatMessage
@@ -96,6 +96,8 @@ class ChatSession:
         self.last_sent: ChatMessage | None = None
         self.plain_file: Path | None = None
         """A file that exists if the prompt should always start in line mode."""
+        self.is_one_command = False
+        """Whether the session ends after one command, as in `coreto exec`. It has seen nothing of the past."""
         self.is_host = False
         """Whether the cluster stops when this prompt is closed."""
         self.is_abandoned = False
@@ -218,6 +220,24 @@ class ChatSession:
         finally:
             self.arrivals.entering = ""
 
+    def load_conversations(self) -> None:
+        """In a session of one command, read what a prompt learns after a login: the user's conversations with their
+        unread messages, and the active users."""
+        if not self.is_one_command or not self.user:
+            return
+        try:
+            state = self.chat.places(self.user)
+        except RefusedError as refusal:
+            if refusal.rule not in ("unknown_service", ""):  # older and external servers store no conversations
+                raise
+            return
+        for conversation in state.places:
+            self.unread_counts.update(conversation, state.index)
+        for active in state.active:
+            self.active_users.record_message(active.user, active.timestamp)
+        joined = tuple(conversation.place for conversation in state.places if conversation.joined)
+        self.known_names = msgspec.structs.replace(self.known_names, joined=joined)
+
     def rejoin(self, conversation: str, seq: int) -> None:
         """Join a conversation again. If it is a channel, also receive the messages that follow message `seq`."""
         if not conversation.startswith("@"):
@@ -272,10 +292,10 @@ class ChatSession:
             self.read_sync.synchronize, self.chat, self.open_conversation, self.known_names.joined, self.ignored
         )
         thread = ThreadGroup()
-        cancelled = threading.Event()
-        thread.start("prompt-leaving", lambda: run_cancellable(synchronize, cancelled))
+        token = new_cancel_token()
+        thread.start("prompt-leaving", lambda: run_cancellable(synchronize, token))
         if not thread.join(LEAVING_SECONDS):
-            cancelled.set()
+            token.cancel()
             self.chat.give_up()
             thread.close(None)
         self.read_sync.end()
@@ -373,6 +393,8 @@ class ChatSession:
             return None
         try:
             return self.control.in_force()
+        except GivenUpError:
+            raise  # or a killed role would count as one that has crashed
         except ClientError:
             return None
 

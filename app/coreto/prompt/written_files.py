@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from coreto.client.errors import ClientError
 from coreto.journal.new_file import write_new, write_new_parts
 from coreto.prompt.errors import ChatError
 from coreto.texts import _
@@ -32,6 +33,8 @@ def write_parts(path: Path, parts: Iterable[str]) -> list[str]:
 def _explaining_errors(path: Path) -> Iterator[None]:
     try:
         yield
+    except ClientError:  # from a request for the file's content; it may be an `OSError` or a `ValueError` too
+        raise
     except (OSError, ValueError) as error:
         reason = getattr(error, "strerror", None) or error
         raise ChatError(

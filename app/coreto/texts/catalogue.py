@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gettext
+import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -10,6 +11,7 @@ from functools import cache
 from pathlib import Path
 
 from coreto.texts.error_sentences import SENTENCES
+from coreto.texts.languages import choose_language
 
 
 class Catalogue:
@@ -78,5 +80,6 @@ def _load(lang: str) -> gettext.NullTranslations:
 
 
 _catalogue = cache(Catalogue)
-_active = Catalogue("en")
+_active = Catalogue(choose_language(os.environ.get("CORETO_LANG") or "en", {}))
+"""The library does not follow the system's language, because programs compare its messages."""
 _catalogue_of_context: ContextVar[Catalogue | None] = ContextVar("reader", default=None)

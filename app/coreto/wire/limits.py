@@ -36,6 +36,10 @@ HISTORY_ROWS_DEFAULT = 100
 SEARCH_PLACES_MAX = 1_000
 """Maximum conversations that a `search` request names."""
 
+PLACES_MAX = 50
+"""Maximum conversations in a `places` reply, besides those with unread direct messages. It names the others in
+`omitted`."""
+
 UNREAD_MAX = 100
 """Maximum unread messages that `places` counts in each conversation."""
 

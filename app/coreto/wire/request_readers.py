@@ -16,6 +16,7 @@ from coreto.wire.limits import (
     IGNORED_MAX,
     LIST_ROWS_MAX,
     NAME_CHARACTERS,
+    PLACES_MAX,
     REQUEST_ID_CHARACTERS,
     SEARCH_PLACES_MAX,
 )
@@ -262,7 +263,10 @@ def _read_places(data: Data) -> Places:
     ignored = data.get("ignored")
     first_ignored = ignored[:IGNORED_MAX] if isinstance(ignored, list) else []
     names = tuple(name for name in first_ignored if isinstance(name, str) and len(name) <= NAME_CHARACTERS)
-    return Places(_name(data, *_USER_KEYS), _natural_number(data, "after", 0) or 0, names)
+    only = data.get("only")
+    first_only = only[:PLACES_MAX] if isinstance(only, list) else []
+    conversations = tuple(_conversation({"place": conversation}) for conversation in first_only)
+    return Places(_name(data, *_USER_KEYS), _natural_number(data, "after", 0) or 0, names, conversations)
 
 
 def _read_heartbeat(data: Data) -> Heartbeat:

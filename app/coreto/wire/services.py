@@ -134,6 +134,8 @@ class Places(Request, frozen=True, tag="places"):
     """Return only the conversations that the user joined, left or read after this log index."""
     ignored: tuple[str, ...] = ()
     """Users whose messages are not counted."""
+    only: tuple[str, ...] = ()
+    """Return only these conversations, which an earlier reply has `omitted`."""
 
 
 class ChangeChannel(Request, frozen=True, tag="change_channel"):

@@ -88,10 +88,10 @@ WORDS = {
     "explained": ("[{page}]({page}) explains this file.", "[{page}]({page}) explica este arquivo."),
     "python": (
         "## Python\n\n`from coreto import Client, LocalCluster` ([examples](python.md)); "
-        "the errors are in `coreto.client`, and the functions that draw the "
+        "the errors are in `coreto` too, the other classes in `coreto.client`, and the functions that draw the "
         "events of a journal in `coreto.views.picture.draw`.",
         "## Python\n\n`from coreto import Client, LocalCluster` ([exemplos](python.md)); "
-        "os erros estão em `coreto.client`, e as funções que desenham os "
+        "os erros também estão em `coreto`, as outras classes em `coreto.client`, e as funções que desenham os "
         "eventos de um diário em `coreto.views.picture.draw`. As descrições vêm do código, em inglês.",
     ),
 }

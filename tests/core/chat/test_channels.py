@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from coreto.client.client import TOPICS_LIMIT
+from coreto.client.paging import TOPICS_LIMIT
 from coreto.core.chat import reads
 from coreto.wire.limits import FRAME_BYTES_PEER, TEXT_BYTES
 from tests.core.server.chatting import Town

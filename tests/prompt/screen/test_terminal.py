@@ -437,7 +437,7 @@ def test_prompt_stops_without_waiting_for_an_answer(chat, person, monkeypatch, c
         chat.given_up.set()
 
     monkeypatch.setattr(chat, "give_up", give_up)
-    monkeypatch.setattr(stop_request, "_is_requested", False)  # so that it is restored
+    monkeypatch.setattr(stop_request.TOKEN, "is_cancelled", False)  # so that it is restored
     stop_request.request()
     here.is_stopped()
     assert given_up == [True]

@@ -29,6 +29,7 @@ from coreto.cli.launch.role_options import role_address
 from coreto.cli.printing import say
 from coreto.cli.statuses import DONE, FAILED, USAGE, CommandError
 from coreto.cli.windows_console import obeys_escapes
+from coreto.client.errors import TimedOutError
 from coreto.journal.new_file import check_picture, picture_path, write_new
 from coreto.launcher.config import addresses as ports
 from coreto.net.own_address import LOOPBACK
@@ -55,6 +56,8 @@ def run_bench(options: argparse.Namespace) -> int:
         figures = measure(_benchmark(options), progress.show)
         if picture:
             write_new(picture, as_svg(figures), say)
+    except TimedOutError:  # an `OSError` too, but it has its own exit status
+        raise
     except OSError as error:
         raise CommandError(str(error)) from None
     finally:

@@ -158,6 +158,7 @@ def _sent_and_failed(runners: Sequence[_BotRunner]) -> tuple[int, int]:
 class _BotRunner:
     def __init__(self, name: str, options: argparse.Namespace) -> None:
         self._client = _bot_client(options)
+        self._client.is_command_line = True
         self.bot = Bot(self._client, name, options.rate, options.messages)
         self._as_data = options.json
         self.error: ClientError | None = None

@@ -188,7 +188,7 @@ class _RoleProgram:
         try:
             role.begin()
             self.on_begin(role)
-            role.wait_ready(stop_request.check)
+            role.wait_ready(stop_request.TOKEN)
         except Exception as error:
             return self._on_failure(role, error)
         self.on_ready(role)

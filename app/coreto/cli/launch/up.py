@@ -102,7 +102,7 @@ def _run_cluster(command_line_options: UpOptions, script: TextIO | None, sink: S
         try:
             progress_line.show(_("Starting …"))
             is_scripted = script is not None or not (options.no_repl or sys.stdin.isatty())
-            cluster.start(waits_for_lab=options.ready_json or is_scripted, check=stop_request.check)
+            cluster.start(stop_request.TOKEN, waits_for_lab=options.ready_json or is_scripted)
         finally:
             progress_line.clear()
         tune_garbage_collector()

@@ -30,7 +30,7 @@ from coreto.output.json_data import data_of
 from coreto.output.results import Done, Result
 from coreto.prompt.cluster.health import check_health, health_table
 from coreto.prompt.errors import ChatError, NotLoggedInError
-from coreto.prompt.interpreter.execute import execute
+from coreto.prompt.interpreter.execute import execute_alone
 from coreto.prompt.session import ChatSession
 from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import bare
@@ -103,11 +103,9 @@ def run_wait(options: argparse.Namespace) -> int:
 
 
 def _execute(session: ChatSession, options: argparse.Namespace) -> Result:
-    if options.user:
-        execute(session, f'/login "{options.user}"')
     line = bare(_join_arguments(options.line))
     try:
-        return execute(session, line if line.startswith("/") else f"/{line}")
+        return execute_alone(session, line if line.startswith("/") else f"/{line}", options.user)
     except NotLoggedInError:
         raise ChatError(_("This command needs a user: name one with --user NAME.")) from None
     finally:

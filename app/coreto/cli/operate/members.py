@@ -58,6 +58,7 @@ def _ask_broker(context: Context, options: argparse.Namespace, service: str, **d
     with Client(
         broker, context=context, name=own_routing_id, reference=reference, directory=options.directory
     ) as client:
+        client.is_command_line = True
         return client.ask(service, **data)
 
 

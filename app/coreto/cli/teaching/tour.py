@@ -12,6 +12,7 @@ from coreto.cli.printing import say, show_data
 from coreto.cli.statuses import CommandError
 from coreto.cli.teaching.scenario import STATUSES, PromptRunner, report_data, report_lines, run_for_page
 from coreto.cli.viewing.journal_output import header
+from coreto.client.errors import TimedOutError
 from coreto.journal.sink import Sink, nowhere
 from coreto.output.control_characters import visible, write_lines
 from coreto.teaching.scenarios.evidence import ScenarioReport
@@ -29,7 +30,7 @@ def run_tour(options: argparse.Namespace) -> int:
     narrator = Narrator(_discard if options.json else _write, fast=options.fast or options.json)
     try:
         report = _give_tour(options, folder, narrator)
-    except BrokenPipeError:
+    except (BrokenPipeError, TimedOutError):  # each is an `OSError`, but none is about the folder
         raise
     except OSError as error:
         message = _(

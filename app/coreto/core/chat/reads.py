@@ -22,14 +22,12 @@ from coreto.core.chat.word_index import Indexer
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.interfaces import Key, Value
 from coreto.texts import Catalogue
-from coreto.wire.limits import ANSWER_BYTES_MAX, LIST_BYTES_MAX, LIST_ROWS_MAX, UNREAD_MAX
+from coreto.wire.limits import ANSWER_BYTES_MAX, LIST_BYTES_MAX, LIST_ROWS_MAX, PLACES_MAX, UNREAD_MAX
 from coreto.wire.log import Command, Entry, ModerateCommand
 from coreto.wire.names import mentions
 from coreto.wire.refusal import RefusalError
 from coreto.wire.services import Channels, History, Incoming, Places, Search, Users
 
-PLACES_MAX = 50
-"""Maximum conversations in a reply, besides those with unread direct messages."""
 READ_POSITIONS_MAX = 10_000
 """Maximum rows of the table `places` that are read for one user."""
 ACTIVE_ENTRIES = 500
@@ -333,7 +331,10 @@ def places(request: Places, chat: Chat, log: ReplicatedLog) -> dict[str, Any]:
     positions = defaultdict(ReadPosition, read_positions(chat.tables, rows))
     all_read_until = positions.pop("", ReadPosition()).read
     by_recency = sorted(positions, key=lambda name: (positions[name].joined, positions[name].changed), reverse=True)
+    if request.only:
+        by_recency = [name for name in by_recency if name in request.only]
     conversations = [name for name in by_recency[:PLACES_MAX] if positions[name].changed > request.after]
+    omitted = [name for name in by_recency[PLACES_MAX:] if positions[name].changed > request.after]
 
     unread_direct: dict[str, list[dict[str, Any]]] = {}
     if not request.after or any(name.startswith("@") for name in conversations):
@@ -341,7 +342,8 @@ def places(request: Places, chat: Chat, log: ReplicatedLog) -> dict[str, Any]:
             name = f"@{message['src']}"
             if message["index"] > positions[name].read:
                 unread_direct.setdefault(name, []).append(message)
-    if not request.after:
+    is_overview = not request.after and not request.only
+    if is_overview:
         conversations += [name for name in unread_direct if name not in conversations]
 
     summaries = []
@@ -357,8 +359,11 @@ def places(request: Places, chat: Chat, log: ReplicatedLog) -> dict[str, Any]:
         mention_count = sum(_is_addressed_to(message, request.user, chat) for message in unread)
         counts = {"read": read_until, "seq": last_seq, "unread": len(unread), "mentions": mention_count}
         summaries.append({"place": name, "joined": is_joined, **counts})
-    active = [] if request.after else _active_users(request.user, chat, log)
-    return {"status": "OK", "read": all_read_until, "places": summaries, "active": active}
+    active = _active_users(request.user, chat, log) if is_overview else []
+    reply = {"status": "OK", "read": all_read_until, "places": summaries, "active": active}
+    if omitted:
+        reply["omitted"] = omitted
+    return reply
 
 
 def _is_addressed_to(message: dict[str, Any], user: str, chat: Chat) -> bool:

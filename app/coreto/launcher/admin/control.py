@@ -68,6 +68,11 @@ class ControlWorker(Worker):
         self._token = secrets.token_hex(16)
         self._address = ""
 
+    @property
+    def port(self) -> int:
+        """The port that the system has chosen at the start."""
+        return int(self._address.rpartition(":")[2])
+
     def submit(self, job: Callable[[], None]) -> None:
         """Run a job in this thread, even if it has not begun yet. May be called from any thread."""
         self._jobs.append(job)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import math
 import socket
-import threading
 import time
 from abc import ABC, abstractmethod
 from pathlib import Path
@@ -25,10 +24,11 @@ from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX, Events, Info, I
 from coreto.launcher.config.addresses import BROKER, XSUB
 from coreto.launcher.data.key_file import read_key
 from coreto.launcher.monitoring.notices import awaited_voters_notice
+from coreto.net import cancellation
 from coreto.net.own_address import own_addresses
 from coreto.net.request_frames import DELIMITER
 from coreto.net.security import ClusterKey, is_open
-from coreto.net.sockets import AddressError, connected_socket, end_context, make_context
+from coreto.net.sockets import AddressError, connected_socket, end_context, make_context, wait_for_message
 from coreto.texts import N_, _
 
 INFO_TIMEOUT_MS = 3000
@@ -207,7 +207,7 @@ class ControlClient(JournalClient):
             except UnreachableError:
                 if time.monotonic() >= deadline:
                     raise
-            threading.Event().wait(RETRY_SECONDS)
+            cancellation.sleep(RETRY_SECONDS)
 
     def is_running(self) -> bool:
         """Whether a cluster uses the folder. This is true even if the cluster does not answer."""
@@ -264,12 +264,13 @@ def exchange(address: str, credentials: dict[str, Any], request: ControlRequest,
     Raise `TimedOutError` if no reply arrives in time, `AddressError` for an invalid address, or `DecodeError` for a
     malformed reply.
     """
+    cancellation.check()
     context = make_context()
     try:
         with connected_socket(context, zmq.DEALER, address, queue_until_connected=True) as dealer:
             fields = {**credentials, **msgspec.to_builtins(request)}
             dealer.send_multipart((DELIMITER, msgspec.msgpack.encode(fields)))
-            if not dealer.poll(wait_ms):
+            if not wait_for_message(dealer, wait_ms):
                 raise TimedOutError("")
             return dict(msgspec.msgpack.decode(dealer.recv_multipart()[-1], type=dict[str, Any]))
     finally:

@@ -28,7 +28,6 @@ import errno
 import secrets
 import socket
 import sys
-import threading
 from collections.abc import Collection, Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -47,6 +46,7 @@ from coreto.launcher.data.deletion import (
 )
 from coreto.launcher.data.key_file import KEY_FILE, TEACHER_KEY_FILE
 from coreto.launcher.data.lab_state import LAB_FILE
+from coreto.net import cancellation
 from coreto.store.database import DamagedFileError, StoreError
 from coreto.store.files import OWNER_ONLY_FILE, make_folder, make_private, move, sync_directory, write_whole
 from coreto.store.reference import FILE_NAME as REFERENCE_FILE
@@ -105,6 +105,10 @@ class DataFolder:
         self._lock = FolderLock(path / _LOCK)
         self.has_finished_erasing = False
         """Whether `take` has done what an interrupted `coreto erase` had left undone."""
+
+    @property
+    def lock_file(self) -> Path:
+        return self._lock.path
 
     @property
     def control(self) -> Path:
@@ -438,7 +442,7 @@ class FolderLock:
                         self._machine_file.unlink()  # a killed program leaves it behind
                     return True
                 if tries_left:
-                    threading.Event().wait(TAKE_PAUSE)
+                    cancellation.sleep(TAKE_PAUSE)
         return False
 
     def is_held(self) -> bool:

@@ -20,6 +20,7 @@ from pathlib import Path
 
 from coreto.launcher.data.folder import FolderLock, try_lock
 from coreto.launcher.supervision.spawn import detached_options, wait_or_kill
+from coreto.net import cancellation
 from coreto.net.role_commands import Mark, decode_command
 from coreto.texts.user_text import excerpt
 
@@ -171,7 +172,7 @@ def end_orphan(folder: Path) -> None:
                 os.kill(pid, signal_number)
         deadline = time.monotonic() + STOP_SECONDS
         while _is_running(folder) and time.monotonic() < deadline:
-            threading.Event().wait(0.05)
+            cancellation.sleep(0.05)
 
 
 def _is_running(folder: Path) -> bool:

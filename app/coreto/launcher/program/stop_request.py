@@ -1,8 +1,7 @@
-"""The request to stop this program, and the waits that it ends (architecture.md §5).
+"""The request to stop this program: the token that cancels the waits of its main thread (architecture.md §5).
 
-Theory of operation. A signal handler runs in the main thread, between any two of its instructions. So `request` takes
-no lock and raises nothing: it sets a variable, and wakes the waiting threads through `SimpleQueue.put`, which is
-reentrant. The waits of this module then raise `StopRequested`, at a place where the caller expects it.
+A signal handler only cancels `TOKEN`, which is safe between any two instructions (see `net.cancellation`). The waits of
+this module then raise `StopRequested`, at a place where the caller expects it.
 
 Only `signals` and the program's commands use this module. A cluster inside another program never sees a request.
 """
@@ -10,22 +9,16 @@ Only `signals` and the program's commands use this module. A cluster inside anot
 from __future__ import annotations
 
 import math
-import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
-from queue import Empty, SimpleQueue
+from collections.abc import Callable
+from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING, Any, TypeVar
+
+from coreto.net import cancellation
 
 if TYPE_CHECKING:
     from concurrent.futures import Future
 
-SLICE_SECONDS = 0.5
-"""Longest single wait. Python runs a handler only after the wait on Windows, or if another thread got the signal."""
-
 Result = TypeVar("Result")
-
-_is_requested = False
-_callbacks: list[Callable[[], object]] = []
 
 
 class StopRequested(KeyboardInterrupt):
@@ -36,65 +29,33 @@ class StopRequested(KeyboardInterrupt):
     """
 
 
+TOKEN = cancellation.CancelToken(StopRequested)
+
+
 def request() -> None:
     """Ask the program to stop. A signal handler or any thread may call this."""
-    global _is_requested
-    _is_requested = True
-    for callback in _callbacks.copy():
-        callback()
+    TOKEN.cancel()
 
 
 def is_requested() -> bool:
-    return _is_requested
+    return TOKEN.is_cancelled
 
 
 def check() -> None:
     """Raise `StopRequested` if the program has been asked to stop."""
-    if _is_requested:
-        raise StopRequested
+    cancellation.check(TOKEN)
 
 
-@contextmanager
-def calling(callback: Callable[[], object]) -> Iterator[None]:
+def calling(callback: Callable[[], object]) -> AbstractContextManager[None]:
     """Within the block, let each request call a function, and an earlier request too. It must take no lock."""
-    _callbacks.append(callback)
-    try:
-        if _is_requested:
-            callback()
-        yield
-    finally:
-        _callbacks.remove(callback)
+    return TOKEN.calling(callback)
 
 
-class StoppableEvent:
-    """Like `threading.Event` for one waiting thread, but a request to stop ends the wait."""
+class StoppableEvent(cancellation.CancellableEvent):
+    """An event whose wait raises `StopRequested` once the program has been asked to stop."""
 
     def __init__(self) -> None:
-        self._is_set = False
-        self._wakeups: SimpleQueue[None] = SimpleQueue()
-
-    def set(self) -> None:
-        self._is_set = True
-        self._wake()
-
-    def clear(self) -> None:
-        self._is_set = False
-
-    def wait(self, seconds: float = math.inf) -> bool:
-        """Return whether the flag was set in time, or raise `StopRequested`."""
-        deadline = time.monotonic() + seconds
-        with calling(self._wake):
-            while not (_is_requested or self._is_set):
-                remaining_seconds = deadline - time.monotonic()
-                if remaining_seconds <= 0:
-                    break
-                with suppress(Empty):
-                    self._wakeups.get(timeout=min(remaining_seconds, SLICE_SECONDS))
-        check()
-        return self._is_set
-
-    def _wake(self) -> None:
-        self._wakeups.put(None)
+        super().__init__(TOKEN)
 
 
 def wait() -> None:

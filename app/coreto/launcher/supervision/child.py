@@ -17,7 +17,8 @@ import msgspec
 
 from coreto.journal.events import AnyEvent, Event
 from coreto.launcher.supervision.spawn import STOP_SECONDS, ChildProcess
-from coreto.net.threads import Check, ThreadError, ThreadGroup, keep_waiting, wait_checking
+from coreto.net.cancellation import CancelToken, wait_for_event
+from coreto.net.threads import ThreadError, ThreadGroup
 from coreto.net.worker import PAUSE, RESUME
 from coreto.store.database import StoreError
 from coreto.wire.codec import typed_decoder
@@ -163,9 +164,9 @@ class Child:
     def is_alive(self) -> bool:
         return self._process.is_alive()
 
-    def wait_ready(self, seconds: float, check: Check = keep_waiting) -> bool:
+    def wait_ready(self, seconds: float, *tokens: CancelToken) -> bool:
         """Wait until the role is ready; return False if it exited or was not ready in time."""
-        return wait_checking(self._ready, seconds, check) and self.is_alive() and not self.reason
+        return wait_for_event(self._ready, seconds, *tokens) and self.is_alive() and not self.reason
 
     def send_command(self, message: bytes) -> None:
         """Send a command to the process. Do nothing if it has exited."""

@@ -9,7 +9,7 @@ from coreto.launcher.config.role_config import RoleConfig, ServerConfig, command
 from coreto.launcher.supervision.child import Child
 from coreto.launcher.supervision.runner import RoleExit, RoleReports, StartError, not_ready_message
 from coreto.launcher.supervision.spawn import STOP_SECONDS
-from coreto.net.threads import Check, keep_waiting
+from coreto.net.cancellation import CancelToken
 from coreto.texts import _, language
 
 START_SECONDS = 90.0
@@ -19,8 +19,9 @@ START_SECONDS = 90.0
 class ProcessRunner:
     """A `Runner`. A child reads its configuration from its first line of input, where other users cannot see keys."""
 
-    def __init__(self, reports: RoleReports, check: Check = keep_waiting) -> None:
-        self._check = check
+    def __init__(self, reports: RoleReports, tokens: tuple[CancelToken, ...] = ()) -> None:
+        """`tokens` cancel every wait for a role."""
+        self._tokens = tokens
         self._reports = reports
         self.roles: dict[str, Child] = {}
 
@@ -47,7 +48,7 @@ class ProcessRunner:
 
     def wait_ready(self, name: str) -> None:
         child = self.roles[name]
-        if child.wait_ready(START_SECONDS, self._check):
+        if child.wait_ready(START_SECONDS, *self._tokens):
             return
         if child.reason:
             child.join()

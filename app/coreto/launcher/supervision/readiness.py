@@ -9,7 +9,7 @@ from coreto.launcher.monitoring.cluster_events import ClusterEvents
 from coreto.launcher.monitoring.notices import awaited_voters_notice, notice
 from coreto.launcher.supervision.runner import StartError
 from coreto.launcher.supervision.supervisor import Supervisor
-from coreto.net.threads import Check
+from coreto.net.cancellation import wait_for_event
 from coreto.texts import N_, _
 
 READY_SECONDS = 90.0
@@ -21,15 +21,14 @@ HALT_CHECK_SECONDS = 0.2
 
 
 def wait_until_ready(
-    events: ClusterEvents, supervisor: Supervisor, awaited_voters: Callable[[], Sequence[str]], check: Check
+    events: ClusterEvents, supervisor: Supervisor, awaited_voters: Callable[[], Sequence[str]]
 ) -> None:
     """Wait until the broker accepts writes. Raise `StartError` if that takes too long, or if most servers halt.
 
     `awaited_voters` returns the voters on other machines that are still missing.
     """
     deadline = time.monotonic() + READY_SECONDS
-    while not events.ready.wait(HALT_CHECK_SECONDS):
-        check()
+    while not wait_for_event(events.ready, HALT_CHECK_SECONDS):
         servers = [identity.name for identity in supervisor.description.running]
         halted_servers = [name for name in servers if name in supervisor.snapshot.down_for_good]
         if 2 * len(halted_servers) > len(servers):

@@ -9,9 +9,9 @@ from coreto.launcher.config.role_config import RoleConfig
 from coreto.launcher.program.gc_tuning import collect_ended_roles
 from coreto.launcher.supervision.role_builder import RoleHooks, build_role
 from coreto.launcher.supervision.runner import RoleExit, RoleReports, StartError, not_ready_message
+from coreto.net.cancellation import CancelToken
 from coreto.net.open_file_limit import files_max, is_reserved
 from coreto.net.sockets import Context
-from coreto.net.threads import Check, keep_waiting
 from coreto.net.worker import START_SECONDS, Worker
 from coreto.roles.role import HaltError
 from coreto.texts import ExplainedError, _
@@ -23,8 +23,9 @@ FILES_BASE, FILES_PER_SERVER = 80, 13
 class ThreadRunner:
     """A `Runner` whose roles share one ZeroMQ context."""
 
-    def __init__(self, context: Context, reports: RoleReports, check: Check = keep_waiting) -> None:
-        self._check = check
+    def __init__(self, context: Context, reports: RoleReports, tokens: tuple[CancelToken, ...] = ()) -> None:
+        """`tokens` cancel every wait for a role."""
+        self._tokens = tokens
         self._context = context
         self._reports = reports
         self.roles: dict[str, Worker] = {}
@@ -58,7 +59,7 @@ class ThreadRunner:
 
     def wait_ready(self, name: str) -> None:
         try:
-            self.roles[name].wait_ready(self._check)
+            self.roles[name].wait_ready(*self._tokens)
         except TimeoutError:
             raise StartError(not_ready_message(name, START_SECONDS)) from None
 

@@ -61,6 +61,7 @@ def _users(session: ChatSession) -> Rows:
 
 @command("/who", N_("list who is active"), "/who", also="names online quem")
 def _who(session: ChatSession) -> Rows:
+    session.load_conversations()
     active = session.active_users.active()
     columns = Column("user", _("user")), Column("seconds", _("last active (s ago)"))
     rows = tuple((user, round(age)) for user, age in active)
@@ -74,6 +75,7 @@ def _who(session: ChatSession) -> Rows:
 def _channels(session: ChatSession) -> Rows:
     names = session.chat.channels()
     session.remember_all(channels=names)
+    session.load_conversations()
     joined = session.known_names.joined
     unread_by_name = {unread.place: unread.count for unread in session.unread_counts.unread()}
     columns = Column("channel", _("channel")), Column("joined", _("joined")), Column("unread", _("unread"))
@@ -241,9 +243,11 @@ def _history(session: ChatSession, place: str = "", count: str = "") -> Done | M
 )
 def _search(session: ChatSession, text: str) -> Done | Messages:
     """Find the newest messages that contain all the words, ignoring case and accents."""
-    session.require_conversation()
-    unread_conversations = [unread.place for unread in session.unread_counts.unread()]
-    conversations = list(dict.fromkeys([*session.known_names.joined, *unread_conversations]))
+    conversations: list[str] = []  # all channels, and the user's direct messages
+    if not session.is_one_command:
+        session.require_conversation()
+        unread_conversations = [unread.place for unread in session.unread_counts.unread()]
+        conversations = list(dict.fromkeys([*session.known_names.joined, *unread_conversations]))
 
     def report_progress(fraction: float) -> None:
         session.progress = _("searching the history ({percent} %)", percent=int(fraction * 100))
@@ -251,7 +255,7 @@ def _search(session: ChatSession, text: str) -> Done | Messages:
     matches = session.chat.search(
         session.user, text, places=conversations, limit=SEARCH_RESULTS_MAX + 1, progress=report_progress
     )
-    conversation_names = ", ".join(conversations)
+    conversation_names = ", ".join(conversations) or _("the whole chat")
     if not matches:
         return Done(_("No message in {place} contains these words.", place=conversation_names))
     newest_matches = tuple(chat_message_of(row, row.topic, direct=row.direct) for row in matches[-SEARCH_RESULTS_MAX:])
@@ -269,6 +273,7 @@ def _search(session: ChatSession, text: str) -> Done | Messages:
 
 @command("/unread", N_("list chats with unread messages"), "/unread", also="pendentes")
 def _unread(session: ChatSession) -> Rows:
+    session.load_conversations()
     unread_conversations = session.unread_counts.unread()
     columns = Column("place", _("chat")), Column("unread", _("unread")), Column("mentions", _("for you"))
     rows = tuple((unread.place, unread.count, unread.mentions) for unread in unread_conversations)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 import time
 from collections.abc import Iterable
 from pathlib import Path
@@ -17,12 +16,14 @@ from coreto.journal.events import ClockRound
 from coreto.journal.new_file import is_picture, picture_path
 from coreto.launcher.admin.control_client import JournalClient
 from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX
+from coreto.net import cancellation
 from coreto.output.dates import MomentError, read_moment
 from coreto.output.results import Column, Done, Drawing, Facts, Rows
 from coreto.output.tables import clock_time
 from coreto.prompt.cluster.admin_results import announcement_result, election_table
 from coreto.prompt.cluster.diagram_events import events_around, events_of_entry, last_events
 from coreto.prompt.cluster.health import check_health, health_of, health_table
+from coreto.prompt.cluster.journal_notices import notices_from_journal
 from coreto.prompt.cluster.tables import (
     STATUS_LABELS,
     clock_table,
@@ -98,7 +99,7 @@ def _servers(session: ChatSession) -> Rows:
 def _top(session: ChatSession) -> Rows:
     first_survey = session.chat.survey()
     session.progress = _("measuring for {seconds} s", seconds=MEASURE_SECONDS)
-    threading.Event().wait(MEASURE_SECONDS)
+    cancellation.sleep(MEASURE_SECONDS)
     rows = server_rows(first_survey, session.chat.survey(), session.latest_cluster_view())
     return _explain_if_empty(server_table(rows), session)
 
@@ -278,7 +279,10 @@ def _announce(session: ChatSession, server: str) -> Done:
 
 @command("/log [NUMBER]", N_("list what happened in the cluster"), "/log 20", also="events notices eventos")
 def _log(session: ChatSession, count: str = "") -> Done | Rows:
-    notices = session.notices.latest(int(count or LOG_DEFAULT))
+    if session.is_one_command and session.journal is not None:
+        notices = notices_from_journal(session.journal, int(count or LOG_DEFAULT))
+    else:
+        notices = session.notices.latest(int(count or LOG_DEFAULT))
     if not notices:
         return Done(_("Nothing has happened in the cluster since this prompt opened."))
     columns = Column("time", _("time"), is_time=True), Column("text", _("what happened"))
@@ -372,7 +376,7 @@ def _trace(session: ChatSession, count: str = "", what: str = "") -> Rows:
     limit = int(count or TRACE_DEFAULT)
     events = journal.events(limit, traffic=bool(what))
     if what and not heartbeat_positions([event for event in events if event.time > time.time() - HEARTBEAT_WAIT]):
-        threading.Event().wait(HEARTBEAT_WAIT)  # that request has begun their recording
+        cancellation.sleep(HEARTBEAT_WAIT)  # that request has begun their recording
         events = journal.events(limit, traffic=True)
     title = plural(len(events), N_("The last event:"), N_("The last {count} events:"))
     return _event_table(title, ((event, describe_event(event)) for event in events))

@@ -70,6 +70,14 @@ def execute(session: ChatSession, line: str) -> Result:
     return result
 
 
+def execute_alone(session: ChatSession, line: str, user: str) -> Result:
+    """Execute the only line of a new session, as `user` if that is not empty."""
+    session.is_one_command = True
+    if user:
+        execute(session, f'/login "{user}"')
+    return execute(session, line)
+
+
 def _call(session: ChatSession, parsed: Parsed) -> Result:
     """Run a command. If the cluster cannot serve it, say what that means for this command."""
     name = parsed.command.name

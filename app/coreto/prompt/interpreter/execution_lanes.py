@@ -18,9 +18,10 @@ from concurrent.futures import CancelledError, Future, ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any, TypeVar, get_args
 
-from coreto.client.cancellation import run_cancellable
+from coreto.client.errors import new_cancel_token
 from coreto.launcher.program import stop_request
 from coreto.net import seeded_delays
+from coreto.net.cancellation import run_cancellable
 from coreto.prompt.interpreter.parse import Lane, lane_of
 
 WAITING_SECONDS = 0.5
@@ -37,7 +38,7 @@ class PendingLine:
     def __init__(self, until: float) -> None:
         self.has_begun = False
         """False while the line is queued, or waits for another lane."""
-        self.cancelled = threading.Event()
+        self.token = new_cancel_token()
         self.submitted_at = time.monotonic()
         self.until = until
 
@@ -96,9 +97,9 @@ class Lanes:
     def cancel(self, *lanes: Lane) -> int:
         """Cancel the unfinished lines of these lanes; return the number of those that had not begun."""
         with self._lock:
-            lines = [pending for lane in lanes for pending in self._queues[lane] if not pending.cancelled.is_set()]
+            lines = [pending for lane in lanes for pending in self._queues[lane] if not pending.token.is_cancelled]
             for pending in lines:
-                pending.cancelled.set()
+                pending.token.cancel()
                 pending.future.cancel()
             return sum(not pending.has_begun for pending in lines)
 
@@ -128,12 +129,12 @@ class Lanes:
         for earlier_line in earlier_lines:
             earlier_line.wait(to_the_end=to_the_end)
         with self._lock:
-            if self._is_closed or pending_line.cancelled.is_set():
+            if self._is_closed or pending_line.token.is_cancelled:
                 raise CancelledError
             pending_line.has_begun = True
         if seeded_delays.is_on:
             seeded_delays.delay(seeded_delays.LANE)
-        return run_cancellable(run, pending_line.cancelled)
+        return run_cancellable(run, pending_line.token)
 
     def _drop_finished(self, lane: Lane) -> None:
         with self._lock:

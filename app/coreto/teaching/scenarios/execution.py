@@ -13,6 +13,7 @@ from functools import partial
 
 from coreto.client.client import Client
 from coreto.client.errors import ClientError, TimedOutError
+from coreto.net import cancellation
 from coreto.net.sockets import end_context, make_context
 from coreto.store.database import DiskError, StoreError
 from coreto.teaching.scenarios import workload
@@ -169,7 +170,7 @@ class ScenarioRun:
             (step.settled, _("every server has every acknowledged message"), REQUEST_POLL_SECONDS, self._is_settled),
         ]
         if step.seconds:
-            threading.Event().wait(step.seconds)
+            cancellation.sleep(step.seconds)
         for is_required, description, pause, condition in waits:
             if is_required and not self._wait(number, description, step.deadline, pause, condition):
                 return False

@@ -1,0 +1,161 @@
+"""Reads answers that do not fit into one reply, a page at a time (protocol.md §3).
+
+A server cuts a long answer, and sets `more`. The functions here ask again until they have all of it.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import msgspec
+
+from coreto.client.conversations import PlacesState
+from coreto.client.errors import ProtocolError
+from coreto.client.refusals import channel_removed, invalid_history, with_translated_note
+from coreto.texts import _
+from coreto.wire.codec import UndecodableError
+from coreto.wire.envelope import names_in
+from coreto.wire.limits import HISTORY_ROWS_MAX, LIST_BYTES_MAX, PLACES_MAX, TEXT_BYTES
+from coreto.wire.publication import Publication, read_history_row
+from coreto.wire.request_readers import read_index
+
+NAME_PAGES_MAX = 10_000
+"""Maximum requests for one list of names."""
+TOPICS_LIMIT = 250
+"""Channels in a request for channel topics. All their topics fit into one reply."""
+
+Data = dict[str, Any]
+Ask = Callable[[str, Data], Data]
+"""Sends a request to a service, and returns the data of the reply."""
+
+
+class Pager:
+    """Reads one answer from the cluster at `address`."""
+
+    def __init__(self, ask: Ask, address: str) -> None:
+        self._ask = ask
+        self._address = address
+
+    def history(self, query: Data, limit: int) -> list[Publication]:
+        """Return the first `limit` messages after `query["after"]`, or else the last `limit`; the oldest first."""
+        channel = query.get("channel", "")
+        is_forward = "after" in query
+        counts_by_index = "peer" in query and not channel  # the two directions of a chat have separate seqs
+        messages: list[Publication] = []
+        while True:
+            data = self._ask("history", query | {"limit": min(limit - len(messages), HISTORY_ROWS_MAX)})
+            if data.get("removed") is True:
+                raise channel_removed(channel)
+            page = self._parse_messages(data, channel)
+            if is_forward:
+                messages += page
+            else:
+                messages = page + messages
+            if data.get("more") is not True or not page or len(messages) >= limit:
+                return messages
+            edge = page[-1] if is_forward else page[0]
+            query = query | {
+                "after" if is_forward else "before": edge.index if counts_by_index else edge.seq,
+                "created": read_index(data.get("created")),  # the same channel, even if it is renamed meanwhile
+                "min_index": read_index(data.get("index")),  # a server that has at least the same messages
+            }
+
+    def search(self, query: Data, limit: int, progress: Callable[[float], None] | None) -> list[Publication]:
+        """Return the last `limit` matches, the oldest first."""
+        matches: list[Publication] = []
+        before = 0
+        while len(matches) < limit:
+            data = self._ask("search", query | {"before": before, "limit": min(limit - len(matches), HISTORY_ROWS_MAX)})
+            matches = self._parse_messages(data, "") + matches
+            searched_down_to = read_index(data.get("before"))
+            has_advanced = 0 < searched_down_to < (before or math.inf)
+            if data.get("more") is not True or not has_advanced:
+                break
+            before = searched_down_to
+            if progress is not None:
+                last_index = max(before, read_index(data.get("index")))
+                progress(1 - before / last_index)
+        return matches
+
+    def places(self, query: Data, *, with_omitted: bool) -> PlacesState:
+        """Return the conversations of a user. `with_omitted`: also those that the first reply only names."""
+        data = self._ask("places", query)
+        state = self._parse_places(data)
+        omitted = data.get("omitted")
+        if not with_omitted or not isinstance(omitted, list):
+            return state
+        conversations = list(state.places[:PLACES_MAX])
+        for start in range(0, len(omitted), PLACES_MAX):
+            names = omitted[start : start + PLACES_MAX]
+            page = self._parse_places(self._ask("places", query | {"only": names, "min_index": state.index}))
+            conversations += page.places
+        conversations += state.places[PLACES_MAX:]  # other direct chats with unread messages come last
+        without_repeats = {conversation.place: conversation for conversation in conversations}
+        return msgspec.structs.replace(state, places=tuple(without_repeats.values()))
+
+    def _parse_places(self, data: Data) -> PlacesState:
+        try:
+            return msgspec.convert(data, PlacesState)
+        except msgspec.ValidationError as error:
+            raise ProtocolError(
+                _("{address} did not send a valid list of conversations: {error}.", address=self._address, error=error),
+                "protocol",
+            ) from None
+
+    def names(self, service: str) -> list[str]:
+        """Return all `users` or all `channels`."""
+        names: list[str] = []
+        for page in self._name_pages(lambda query: self._ask(service, query), service):
+            names += names_in(service, page)
+        return names
+
+    def channel_details(self, key: str) -> Data:
+        """Return the `topics`, their `authors`, or the new names of `renamed` channels, by name."""
+        details: Data = {}
+        for page in self._name_pages(self._channels_with_all_details, "channels"):
+            details |= _map_in(page, key)
+        return details
+
+    def _name_pages(self, ask_page: Callable[[Data], Data], service: str) -> Iterator[Data]:
+        query: Data = {}
+        for _request in range(NAME_PAGES_MAX):
+            page = ask_page(query)
+            yield page
+            names = names_in(service, page)
+            if page.get("more") is not True or not names:
+                return
+            query = {"after": names[-1]}
+        raise self._too_long_error()
+
+    def _channels_with_all_details(self, query: Data) -> Data:
+        """Request a page of channels. A server leaves out the details that do not fit, and does not say so. So a page
+        that is full is requested again, with fewer channels."""
+        limit = TOPICS_LIMIT
+        while limit > 0:
+            page = self._ask("channels", query | {"limit": limit})
+            texts = [*_map_in(page, "topics").values(), *_map_in(page, "renamed").values()]
+            size = sum(len(str(text).encode()) for text in texts)
+            if size + TEXT_BYTES <= LIST_BYTES_MAX:
+                return page
+            limit //= 2
+        raise self._too_long_error()
+
+    def _too_long_error(self) -> ProtocolError:
+        return ProtocolError(_("The list that {address} sends is too long to read.", address=self._address), "protocol")
+
+    def _parse_messages(self, data: Data, channel: str) -> list[Publication]:
+        messages = []
+        try:
+            for row in data.get("messages", []):
+                topic = row.get("dst") or row.get("channel", channel)
+                messages.append(read_history_row(topic, with_translated_note(row), direct="dst" in row))
+        except (UndecodableError, AttributeError, TypeError) as error:
+            raise invalid_history(self._address, error) from None
+        return messages
+
+
+def _map_in(page: Data, key: str) -> Data:
+    value = page.get(key)
+    return value if isinstance(value, dict) else {}

@@ -1,0 +1,111 @@
+"""A subscriber's connection to the proxy. It follows the proxy to a new address, and notices a pulled cable."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+
+import zmq
+
+from coreto.client.connections import Connection
+from coreto.client.directory import Directory
+from coreto.net.security import is_open
+from coreto.net.sockets import PUBLICATIONS_QUEUE, AddressError, Context, Frames, Socket, receive_all
+
+PING_TIMEOUT_MS = 1_200
+"""On a fast network, a proxy on another computer counts as lost after this many milliseconds without an answer. Then
+the history takes its place, so a false alarm loses no message."""
+PING_ROUND_TRIPS = 3
+"""On a slow network, that timeout is at least this many round trips."""
+PING_SLACK = 4
+"""A connection is kept while its timeout is at most this many times longer than needed."""
+_EVENTS = zmq.EVENT_CONNECTED | zmq.EVENT_DISCONNECTED | zmq.EVENT_CONNECT_RETRIED
+
+
+class ProxyConnection:
+    """A SUB socket, and the topics that it subscribes to whenever it is opened. Call `update` in each turn."""
+
+    def __init__(self, context: Context, directory: Directory, queue_max: int = PUBLICATIONS_QUEUE) -> None:
+        """`queue_max`: the maximum of publications that wait in this process."""
+        self._context = context
+        self._directory = directory
+        self._queue_max = queue_max
+        self._connection: Connection | None = None
+        self._topics: list[str] = []
+        """A topic is listed once for each `subscribe`, because ZeroMQ counts subscriptions too."""
+        self.on_opened: Callable[[Connection], None] = lambda connection: None
+        self.on_closing: Callable[[Connection], None] = lambda connection: None
+
+    @property
+    def sockets(self) -> list[Socket]:
+        """The sockets to wait on."""
+        if self._connection is None:
+            return []
+        return [self._connection.socket, self._connection.monitor]
+
+    def subscribe(self, topic: str) -> None:
+        self._topics.append(topic)
+        if self._connection is not None:
+            self._connection.socket.subscribe(topic)
+
+    def unsubscribe(self, topic: str) -> None:
+        self._topics.remove(topic)
+        if self._connection is not None:
+            self._connection.socket.unsubscribe(topic)
+
+    def open(self, address: str) -> None:
+        """Connect anew; raise `AddressError` if the address cannot be used."""
+        self.close()
+        ping_timeout_ms = self._ping_timeout_ms(address)
+        self._connection = Connection(self._context, zmq.SUB, address, _EVENTS, ping_timeout_ms=ping_timeout_ms)
+        self._connection.socket.rcvhwm = self._queue_max
+        for topic in self._topics:
+            self._connection.socket.subscribe(topic)
+        self.on_opened(self._connection)
+
+    def update(self, address: str) -> bool:
+        """Stay connected to `address`, unless it is empty. Return False if the connection was replaced or cannot be
+        made; then publications may be missing."""
+        if self._suits(address):
+            return True
+        self.close()
+        if address:
+            with suppress(AddressError):  # like a proxy that does not answer
+                self.open(address)
+        return False
+
+    def state_changes(self) -> list[bool]:
+        """Return, for each change since the previous call, whether the proxy was connected after it."""
+        if self._connection is None:
+            return []
+        return [event == zmq.EVENT_CONNECTED for event in self._connection.events()]
+
+    def receive(self, limit: int) -> list[Frames]:
+        """Return up to `limit` publications that have arrived."""
+        if self._connection is None:
+            return []
+        return receive_all(self._connection.socket, limit)
+
+    def close(self) -> None:
+        if self._connection is not None:
+            self.on_closing(self._connection)
+            self._connection.close()
+        self._connection = None
+
+    def _suits(self, address: str) -> bool:
+        """Whether the connection can be kept. The timeout of an open socket cannot be changed."""
+        if self._connection is None or self._connection.address != address:
+            return False
+        needed_ms = self._ping_timeout_ms(address)
+        return needed_ms <= self._connection.ping_timeout_ms <= PING_SLACK * needed_ms
+
+    def _ping_timeout_ms(self, address: str) -> int:
+        """Return the timeout of heartbeats to the proxy, in steps that double. Return 0, for no heartbeats, unless it
+        is on another computer and known to be Coreto's: some ZeroMQ libraries of other people do not answer them."""
+        if self._directory.latest is None or not is_open(address):
+            return 0
+        minimum_ms = 1000 * PING_ROUND_TRIPS * self._directory.round_trips.worst
+        timeout_ms = PING_TIMEOUT_MS
+        while timeout_ms < minimum_ms:
+            timeout_ms *= 2
+        return timeout_ms

@@ -1,0 +1,19 @@
+"""Rewords the launcher's advice for a program, which has the arguments of `LocalCluster` and no command line."""
+
+from __future__ import annotations
+
+import re
+
+_PORT_FLAGS = ("--base-port", "--bind", "--frontend", "--backend", "--xsub", "--xpub")
+_ARGUMENT_OF_FLAG = {
+    "--data": "`data`",
+    "--ephemeral": "`data=None`",
+    "--servers": "`servers`",
+    **dict.fromkeys(_PORT_FLAGS, "`base_port`"),
+}
+_COMMAND_OR_FLAG = re.compile(r"`[^`]*`|(?<=\s)--[a-z-]+")
+
+
+def with_arguments_for_flags(text: str) -> str:
+    """Turn "choose another folder with --data" into "… with `data`". A whole command in backquotes stays."""
+    return _COMMAND_OR_FLAG.sub(lambda match: _ARGUMENT_OF_FLAG.get(match[0], match[0]), text)

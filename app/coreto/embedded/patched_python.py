@@ -1,0 +1,49 @@
+"""Notices libraries that replace the threads or the clock of Python. With them, a cluster would hang at its start."""
+
+from __future__ import annotations
+
+import sys
+import time
+
+from coreto.client.errors import ClientError
+from coreto.texts import _
+
+CLOCK_TEST_SECONDS = 0.05
+"""Long enough for any clock to advance; that of Windows does so every 16 ms."""
+
+
+def check_python_is_unpatched() -> None:
+    """Raise `ClientError` if a cluster cannot run in this process."""
+    if library := _library_of_green_threads():
+        raise ClientError(
+            _(
+                "A LocalCluster needs real threads, but {library} has replaced them: run `coreto up` as a separate "
+                "program.",
+                library=library,
+            )
+        )
+    if _is_clock_stopped():
+        raise ClientError(
+            _(
+                "A LocalCluster needs a clock that runs, but `time.monotonic` stands still. With freezegun, call "
+                '`freezegun.configure(extend_ignore_list=["coreto"])` first.'
+            )
+        )
+
+
+def _library_of_green_threads() -> str:
+    gevent = sys.modules.get("gevent.monkey")
+    if gevent is not None and gevent.is_module_patched("threading"):
+        return "gevent"
+    eventlet = sys.modules.get("eventlet.patcher")
+    if eventlet is not None and eventlet.is_monkey_patched("thread"):
+        return "eventlet"
+    return ""
+
+
+def _is_clock_stopped() -> bool:
+    if time.monotonic.__module__ == "time":  # the original
+        return False
+    started_at = time.monotonic()
+    time.sleep(CLOCK_TEST_SECONDS)
+    return time.monotonic() == started_at

@@ -1,0 +1,34 @@
+"""What has happened in the cluster, according to its journal. A session of one command has noticed nothing itself."""
+
+from __future__ import annotations
+
+import math
+
+from coreto.journal import events as ev
+from coreto.journal.event import Event
+from coreto.launcher.admin.control_client import JournalClient
+from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX
+from coreto.prompt.cluster.notices import ClusterNotice
+from coreto.views.event_descriptions import describe_event
+
+PAGES_MAX = 50
+"""Maximum requests to the journal."""
+
+
+def notices_from_journal(journal: JournalClient, count: int) -> list[ClusterNotice]:
+    """Return the last `count` changes of roles, faults, members and the coordinator, oldest first."""
+    changes: list[Event] = []
+    until = math.inf
+    for _request in range(PAGES_MAX):
+        page = journal.events(until=until)
+        changes = [event for event in page if _is_change(event)] + changes
+        if len(page) < EVENTS_PER_REPLY_MAX or len(changes) >= count:
+            break
+        until = math.nextafter(page[0].time, -math.inf)
+    return [ClusterNotice(event.time, describe_event(event)) for event in changes[-count:]]
+
+
+def _is_change(event: Event) -> bool:
+    if isinstance(event, ev.FaultChanged):
+        return event.fault not in ("kill", "restart")  # the role's end or start is an event too
+    return isinstance(event, ev.RoleEnded | ev.RoleStarted | ev.Halted | ev.MembersChanged | ev.Announced)

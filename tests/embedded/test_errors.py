@@ -1,0 +1,122 @@
+"""The library's errors speak to a programmer."""
+
+import pickle
+
+import pytest
+
+import coreto
+from coreto import ArgumentError, Client, ClientError, ClosedError, LocalCluster, TimedOutError, UnreachableError
+from coreto.client.chat import NetworkChat
+from coreto.embedded.advice import with_arguments_for_flags
+from coreto.prompt.written_files import write_parts
+from tests.embedded.programs import run_python
+from tests.support.ports import free_base_port
+
+
+def test_client_takes_a_cluster_or_an_address_without_a_scheme():
+    with LocalCluster(1) as cluster:
+        client = Client(cluster)
+        client.login("ana")
+        with Client(cluster.broker.replace("tcp://127.0.0.1", "localhost")) as other:
+            assert other.users() == ["ana"]
+    for call in (client.users, lambda: Client(cluster)):
+        with pytest.raises(ClosedError):
+            call()
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        *({"address": address} for address in (None, 5555, "", "localhost", "a:0", "a:65536", "http://a:1", "a b:1")),
+        {"reference": "nowhere"},
+        {"through": "proxy"},
+        {"timestamp": "now"},
+        {"name": "ana"},
+        {"settings": {}},
+        {"context": "shared"},
+    ],
+    ids=str,
+)
+def test_invalid_argument_of_a_client_is_named_at_once(arguments):
+    (name,) = arguments
+    with pytest.raises(ArgumentError, match=f"`{name}`"):
+        Client(**{"address": "localhost:5555"} | arguments)
+
+
+@pytest.mark.parametrize("address", ["tcp://[::1]:5555", "tcp://127.0.0.1:0;sala_1.lan:5555", "inproc://a", "ipc://a"])
+def test_address_that_zeromq_knows_is_kept(address):
+    assert Client(address).address == address
+
+
+def test_invalid_argument_of_a_method_is_named_and_the_client_goes_on(local, ana, room):
+    for name, call in (
+        ("text", lambda: ana.publish("ana", room, 7)),
+        ("text", lambda: ana.message("ana", "ana", "x" * 100_000)),
+        ("channel", lambda: ana.publish("ana", object(), "oi")),
+        ("user", lambda: ana.protect(7)),
+        ("limit", lambda: ana.history(channel=room, limit=-1)),
+        ("after", lambda: ana.history(channel=room, after="3")),
+        ("progress", lambda: ana.search("ana", "oi", progress=True)),
+        ("timeout", lambda: ana.subscribe(channel=room).receive("1")),
+        ("command", lambda: local.execute(None)),
+        ("data", lambda: LocalCluster(data=7)),
+    ):
+        with pytest.raises(ValueError, match=f"`{name}`") as caught:
+            call()
+        assert isinstance(caught.value, ClientError)
+    ana.publish("ana", room, "oi")
+    assert len(ana.history(channel=room, after=0.0, limit=None)) == 1
+
+
+def test_unreachable_cluster_advises_an_argument_to_a_program_and_flags_at_the_prompt(monkeypatch):
+    monkeypatch.setattr("coreto.client.client.CONNECT_SECONDS", 0.0)
+    nobody = f"tcp://127.0.0.1:{free_base_port()}"
+    with Client(nobody) as client, pytest.raises(UnreachableError, match=r"another `address`\.$"):
+        client.users()
+    with (
+        NetworkChat(broker=nobody, proxy=nobody, reference="") as chat,
+        pytest.raises(UnreachableError, match="--host"),
+    ):
+        chat.users()
+
+
+def test_advice_names_arguments_but_keeps_a_whole_command():
+    advice = "Use --bind or --data, or run `coreto reset --data x` with --yes."
+    assert with_arguments_for_flags(advice) == "Use `base_port` or `data`, or run `coreto reset --data x` with --yes."
+
+
+def test_timeout_is_a_timeout_error_also_in_another_process(ana, room):
+    with pytest.raises(TimeoutError) as caught:
+        ana.subscribe(channel=room).receive(0)
+    copy = pickle.loads(pickle.dumps(caught.value))
+    assert (type(copy), str(copy), copy.code) == (TimedOutError, str(caught.value), "timeout")
+
+
+def test_timeout_during_an_export_is_not_blamed_on_the_file(tmp_path):
+    def pages():
+        yield "first page"
+        raise TimedOutError("No reply.")
+
+    with pytest.raises(TimedOutError):
+        write_parts(tmp_path / "export.txt", pages())
+
+
+def test_every_error_is_in_the_package():
+    errors = [name for name in coreto.client.__all__ if name.endswith("Error")]
+    assert [getattr(coreto, name) for name in errors] == [getattr(coreto.client, name) for name in errors]
+
+
+@pytest.mark.parametrize(
+    ("variable", "words"), [("CORETO_LANG", "deve ter um host"), ("LC_MESSAGES", "must be a host")]
+)
+def test_errors_are_english_unless_coretos_own_variable_says_otherwise(tmp_path, monkeypatch, variable, words):
+    monkeypatch.delenv("CORETO_LANG", raising=False)
+    monkeypatch.setenv(variable, "pt_BR")
+    program = """
+        import coreto
+        try:
+            coreto.Client("")
+        except coreto.ArgumentError as error:
+            print(ascii(str(error)))
+    """
+    assert words in run_python(tmp_path, "-c", program)
