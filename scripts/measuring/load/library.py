@@ -1,7 +1,8 @@
 """Measures the Python library: a subscriber beside nats-py's ordered consumer, its memory, and `LocalCluster`.
 
 Both systems have three servers that sync every write. Each reader is a new process. Live, it reads while one writer
-keeps 64 messages in flight, so the writer may limit its rate. Run by `scripts/measure library`, on Linux, after
+keeps 64 messages in flight, so the writer may limit its rate. The part `loop` reads 50 subscriptions in one event loop,
+while a writer publishes one message at a time. Run by `scripts/measure library`, on Linux, after
 `scripts/install-nats`; the machine should be quiet.
 """
 
@@ -16,8 +17,11 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from functools import partial
+from itertools import cycle, islice
 from pathlib import Path
 
 import nats
@@ -30,7 +34,12 @@ from scripts.measuring.peers.systems import NODES, nats_cluster
 from scripts.measuring.steps import measured
 from tests.support.ports import free_base_port
 
-WINDOW, TEXT_BYTES = 64, 100
+WINDOW = 64
+TEXT_BYTES = 100
+LOOP_TOPICS = [f"sala{number:02}" for number in range(50)]
+LOOP_MESSAGES = 1_000
+LOOP_PAUSE = 0.005
+"""Seconds from the reply to one of those messages until the next is published."""
 NATS_FOLDER = Path(".cache/nats-newest/usr/sbin").absolute()
 UNITS = {"rate": "messages/s", "cpu_us": "µs of the reader's processor time per message"}
 Figures = dict[str, float]
@@ -41,10 +50,11 @@ def main() -> None:
     parser.add_argument("--messages", type=int, default=10_000, help="for memory also ten times as many (10000)")
     parser.add_argument("--runs", type=int, default=5, help="runs for each median (5)")
     parser.add_argument("--clusters", type=int, default=100, help="clusters in a row (100)")
-    parser.add_argument("--only", choices=["rates", "memory", "start", "leaks"], help="measure only this")
+    parser.add_argument("--only", choices=["rates", "loop", "memory", "start", "leaks"], help="measure only this")
     options = parser.parse_args()
-    parts = {
+    parts: dict[str, Callable[[], None]] = {
         "rates": partial(compare_rates, options.messages, options.runs),
+        "loop": compare_event_loops,
         "memory": partial(compare_memory, options.messages),
         "start": partial(compare_starts, options.runs),
         "leaks": partial(count_leaks, options.clusters),
@@ -53,32 +63,98 @@ def main() -> None:
         parts[name]()
 
 
-def compare_rates(count: int, runs: int) -> None:
+@contextmanager
+def both_clusters() -> Iterator[dict[str, str]]:
+    """Yield the address of each system, by name."""
     os.environ["PATH"] = f"{NATS_FOLDER}{os.pathsep}{os.environ['PATH']}"
-    found: dict[tuple[str, str], list[Figures]] = {}
     with (
         tempfile.TemporaryDirectory() as folder,
         nats_cluster(Path(folder), "always") as (ports, _pids),
         own_cluster(ClusterOptions()) as target,
     ):
-        systems = ("coreto", target.broker, write_coreto), ("nats", f"nats://127.0.0.1:{ports[0]}", write_nats)
-        for topic in (f"sala{run}" for run in range(runs)):
-            for system, address, write in systems:
+        yield {"coreto": target.broker, "nats": f"nats://127.0.0.1:{ports[0]}"}
+
+
+def compare_rates(count: int, runs: int) -> None:
+    samples: defaultdict[tuple[str, str], list[Figures]] = defaultdict(list)
+    with both_clusters() as addresses:
+        for run in range(runs):
+            topic = f"sala{run}"
+            for system, write in (("coreto", write_coreto), ("nats", write_nats)):
+                address = addresses[system]
                 write(address, topic, 0)
-                live = read(system, address, topic, count, "live", partial(write, address, topic, count))
-                found.setdefault((system, "live"), []).append(live)
-                found.setdefault((system, "catching up"), []).append(read(system, address, topic, count, "stored"))
-                alone = {"rate": count / measured(partial(write, address, topic, count))}
-                found.setdefault((system, "writing without a reader"), []).append(alone)
-    for mode in ("writing without a reader", "live", "catching up"):
-        for key in filter(UNITS.get, found["coreto", mode][0]):
-            ours, theirs = (statistics.median(one[key] for one in found[name, mode]) for name in ("coreto", "nats"))
+                write_all = partial(write, address, topic, count)
+                samples[system, "live"].append(read(system, address, topic, count, "live", write_all))
+                samples[system, "catching up"].append(read(system, address, topic, count, "stored"))
+                samples[system, "catching up with asyncio"].append(read(system, address, topic, count, "async"))
+                samples[system, "writing without a reader"].append({"rate": count / measured(write_all)})
+    for mode in ("writing without a reader", "live", "catching up", "catching up with asyncio"):
+        for key in filter(UNITS.get, samples["coreto", mode][0]):
+            ours = statistics.median(sample[key] for sample in samples["coreto", mode])
+            theirs = statistics.median(sample[key] for sample in samples["nats", mode])
             print(f"{mode}: Coreto {ours:,.0f}, nats-py {theirs:,.0f} {UNITS[key]}; ratio {ours / theirs:.2f}")
 
 
-def compare_memory(least: int) -> None:
+def compare_event_loops() -> None:
+    figures: dict[str, Figures] = {}
+    with both_clusters() as addresses:
+        for system, publish in (("coreto", publish_times_coreto), ("nats", publish_times_nats)):
+            figures[system] = read_in_loop(system, addresses[system], publish)
+    for system, name in (("coreto", "Coreto"), ("nats", "nats-py")):
+        print(
+            "{name}, {topics} subscriptions: {delivered} deliveries of {distinct} different messages, of {sent} sent; "
+            "threads with one {threads_with_one}, with all {threads_with_all}; from publishing to delivery "
+            "{median_ms:.2f} ms (99 %: {p99_ms:.2f} ms); at rest {rest_percent:.2f} % of a core".format(
+                name=name, topics=len(LOOP_TOPICS), sent=LOOP_MESSAGES, **figures[system]
+            )
+        )
+    print(f"from publishing to delivery: ratio {figures['coreto']['median_ms'] / figures['nats']['median_ms']:.2f}")
+
+
+def read_in_loop(system: str, address: str, publish: Callable[[str, Callable[[], object]], None]) -> Figures:
+    """`publish` creates the topics, calls the function that starts the reader, and then writes."""
+    reader_module = "scripts.measuring.load.library_loop"
+    command = [sys.executable, "-m", reader_module, system, address, str(LOOP_MESSAGES), *LOOP_TOPICS]
+    with ExitStack() as stack:
+        readers: list[subprocess.Popen[bytes]] = []
+
+        def start_reader() -> None:
+            reader = stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, bufsize=0))
+            readers.append(reader)
+            assert reader.stdout is not None
+            reader.stdout.readline()
+
+        publish(address, start_reader)
+        return dict(json.loads(readers[0].communicate()[0]))
+
+
+def publish_times_coreto(broker: str, start_reader: Callable[[], object]) -> None:
+    with Client(broker) as client:
+        client.login("ana")
+        for channel in LOOP_TOPICS:
+            client.create_channel(channel)
+        start_reader()
+        for channel in islice(cycle(LOOP_TOPICS), LOOP_MESSAGES):
+            client.publish("ana", channel, str(time.monotonic()))
+            time.sleep(LOOP_PAUSE)
+
+
+def publish_times_nats(address: str, start_reader: Callable[[], object]) -> None:
+    async def publish() -> None:
+        async with await nats.connect(address) as connection:
+            stream = connection.jetstream(timeout=30)
+            await stream.add_stream(name="salas", subjects=LOOP_TOPICS, num_replicas=NODES)
+            start_reader()
+            for subject in islice(cycle(LOOP_TOPICS), LOOP_MESSAGES):
+                await stream.publish(subject, str(time.monotonic()).encode())
+                await asyncio.sleep(LOOP_PAUSE)
+
+    asyncio.run(publish())
+
+
+def compare_memory(smaller_count: int) -> None:
     with own_cluster(ClusterOptions()) as target:
-        for count in (least, 10 * least):
+        for count in (smaller_count, 10 * smaller_count):
             write = partial(write_coreto, target.broker, f"sala{count}")
             write(0)
             peak = read("coreto", target.broker, f"sala{count}", count, "slow", partial(write, count))["peak_mib"]
@@ -134,11 +210,11 @@ def compare_starts(runs: int) -> None:
 
 def until_ready(*arguments: str) -> float:
     """Return the seconds from the start of Python to the program's first line."""
-    began, pipe = time.perf_counter(), subprocess.PIPE
+    started_at, pipe = time.perf_counter(), subprocess.PIPE
     with subprocess.Popen([sys.executable, *arguments], stdin=pipe, stdout=pipe, stderr=pipe) as process:
         assert process.stdout is not None
         assert process.stdout.readline(), process.communicate()
-        seconds = time.perf_counter() - began
+        seconds = time.perf_counter() - started_at
         process.communicate()
     return seconds
 
@@ -153,8 +229,10 @@ def count_leaks(clusters: int) -> None:
             cluster.execute("message ana oi", user="ana")
             next(cluster.client().subscribe(user="ana", after=0))
             folders.append(cluster.data)
-    left = sum(folder.exists() for folder in folders)
-    print(f"{clusters} clusters: [threads, open files] {before} before, {held()} after; {left} folders left")
+    remaining_folders = sum(folder.exists() for folder in folders)
+    print(
+        f"{clusters} clusters: [threads, open files] {before} before, {held()} after; {remaining_folders} folders left"
+    )
 
 
 if __name__ == "__main__":
