@@ -1,5 +1,7 @@
 """The client library: requests (`Client`), subscriptions (`Subscription`), and a `Bot`."""
 
+import os
+
 from coreto.client.client import Client
 from coreto.client.conversations import PlacesState, PlaceState
 from coreto.client.errors import (
@@ -13,6 +15,8 @@ from coreto.client.errors import (
     UnreachableError,
 )
 from coreto.client.subscription import Subscription
+from coreto.texts import choose_language
+from coreto.texts.catalogue import activate_unless_chosen
 from coreto.wire.publication import Publication
 
 __all__ = [
@@ -30,3 +34,6 @@ __all__ = [
     "TimedOutError",
     "UnreachableError",
 ]
+
+# The library does not follow the system's language, because programs compare its messages.
+activate_unless_chosen(choose_language(os.environ.get("CORETO_LANG") or "en", {}))

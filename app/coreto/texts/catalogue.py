@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import gettext
-import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -11,7 +10,6 @@ from functools import cache
 from pathlib import Path
 
 from coreto.texts.error_sentences import SENTENCES
-from coreto.texts.languages import choose_language
 
 
 class Catalogue:
@@ -42,6 +40,12 @@ def activate(lang: str) -> None:
     """Make `_` use this language from now on."""
     global _active
     _active = Catalogue(lang)
+
+
+def activate_unless_chosen(lang: str) -> None:
+    """Like `activate`, unless the program has called that already."""
+    if _active is _DEFAULT:
+        activate(lang)
 
 
 @contextmanager
@@ -80,6 +84,6 @@ def _load(lang: str) -> gettext.NullTranslations:
 
 
 _catalogue = cache(Catalogue)
-_active = Catalogue(choose_language(os.environ.get("CORETO_LANG") or "en", {}))
-"""The library does not follow the system's language, because programs compare its messages."""
+_DEFAULT = Catalogue("en")
+_active = _DEFAULT
 _catalogue_of_context: ContextVar[Catalogue | None] = ContextVar("reader", default=None)
