@@ -164,3 +164,17 @@ def test_search_for_a_learner_continues_until_the_coordinator_lists_it(context, 
         return servers
 
     assert Membership(context, look).find("s4")[0] == "s4"
+
+
+def test_learner_that_the_coordinator_has_not_heard_for_a_moment_is_promoted(context, serve, monkeypatch):
+    address, _asked = serve(MEMBERS)
+    client = Membership(context, lambda: [listed("s2", 2, address, coordinator=True)])
+    refusals = [RefusedError("", "bad_request", "learner_unknown")]
+
+    def request_change(_service, _name):
+        if refusals:
+            raise refusals.pop()
+        return "the new members"
+
+    monkeypatch.setattr(client, "_request_change", request_change)
+    assert client.promote("s4") == ("s4", "the new members")

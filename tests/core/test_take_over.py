@@ -145,3 +145,29 @@ def test_t7_machine_whose_file_was_deleted_does_not_step_down_for_itself():
     claimant.on_address(NEW.host, NEW.base_port, NEW.client_rate)
     claimant.on_survey(survey(a=NEW), (), 0.0)
     assert (claimant.is_replaced, claimant.first.generation) == (False, NEW.generation)
+
+
+@pytest.mark.parametrize("head_start", [0, 1, 5], ids="the copy is {} revisions ahead".format)
+@pytest.mark.parametrize("are_simultaneous", [False, True])
+def test_t8_machine_and_its_running_copy_settle_on_one_first_machine(head_start, are_simultaneous):
+    descriptions = OLD, KEY.sealed(replace(OLD, host="laptop", revision=head_start))
+    machines = [Claimant(StoreFirstMachine(first), KEY) for first in descriptions]
+    for _round in range(5):
+        answers = survey(a=machines[0].first, b=machines[1].first)
+        for machine in machines:
+            machine.on_survey(answers, (), 0.0)
+            if not are_simultaneous:
+                answers = survey(a=machines[0].first, b=machines[1].first)
+    assert sorted(machine.is_replaced for machine in machines) == [False, True]
+    assert machines[0].first == machines[1].first
+
+
+def test_t7_machine_with_an_old_file_outbids_each_of_its_former_addresses():
+    claimant = Claimant(StoreFirstMachine(OLD), KEY)
+    for revision in (5, 9):
+        claimant.on_survey(survey(a=KEY.sealed(replace(OLD, host=f"lease {revision}", revision=revision))), (), 0.0)
+    assert (claimant.is_replaced, claimant.first.host, claimant.first.revision) == (False, OLD.host, 10)
+
+
+def test_t3_greeting_from_another_cluster_is_not_stored():
+    assert follower().on_greeting(replace(KEYLESS, cluster="restored")) == []

@@ -86,3 +86,11 @@ def test_server_cut_off_by_an_experiment_does_not_suggest_checking_the_firewall(
     (told,) = life.on_status(alone, 1.0 + FIRST_REMINDER_SECONDS, has_faults=True)
     assert "/heal" in told
     assert "firewall" not in told
+
+
+def test_new_server_without_a_coordinator_points_to_status_and_names_no_former_voters(life):
+    blank = status(quorum=False) | {"role": "learner", "last": 0}
+    life.on_status(blank, 0.0)
+    (told,) = life.on_status(blank, FIRST_REMINDER_SECONDS)
+    assert "Type /status" in told
+    assert "s2" not in told

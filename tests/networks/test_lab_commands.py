@@ -19,7 +19,7 @@ pytestmark = pytest.mark.timeout(900)
 FIRST, SERVER, OTHER = "h1", "h2", "h3"
 SECONDS = 60.0
 """Maximum wait for a sentence, on a busy machine too."""
-TOLD = re.compile(r"is a learner|is one of|is cut off|has been waiting for|Other machines can connect to this cluster")
+TOLD = re.compile(r"is a learner|is one of|is cut off|has no data yet|has been waiting for|can connect to this cluster")
 """What a window prints if it stays open."""
 ORDERS = repetitions(1)
 

@@ -52,13 +52,14 @@ class SurveyedServer(msgspec.Struct, frozen=True):
 
 
 def best_status(client: Client) -> Answer:
-    """Return the status of one server, preferably one that is in contact with the coordinator."""
+    """Return the status of one server, preferably one that is in contact with the coordinator, or that knows why there
+    can be none."""
     answers = []
     for _attempt in range(STATUS_ATTEMPTS_MAX):
         sent_at = time.perf_counter()
         status = client.status()
         answer = Answer(status, sent_at, received_at=time.perf_counter())
-        if status.get("quorum") is not False:
+        if status.get("quorum") is not False or status.get("has_lost_majority"):
             return answer
         answers.append(answer)
     return answers[0]

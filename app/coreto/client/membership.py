@@ -27,6 +27,9 @@ LIVENESS_SECONDS = 2 * DEFAULTS.quorum_timeout
 """Maximum wait until the coordinator knows which servers are alive."""
 CHANGE_SECONDS = 5.0
 """Maximum wait for a learner that is catching up, or for the end of another change."""
+TEMPORARY_REFUSALS = ("learner_behind", "learner_unknown", "change_under_way")
+"""Refusals after which a change is repeated. A running learner is unknown for a moment if one of its replies is late,
+or if a new coordinator has not got its JOIN yet."""
 
 ListServers = Callable[[], Sequence[ListedServer]]
 """Returns the reference's list of live servers."""
@@ -120,7 +123,7 @@ class Membership:
             try:
                 return name, self._request_change(service, name)
             except RefusedError as error:
-                if error.rule not in ("learner_behind", "change_under_way") or time.monotonic() >= deadline:
+                if error.rule not in TEMPORARY_REFUSALS or time.monotonic() >= deadline:
                     raise
             cancellation.sleep(RETRY_SECONDS)
 

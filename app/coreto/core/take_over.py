@@ -14,7 +14,8 @@ Three parts decide:
 
 - `next_with_key` and `next_without_key` make the description with which a take-over begins (T1).
 - `Claimant` runs in every `coreto up` of a lab. In rounds, it *asks* all servers whom they follow. It steps down if it
-  believes in a higher generation (T4, T5), unless that is its own (T7). It *calls* the servers that must change (T6).
+  believes in a higher generation (T4, T5), unless that is its own (T7), and for a copy of itself (T8). It *calls* the
+  servers that must change (T6).
 - `FirstMachineFollower` runs in every server that was started with `coreto server`. It follows a caller that is not
   outdated (T2). It also follows the machine at which its operator has started it, which *greets* it with a description
   (T3).
@@ -75,8 +76,9 @@ def _generation_number(first: FirstMachine) -> int:
     return number
 
 
-def _version(first: FirstMachine) -> tuple[tuple[int, str], int]:
-    return first.generation, first.revision
+def _version(first: FirstMachine) -> tuple[tuple[int, str], int, str]:
+    """The host breaks the tie between a machine and a copy of its data folder, which count the same revisions."""
+    return first.generation, first.revision, first.host
 
 
 def is_newer(description: FirstMachine, other: FirstMachine) -> bool:
@@ -228,14 +230,25 @@ class Claimant:
         own = self.first
         newest = credible[0]
         has_our_address = (newest.host, newest.base_port) == (own.host, own.base_port)
-        if not self.is_replaced and (has_our_address or newest.generation == own.generation):
-            # That is this machine itself: its file was deleted, or replaced with an old copy (T7).
-            own = replace(own, generation=newest.generation, revision=newest.revision + 1, replaced=newest.replaced)
-            self.first = self._key.sealed(own)
-            return [StoreFirstMachine(self.first)]
+        if not self.is_replaced and has_our_address:
+            return self._continue_after(newest, newest.replaced)
+        if not self.is_replaced and newest.generation == own.generation and not self._is_outbid_by_copy(newest):
+            earlier_hosts = [host for host in newest.replaced if host not in (own.host, newest.host)]
+            return self._continue_after(newest, (*earlier_hosts, newest.host)[-REPLACED_MAX:])
         self.first = newest
         self.is_replaced = True
         return [StoreFirstMachine(newest, is_replaced=True), StepDown(newest)]
+
+    def _continue_after(self, newest: FirstMachine, replaced: tuple[str, ...]) -> list[StoreFirstMachine | StepDown]:
+        """Outbid a newer description of this machine itself, whose file was deleted or is an old copy (T7)."""
+        own = replace(self.first, generation=newest.generation, revision=newest.revision + 1, replaced=replaced)
+        self.first = self._key.sealed(own)
+        return [StoreFirstMachine(self.first)]
+
+    def _is_outbid_by_copy(self, newest: FirstMachine) -> bool:
+        """Whether a machine that runs a copy of our data folder has seen our description, and has outbid it (T8). If we
+        outbid it in turn, the two would take the servers from each other for ever."""
+        return newest.replaced[-1:] == (self.first.host,) and newest.replaced != self.first.replaced
 
     def _needs_call(self, followed: FirstMachine, *, is_connected: bool) -> bool:
         """Whether to call a server that follows `followed` (T6)."""
@@ -281,6 +294,8 @@ class FirstMachineFollower:
         """
         self._ignores_calls_until = -inf
         followed = self.first
+        if followed and followed.cluster != greeter.cluster:
+            return []  # that cluster refuses the server, which must still find its own lab afterwards
         if followed and followed.teacher == greeter.teacher and is_newer(followed, greeter):
             # The greeter has been replaced. It will step down when it next asks us whom we follow.
             return [*self._reconnect_if_changed(followed.host)]

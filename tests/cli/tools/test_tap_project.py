@@ -46,6 +46,7 @@ def column(rows, key):
 
 @pytest.mark.long
 def test_coreto_itself_survives_a_kill_and_a_cut(engine, tmp_path):
+    """This builds and starts `build/compose.yaml`."""
     folder = tmp_path / "coreto"
     for name in ("app", "docs", "build"):
         shutil.copytree(ROOT / name, folder / name, ignore=shutil.ignore_patterns("__pycache__", "*.egg-info"))

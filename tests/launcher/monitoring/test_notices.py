@@ -2,8 +2,8 @@
 
 import pytest
 
-from coreto.journal.events import ClockReading, ClockRound
-from coreto.launcher.monitoring.notices import notice
+from coreto.journal.events import AddressChanged, ClockJumped, ClockReading, ClockRound
+from coreto.launcher.monitoring.notices import first_machine_notice, notice
 
 
 def compared(*clocks, agreed=True):
@@ -23,3 +23,16 @@ def test_clock_that_could_not_be_compared_is_not_reported_as_wrong(reason):
 
 def test_wrong_clock_is_reported_only_if_a_majority_of_the_clocks_agree():
     assert notice(compared(ClockReading("s3"), ClockReading("s2", left_out="disagrees"), agreed=False)) == ""
+
+
+@pytest.mark.parametrize(
+    ("kind", "fields"),
+    [
+        (ClockJumped, {"name": "", "seconds": 600.0}),
+        (AddressChanged, {"former": "10.0.0.2", "host": "", "followed": True}),
+        (AddressChanged, {"former": "10.0.0.2", "host": "10.0.0.3", "followed": True}),
+    ],
+)
+def test_change_on_the_machine_of_a_joined_server_is_not_blamed_on_this_machine(kind, fields):
+    assert "machine that runs lab-02" in first_machine_notice(kind(role="server", lane="lab-02", **fields))
+    assert "this machine" in first_machine_notice(kind(role="cluster", lane="cluster", **fields)).lower()

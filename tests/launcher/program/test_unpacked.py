@@ -54,6 +54,18 @@ def test_short_command_finishes_the_deletion_before_it_exits(left_behind, tmp_pa
     assert list(tmp_path.iterdir()) == [own]
 
 
+@pytest.mark.skipif(sys.platform == "win32", reason="only other systems have a cleaner that respects this lock")
+def test_cleaner_of_temporary_files_cannot_lock_the_folder_of_a_running_program(left_behind):
+    lock_folder = "import fcntl, os, sys; fcntl.flock(os.open(sys.argv[1], os.O_RDONLY), fcntl.LOCK_EX | fcntl.LOCK_NB)"
+    with subprocess.Popen(
+        [sys.executable, "-c", HOLDER, left_behind], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    ) as owner:
+        assert owner.stdout.readline() == b"held\n"
+        cleaner = subprocess.run([sys.executable, "-c", lock_folder, left_behind], capture_output=True, check=False)
+        owner.kill()
+    assert b"BlockingIOError" in cleaner.stderr
+
+
 def test_folder_of_a_running_program_is_kept(left_behind, tmp_path):
     with subprocess.Popen(
         [sys.executable, "-c", HOLDER, left_behind], stdin=subprocess.PIPE, stdout=subprocess.PIPE

@@ -83,7 +83,9 @@ def _take_over(options: UpOptions, host: str, folder: DataFolder) -> tuple[str, 
         raise CommandError(message, USAGE)
     context = make_context()
     try:
-        live_servers, servers_follow = take_over(context, folder, host, options.base_port, key, options.teacher)
+        live_servers, servers_follow, warning = take_over(
+            context, folder, host, options.base_port, key, options.teacher
+        )
     finally:
         end_context(context)
     names = ", ".join(server.name for server in live_servers)
@@ -97,6 +99,8 @@ def _take_over(options: UpOptions, host: str, folder: DataFolder) -> tuple[str, 
                 host=options.listen if options.listen not in (LOOPBACK, EVERYWHERE) else room_host(),
             )
         )
+    if warning:
+        say(warning)
     if folder.path != cluster_folder():
         say(_('From now on, start this machine with `coreto up --data "{folder}"`.', folder=folder.path.absolute()))
     return tuple(server.address for server in live_servers)

@@ -22,12 +22,12 @@ from coreto.cli.printing import say
 from coreto.cli.statuses import DONE, FAILED, INTERNAL
 from coreto.cli.viewing.journal_output import journal_to
 from coreto.core.take_over import FirstMachine, FirstMachineFollower
-from coreto.journal.events import AddressChanged, Event, FilesScarce, VoterMissing
+from coreto.journal.events import AddressChanged, Event, FilesScarce, RoleChanged, VoterMissing
 from coreto.journal.file import fan_out
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink, nowhere
 from coreto.launcher.config.role_config import ReferenceConfig, RoleConfig, ServerConfig
-from coreto.launcher.data.key_file import own_secret
+from coreto.launcher.data.key_file import JoinCode, KeyFileError, own_secret
 from coreto.launcher.data.lab_state import LabFile
 from coreto.launcher.lab.following import FollowerDriver
 from coreto.launcher.lab.reporting import KILL, START, Reporting
@@ -71,10 +71,12 @@ def run_role(
     options: RoleOptions,
     startup_notice: StartupNotice,
     follower: FirstMachineFollower | None = None,
+    join_code: JoinCode | None = None,
 ) -> int:
     """Run a role until it is stopped, and return the exit status.
 
-    A server that joined a running `coreto up` reports to it, and `follower` knows where that machine is.
+    A server that joined a running `coreto up` reports to it, and `follower` knows where that machine is. A server
+    stores `join_code` once it is in contact with a coordinator.
     """
     is_detailed = options.detailed or options.journal is not None
     config = replace(config, detailed=is_detailed, heartbeats=is_detailed)
@@ -83,11 +85,13 @@ def run_role(
     folder = config.folder if isinstance(config, ServerConfig | ReferenceConfig) else None
     monitor = HostMonitor(options.command, folder, *_address_to_watch(config, options))
     if follower is None or folder is None:
-        return _run(_StandaloneRole(config, startup_notice, monitor), options)
-    make_follower_driver = partial(FollowerDriver, LabFile(folder, _print_with_time), follower, options.client_rate)
-    return _run(
-        _JoinedServer(config, startup_notice, monitor, journal_address(options, None), make_follower_driver), options
-    )
+        program = _StandaloneRole(config, startup_notice, monitor)
+    else:
+        lab_file = LabFile(folder, _print_with_time)
+        make_follower_driver = partial(FollowerDriver, lab_file, follower, options.client_rate)
+        program = _JoinedServer(config, startup_notice, monitor, journal_address(options, None), make_follower_driver)
+    program.join_code = join_code
+    return _run(program, options)
 
 
 def run_as_child(config: RoleConfig, options: RoleOptions, parent: ParentPipes) -> int:
@@ -224,9 +228,19 @@ class _StandaloneRole(_RoleProgram):
         self._startup_notice = startup_notice
         self._monitor = monitor
         self._server_messages: ServerMessages | None = None
+        self.join_code: JoinCode | None = None
 
     def make_sink(self) -> Sink:
-        return _print_notice
+        return fan_out(_print_notice, self._keep_join_code_if_admitted)
+
+    def _keep_join_code_if_admitted(self, event: Event) -> None:
+        has_coordinator = isinstance(event, RoleChanged) and (event.coordinator or event.state == "coordinator")
+        if self.join_code is None or not has_coordinator:
+            return
+        try:
+            self.join_code.keep()
+        except KeyFileError as error:
+            _print_with_time(str(error))
 
     def on_ready(self, role: Worker) -> None:
         say(self._startup_notice(role))
@@ -281,7 +295,7 @@ class _JoinedServer(_StandaloneRole):
         )
         self._reporting.on_contact = self._print_contact_notice
         self._reporting.on_alone = self._on_launcher_lost
-        return fan_out(self._print_notice, self._reporting.record)
+        return fan_out(self._print_notice, self._keep_join_code_if_admitted, self._reporting.record)
 
     def _print_notice(self, event: Event) -> None:
         is_useless = isinstance(event, VoterMissing) and self._has_lost_first_machine  # nobody can type its advice

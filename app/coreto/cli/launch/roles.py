@@ -50,7 +50,7 @@ from coreto.launcher.config.role_config import (
 )
 from coreto.launcher.data.folder import SERVER_LOCK, FolderLock, in_use_elsewhere_message
 from coreto.launcher.data.folder_contents import read_single
-from coreto.launcher.data.key_file import keep_key, own_secret
+from coreto.launcher.data.key_file import JoinCode, own_secret
 from coreto.launcher.data.lab_state import read_lab_state
 from coreto.launcher.data.start_decision import RefuseStart, UsableServer, decide_server
 from coreto.launcher.jetstream.nats import check_client
@@ -209,8 +209,9 @@ def _start_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey
     if isinstance(decision, RefuseStart):
         is_damaged = isinstance(contents.single, StoreError)  # then a parent must not start this server again
         raise StoreError(decision.reason) if is_damaged else CommandError(decision.reason)
-    if options.join is not None:
-        keep_key(folder, options.join)
+    join_code = None if options.join is None else JoinCode(folder, options.join)
+    if join_code is not None:
+        join_code.keep_if_first()
     bootstrap_record = contents.single.bootstrap_record if isinstance(contents.single, UsableServer) else None
     if bootstrap_record is not None:
         upgrade(folder, say)
@@ -232,7 +233,7 @@ def _start_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey
         has_launcher=options.steered or reports_to_launcher,
     )
     startup_notice = partial(_server_notice, config, is_new=bootstrap_record is None)
-    return run_role(config, options, startup_notice, follower if reports_to_launcher else None)
+    return run_role(config, options, startup_notice, follower if reports_to_launcher else None, join_code)
 
 
 def _find_first_machine(

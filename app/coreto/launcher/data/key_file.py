@@ -84,6 +84,34 @@ def own_secret(file: Path) -> OwnerSecret | None:
         return None
 
 
+class JoinCode:
+    """The code in `--join`, on its way into a server's folder.
+
+    If the folder has another key, the server needs that one to return to its own cluster after a refusal. So it is
+    replaced only when the server has been admitted with the new code.
+    """
+
+    def __init__(self, folder: Path, key: ClusterKey) -> None:
+        self._folder = folder
+        self._key = key
+        self._is_pending = True
+
+    def keep_if_first(self) -> None:
+        """Store the code now, unless the folder has a usable key. Raise `KeyFileError` if that fails."""
+        try:
+            has_key = read_key(self._folder) is not None
+        except KeyFileError:
+            has_key = False
+        if not has_key:
+            self.keep()
+
+    def keep(self) -> None:
+        """Store the code; later calls do nothing. Raise `KeyFileError` if that fails."""
+        if self._is_pending:
+            self._is_pending = False
+            keep_key(self._folder, self._key)
+
+
 def keep_key(folder: Path, key: ClusterKey, name: str = KEY_FILE) -> None:
     """Store a key in a folder. If the folder already has a different key, rename the old key file first. Raise
     `KeyFileError` if that fails."""

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import itertools
 import secrets
+from collections.abc import Callable, Collection, Mapping
+from typing import NamedTuple
 
 from coreto.client.direct_requests import ask_direct
 from coreto.client.directory import Directory
@@ -19,18 +21,27 @@ from coreto.launcher.data.key_file import TEACHER_KEY_FILE, keep_key, read_key
 from coreto.launcher.data.lab_state import LabState, read_lab_state, write_lab_state
 from coreto.launcher.data.start_decision import FolderContents
 from coreto.launcher.lab.first_machine import ask_whom_they_follow, new_tie_break, sealing_key
-from coreto.net.own_address import host_of
+from coreto.net.own_address import has_address, host_of
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context
 from coreto.store.server import BootstrapRecord, opened
 from coreto.texts import ExplainedError, Sentence, _
 
 
+class TakeOverResult(NamedTuple):
+    """What the user must know after a take-over."""
+
+    live_servers: list[ListedServer]
+    servers_follow: bool
+    """Whether the servers will follow by themselves."""
+    warning: str
+    """Empty unless the take-over has gathered too many votes on this machine."""
+
+
 def take_over(
     context: Context, folder: DataFolder, host: str, base_port: int, key: ClusterKey, teacher: ClusterKey | None
-) -> tuple[list[ListedServer], bool]:
-    """Store the keys, the next generation and a new learner in a locked folder. Return the lab's live servers, and
-    whether they will follow by themselves.
+) -> TakeOverResult:
+    """Store the keys, the next generation and a new learner in a locked folder.
 
     `host`: any machine with a server. `teacher`: the key that the user has given; without it, the folder's own is
     tried. If this raises `ExplainedError`, the folder is unchanged.
@@ -69,7 +80,30 @@ def take_over(
     write_lab_state(folder.path, LabState(first_machine, has_joined=has_joined, is_teachers=teacher is not None))
     if not identities:
         _add_learner(folder, contents, discovery, live_servers, set(directory.servers), base_port)
-    return live_servers, teacher is not None
+    folder_names = {identity.name for identity in identities}
+    return TakeOverResult(live_servers, teacher is not None, gathered_votes_warning(voters, folder_names, has_address))
+
+
+def gathered_votes_warning(
+    voters: Mapping[str, str], folder_names: Collection[str], is_own_host: Callable[[str], bool]
+) -> str:
+    """Return a warning if the voters in the data folder join other voters on this machine, so that the rest are no
+    majority. That happens when machines share a home, and so the folder of the lost machine.
+
+    `voters`: their addresses, by name. `folder_names`: the servers in the data folder.
+    """
+    folder_voters = voters.keys() & set(folder_names)
+    neighbours = {name for name, address in voters.items() if is_own_host(host_of(address))} - folder_voters
+    local_voters = folder_voters | neighbours
+    if not folder_voters or not neighbours or 2 * len(local_voters) < len(voters):
+        return ""
+    return _(
+        "This machine has {count} of the {total} votes now ({names}), so nobody can write while it is off. To spread "
+        "them again, /promote a server on another machine, and /remove one of these.",
+        count=len(local_voters),
+        total=len(voters),
+        names=", ".join(sorted(local_voters)),
+    )
 
 
 def _ask_members(context: Context, live_servers: list[ListedServer], key: ClusterKey) -> ClusterDiscovery:

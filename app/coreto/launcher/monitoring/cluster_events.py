@@ -11,7 +11,7 @@ from coreto.journal.recorder import Recorder
 from coreto.journal.sink import EventRing, Sink
 from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX, Events
 from coreto.launcher.jetstream.stream_troubles import StreamTroubles
-from coreto.launcher.monitoring.notices import notice
+from coreto.launcher.monitoring.notices import first_machine_notice
 from coreto.net.open_file_limit import files_max
 
 
@@ -43,7 +43,7 @@ class ClusterEvents:
             refused_server = (event.sender, event.other)
             is_news = refused_server != self._last_refused
             self._last_refused = refused_server
-        if is_news and (message := notice(event)):
+        if is_news and (message := first_machine_notice(event)):
             self.notify(message)
         self._ring.record(event)
         self._sink(event)

@@ -70,6 +70,24 @@ def notice(event: Event) -> str:
             return ""
 
 
+def first_machine_notice(event: Event) -> str:
+    """Like `notice`, for the window of `coreto up`, which also gets the events about the machines of joined servers."""
+    if event.role != "server":
+        return notice(event)
+    match event:
+        case ClockJumped(name=""):
+            template = N_("The clock of the machine that runs {name} jumped by {time}.")
+            return _(template, name=event.lane, time=write_span(event.seconds))
+        case AddressChanged(host=""):
+            return _("The machine that runs {name} lost its address {former}.", name=event.lane, former=event.former)
+        case AddressChanged():
+            return _("The machine that runs {name} has the address {host} now.", name=event.lane, host=event.host)
+        case DiskRoom():
+            return f"{event.lane}: {notice(event)}"
+        case _:
+            return notice(event)
+
+
 _SNAPSHOT_NOTICES = {
     "begun": N_("{name} is far behind, and gets a snapshot from {source}."),
     "progress": N_("{name} has {kilobytes} kB of the snapshot, and the log up to entry {index}."),

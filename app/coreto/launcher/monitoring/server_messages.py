@@ -113,6 +113,14 @@ class ServerMessages:
                 others=other_voters,
                 **fields,
             )
+        if status.get("role") == "learner" and status.get("last") == 0:  # it knows only the cluster's first voters
+            return _(
+                "{name} has no data yet, and has found no coordinator to copy it from for {time}. Type /status on the "
+                "first machine: if nobody can write, it says why. Otherwise check that other machines can connect to "
+                "this one (ports {ports}).",
+                ports=self._ports,
+                **fields,
+            )
         return _(
             "{name} is cut off: it has had no contact with a coordinator for {time}. Check the network of this "
             "machine, whether its firewall lets other machines connect (ports {ports}), and whether these servers "

@@ -81,6 +81,9 @@ def hold(folder: Path) -> None:
         import fcntl
 
         fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        # systemd's cleaner deletes old temporary files, except in a locked folder. The descriptor stays open.
+        with contextlib.suppress(OSError):  # some file systems cannot lock a folder
+            fcntl.flock(os.open(folder, os.O_RDONLY), fcntl.LOCK_SH | fcntl.LOCK_NB)
     _locked_files.append(file)
     (folder / HELD).touch()
 

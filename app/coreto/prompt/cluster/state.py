@@ -209,6 +209,8 @@ def _describe_trouble(
 ) -> str:
     """`has_supervisor`: whether the supervisor reported which roles are running. If not, we rely on the reference's
     list, which is incomplete just after the reference has started."""
+    if cluster_status.status.get("has_lost_majority") is True:
+        return _lost_majority_text(cluster_status.status)
     total = len(_voter_names(cluster_status.status.get("voters")))
     if view.voters and view.alive * 2 <= total and (has_supervisor or cluster_status.status.get("quorum") is False):
         return _no_quorum_text(view.alive, total)
@@ -229,6 +231,15 @@ def _describe_trouble(
     if cluster_status.servers is None:
         return _("the reference does not answer: the chat works, but no server can join")
     return conflict_of(cluster_status.status)
+
+
+def _lost_majority_text(status: Mapping[str, object]) -> str:
+    return _(
+        "no quorum: {names} came back without their data. Put their old folders back, or stop all servers and run "
+        "`coreto recover --new-cluster --data FOLDER` on the machine of {survivor}",
+        names=", ".join(_voter_names(status.get("lost_disks"))),
+        survivor=status.get("name"),
+    )
 
 
 def _no_quorum_text(alive: int, total: int) -> str:

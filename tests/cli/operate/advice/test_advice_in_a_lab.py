@@ -8,8 +8,9 @@ import shutil
 import pytest
 
 from coreto.launcher.config.addresses import JOINED
-from coreto.launcher.data.key_file import TEACHER_KEY_FILE, read_key
+from coreto.launcher.data.key_file import KEY_FILE, TEACHER_KEY_FILE, keep_key, read_key
 from coreto.net.own_address import has_address
+from coreto.net.security import make_key
 from coreto.texts import Sentence
 from tests.support.advice import SECONDS, advised, damage, follow, wait_for_messages, write_messages
 from tests.support.cluster import Cluster
@@ -150,6 +151,34 @@ def test_lab_without_a_majority_goes_on_when_its_servers_start_or_after_a_recove
     wait_for_messages(f"tcp://{ADDRESS}:{lab.base_port}")
     assert (joined.end(), first.end()) == (0, 0)
     wait_for_messages(up(*advised(follow(call, recover).stdout, "Start it with")).broker)
+
+
+def test_status_names_two_reimaged_voters_and_the_recovery_that_helps(lab, start, up, call):
+    first = start("up", "--no-repl", "--data", lab.first)
+    first.wait_said("Waiting for")
+    for name in NAMES:
+        shutil.rmtree(lab.folder / name)
+    servers = [start(*lab.server(name), "--join", read_key(lab.first).code) for name in NAMES]
+
+    def status_with_the_cause():
+        shown = call("status", "--data", lab.first, "--host", ADDRESS, "--base-port", lab.base_port).stdout
+        return "lab2, lab3 came back without their data" in shown and " ".join(shown.split())
+
+    wait_until(status_with_the_cause, "the status names the lost disks", SECONDS)
+    (recover,) = advised(status_with_the_cause(), "no quorum: {names} came back", FOLDER=lab.first)
+    assert [role.end() for role in (*servers, first)] == [0, 0, 0]
+    wait_for_messages(up(*advised(follow(call, recover).stdout, "Start it with")).broker)
+
+
+def test_key_of_a_server_is_replaced_only_by_a_code_that_admits_it(lab, start, start_lab):
+    own_key, folder = read_key(lab.first), lab.folder / "lab2"
+    stranger = start(*lab.server("lab2"), "--join", make_key().code)
+    stranger.wait_said("is listening on")
+    assert (stranger.end(), read_key(folder).code) == (0, own_key.code)
+    keep_key(folder, make_key())
+    start(*lab.server("lab2"), "--join", own_key.code)
+    start_lab()
+    wait_until(lambda: (folder / KEY_FILE).exists() and read_key(folder) == own_key, "the code is stored", SECONDS)
 
 
 def test_last_server_of_a_lab_is_started_or_recovered_as_the_refusals_say(lab, start, up, call, tmp_path):
