@@ -169,8 +169,8 @@ class Room:
     """The teacher's machine, two for servers, and a student's. It keeps every message that was acknowledged."""
 
     def __init__(self, hosts, folder):
-        self.track_client_hosts = [Machine(hosts, name, folder) for name in hosts.names]
-        self.first, self.second, self.third, self.student = self.track_client_hosts
+        self.machines = [Machine(hosts, name, folder) for name in hosts.names]
+        self.first, self.second, self.third, self.student = self.machines
         self.servers = {"lab-02": self.second, "lab-03": self.third}
         self.acknowledged = []
 
@@ -178,7 +178,7 @@ class Room:
         return self
 
     def __exit__(self, *error):
-        windows = [(machine.name, window) for machine in self.track_client_hosts for window in machine.windows]
+        windows = [(machine.name, window) for machine in self.machines for window in machine.windows]
         for name, window in windows:
             window.close()
             print(f"--- {name}: {' '.join(window.words)}\n{window.text}")

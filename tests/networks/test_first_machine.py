@@ -53,7 +53,7 @@ def test_replaced_first_machine_returns_without_harm(lab):
     old.type("/invite", "has replaced this machine: type /invite there")
     assert "lab-02" in lab.first.does("members")
 
-    for window in [window for machine in lab.track_client_hosts for window in machine.running]:
+    for window in [window for machine in lab.machines for window in machine.running]:
         window.end()
     lab.start_teacher(on=lab.second).shows("Waiting for .*lab-02, lab-03")
     for name, machine in lab.servers.items():

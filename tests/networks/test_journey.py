@@ -145,7 +145,7 @@ class Journey:
         room.student.comes_to("status", "--host", room.first.address)
         wait_until(self._has_everything, "every voter has the whole log", SECONDS)
         self.chat.end()
-        running = [(machine, window) for machine in room.track_client_hosts for window in machine.running]
+        running = [(machine, window) for machine in room.machines for window in machine.running]
         self.chance.shuffle(running)
         for _machine, window in running:
             window.end()

@@ -34,7 +34,7 @@ def vote(room, line):
 
 
 def stop_everything(room):
-    for window in [window for machine in room.track_client_hosts for window in machine.running]:
+    for window in [window for machine in room.machines for window in machine.running]:
         window.end()
 
 

@@ -16,7 +16,7 @@ GRADE = "minha nota foi 3"
 
 def test_nobody_passes_for_the_teacher_a_mute_hits_the_offender_and_the_class_returns(room, browser):
     with ExitStack() as stack:
-        proxies = {machine: stack.enter_context(proxy_on(machine, room)) for machine in room.track_client_hosts}
+        proxies = {machine: stack.enter_context(proxy_on(machine, room)) for machine in room.machines}
         window = stack.enter_context(windows(browser))
         teacher = room.start_teacher()
         projector = window(teacher.shows(r"(http://\S+)\s")[1], PROJECTOR, proxy=proxies[room.first])

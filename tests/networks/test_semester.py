@@ -81,7 +81,7 @@ def opens_chat(phone, peer):
 
 def test_thirty_names_return_with_one_action_and_a_classmate_gets_nothing(room, browser):
     with ExitStack() as stack:
-        proxies = {machine: stack.enter_context(proxy_on(machine, room)) for machine in room.track_client_hosts}
+        proxies = {machine: stack.enter_context(proxy_on(machine, room)) for machine in room.machines}
         semester = Semester(room, stack.enter_context(windows(browser)), proxies)
         _first_week(semester)
         _second_week(semester)

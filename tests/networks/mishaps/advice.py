@@ -113,9 +113,9 @@ def follow_advice(lab):
 def _replace_lost_machines(lab):
     """A machine without files prints nothing, so this is what lab.md says."""
     if lab.first is None:
-        return lab.take_over(next(machine for machine in lab.track_client_hosts.values() if not machine.command))
+        return lab.take_over(next(machine for machine in lab.machines.values() if not machine.command))
     for name in sorted(lab.voters - lab.places.keys()) if lab.has_teacher and lab.coordinator() else ():
-        machine = lab.track_client_hosts.get(name)
+        machine = lab.machines.get(name)
         if machine is None or machine.has_prompt:
             return lab.change_vote("remove", name)
         if not machine.command:
@@ -141,7 +141,7 @@ def make_whole(lab):
 
 def spread_votes(lab):
     """Give at least three machines one vote each, as lab.md does."""
-    for machine in lab.track_client_hosts.values():
+    for machine in lab.machines.values():
         if len(lab.members) < 3 and not machine.command:
             lab.join(machine)
     make_whole(lab)

@@ -21,7 +21,7 @@ def _coordinates(status):
 
 class Model:
     def __init__(self, machines):
-        self.track_client_hosts = {machine.name: machine for machine in machines}
+        self.machines = {machine.name: machine for machine in machines}
         self.acknowledged = []
         """The texts that the history must have, in this order."""
         self.erased = []
@@ -41,7 +41,7 @@ class Model:
 
     @property
     def members(self):
-        return [machine for machine in self.track_client_hosts.values() if machine.command]
+        return [machine for machine in self.machines.values() if machine.command]
 
     @property
     def has_teacher(self):
@@ -125,7 +125,7 @@ class Model:
         return True
 
     def check_screens(self):
-        for machine in self.track_client_hosts.values():
+        for machine in self.machines.values():
             crash = re.search(r"(?s)[^\n]*(Traceback|has a bug|a bug in|crashed|Assertion failed).*", machine.screen)
             require(not crash, "no crash", crash and crash[0])
 

@@ -63,9 +63,7 @@ def _expendable(lab):
 
 
 def _may_join(lab):
-    return [
-        name for name, one in lab.track_client_hosts.items() if lab.has_teacher and not one.runs and not one.has_prompt
-    ]
+    return [name for name, one in lab.machines.items() if lab.has_teacher and not one.runs and not one.has_prompt]
 
 
 # Every day.
@@ -79,17 +77,17 @@ def write(lab):
 
 @step(1.5, _members(lambda lab, machine: machine.runs))
 def stop(lab, name):
-    lab.track_client_hosts[name].stop()
+    lab.machines[name].stop()
 
 
 @step(1.5, _members(lambda lab, machine: machine.runs))
 def kill(lab, name):
-    lab.track_client_hosts[name].stop(kills=True)
+    lab.machines[name].stop(kills=True)
 
 
 @step(8, _members(lambda lab, machine: not machine.runs and not machine.unread))
 def start(lab, name):
-    lab.start(lab.track_client_hosts[name])
+    lab.start(lab.machines[name])
 
 
 def _advice_shown(lab):
@@ -106,12 +104,12 @@ def advice(lab):
 
 @step(3, _may_join)
 def join(lab, name):
-    lab.join(lab.track_client_hosts[name])
+    lab.join(lab.machines[name])
 
 
 @step(1.5, _crossed(_may_join, "mistyped", "foreign"))
 def wrong_code(lab, name, how):
-    machine, code = lab.track_client_hosts[name], make_key().code
+    machine, code = lab.machines[name], make_key().code
     former, before = (machine.command, machine.data, dict(lab.join_codes)), machine.fingerprint()
     if lab.join(machine, code if how == "foreign" else code[:-1]):
         require(not lab.statuses().get(name, {}).get("quorum"), "only the join code admits a server", name)
@@ -135,20 +133,18 @@ def _may_take_over(lab):
     running = [name for name, machine in lab.places.items() if machine.runs and machine is not lab.first]
     if not lab.codes or not lab.is_majority(running):
         return []
-    return [
-        name for name, one in lab.track_client_hosts.items() if not one.runs and (one.has_prompt or not one.command)
-    ]
+    return [name for name, one in lab.machines.items() if not one.runs and (one.has_prompt or not one.command)]
 
 
 @step(12, lambda lab: [] if lab.has_teacher else _may_take_over(lab))
 def take_over(lab, name):
-    lab.take_over(lab.track_client_hosts[name])
+    lab.take_over(lab.machines[name])
 
 
 @step(2, lambda lab: _may_take_over(lab) if lab.has_teacher else [])
 def take_over_from_running(lab, name):
     former = lab.first
-    if lab.take_over(lab.track_client_hosts[name]):
+    if lab.take_over(lab.machines[name]):
         eventually(lambda: not former.listeners([BROKER_PORT]), 2 * SETTLE_SECONDS)
 
 
@@ -179,12 +175,12 @@ def damage(lab, name, how):
 
 @step(1, _members(lambda lab, machine: not machine.is_full))
 def full_disk(lab, name):
-    lab.track_client_hosts[name].set_full(True)
+    lab.machines[name].set_full(True)
 
 
 @step(2.5, _crossed(_members(lambda lab, one: lab.keeps_majority(lab.servers_on(one))), "same-address", "new-address"))
 def reimage(lab, name, where):
-    machine = lab.track_client_hosts[name]
+    machine = lab.machines[name]
     machine.reimage()
     for server in lab.servers_on(machine):
         lab.wiped.add(server)
@@ -201,7 +197,7 @@ def reimage(lab, name, where):
 
 @step(1, _members())
 def new_address(lab, name):
-    machine = lab.track_client_hosts[name]
+    machine = lab.machines[name]
     machine.readdress()
     eventually(lambda: not machine.runs or f"to {machine.address}" in machine.unread, 3.0)
 
@@ -217,7 +213,7 @@ def new_addresses_overnight(lab):
 
 @step(0.7, _members())
 def slow_link(lab, name):
-    lab.track_client_hosts[name].set_slow(not lab.track_client_hosts[name].is_slow)
+    lab.machines[name].set_slow(not lab.machines[name].is_slow)
 
 
 # Commands on stopped servers.
@@ -234,7 +230,7 @@ def reset(lab, name):
 
 @step(1.5, _members())
 def backup(lab, name):
-    machine, folder = lab.track_client_hosts[name], lab.new_folder("copy")
+    machine, folder = lab.machines[name], lab.new_folder("copy")
     is_current = machine is lab.first and machine.runs and "the whole log" in machine.type("/status").get("title", "")
     is_done, said = lab.run_offline(machine, "backup", folder)
     if is_done:
@@ -258,7 +254,7 @@ def restore(lab):
 
 @step(0.5, _members(lambda lab, machine: lab.servers_on(machine) - lab.wiped))
 def recover(lab, name):
-    lab.recover(lab.track_client_hosts[name])
+    lab.recover(lab.machines[name])
 
 
 @step(0.8, _when(lambda lab: lab.first and lab.acknowledged))
