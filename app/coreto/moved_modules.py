@@ -82,6 +82,7 @@ MOVED = {
     "cli.tour": "cli.teaching.tour",
     "cli.up": "cli.launch.up",
     "cli.version": "cli.about.version",
+    "client.cancellation": "net.cancellation",
     "client.codes": "client.name_codes",
     "client.direct": "client.direct_requests",
     "client.lines": "client.connections",
@@ -503,6 +504,7 @@ RENAMED = {
         "show": "present_key",
     },
     "net.sockets": {"bind_soon": "bind_with_retries"},
+    "net.threads": {"keep_waiting": "net.cancellation:check", "wait_checking": "net.cancellation:wait_for_event"},
     "output.markdown": {"hanging": "hanging_indent", "readable": "markdown_lines"},
     "output.render": {
         "Days": "DateSeparator",

@@ -81,7 +81,9 @@ def test_prompt_of_a_cluster_does_not_blame_a_flag_for_a_silent_reference(sessio
 
 def test_prompt_of_a_stopped_cluster_does_not_guess_that_a_terminal_was_closed(session, control, monkeypatch):
     monkeypatch.setattr(control, "is_running", lambda: False)
-    assert session._why_unreachable().startswith("the cluster has stopped in the terminal where it was running")
+    assert session._why_unreachable(ClusterView()).startswith(
+        "the cluster has stopped in the terminal where it was running"
+    )
 
 
 @pytest.mark.parametrize(

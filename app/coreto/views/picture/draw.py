@@ -1,4 +1,5 @@
-"""Draws the events of a journal as SVG or text."""
+"""Draws the events of a journal as SVG or text. The manual documents these functions, so their arguments keep their
+names: `wish` is the filter of a diagram, and `only` names the plots to draw."""
 
 from __future__ import annotations
 
@@ -25,8 +26,8 @@ from coreto.views.picture.text import write_text
 DEFAULT_FILTER = DiagramFilter()
 
 
-def picture_of(events: Sequence[Event], filters: DiagramFilter = DEFAULT_FILTER, title: str = "") -> Picture:
-    return _picture(select_events(events, filters), title)
+def picture_of(events: Sequence[Event], wish: DiagramFilter = DEFAULT_FILTER, title: str = "") -> Picture:
+    return _picture(select_events(events, wish), title)
 
 
 def _picture(selection: Selection, title: str = "") -> Picture:
@@ -38,33 +39,31 @@ def svg_of(selection: Selection) -> str:
     return write_svg(place_diagram(_picture(selection)))
 
 
-def draw_svg(events: Sequence[Event], filters: DiagramFilter = DEFAULT_FILTER, title: str = "") -> str:
-    """Return a space-time diagram as an SVG document. `filters` selects the events to draw."""
-    return write_svg(place_diagram(picture_of(events, filters, title)))
+def draw_svg(events: Sequence[Event], wish: DiagramFilter = DEFAULT_FILTER, title: str = "") -> str:
+    """Return a space-time diagram as an SVG document. `wish` selects the events to draw."""
+    return write_svg(place_diagram(picture_of(events, wish, title)))
 
 
-def draw_text(events: Sequence[Event], filters: DiagramFilter = DEFAULT_FILTER, title: str = "") -> str:
+def draw_text(events: Sequence[Event], wish: DiagramFilter = DEFAULT_FILTER, title: str = "") -> str:
     """Return a space-time diagram as text."""
-    picture = picture_of(events, filters, title)
+    picture = picture_of(events, wish, title)
     lines = [f"{line.lanes}  {line.description}".rstrip() for line in write_text(picture)]
     return "\n".join([picture.title, picture.subtitle, *lines, *picture.footer]) + "\n"
 
 
 def plot_svg(
     events: Sequence[Event],
-    panel_names: Sequence[str] = PANELS_DEFAULT,
+    only: Sequence[str] = PANELS_DEFAULT,
     title: str = "",
     readings: Readings | None = None,
 ) -> str:
-    """Return the plots of a journal as an SVG document. `panel_names`: the names of the plots to draw."""
-    return write_svg(place_plot(series_of(events, panel_names, readings), title or _("The journal over time")))
+    """Return the plots of a journal as an SVG document. `only`: the names of the plots to draw."""
+    return write_svg(place_plot(series_of(events, only, readings), title or _("The journal over time")))
 
 
-def plot_text(
-    events: Sequence[Event], panel_names: Sequence[str] = PANELS_DEFAULT, columns: int = COLUMNS_DEFAULT
-) -> str:
+def plot_text(events: Sequence[Event], only: Sequence[str] = PANELS_DEFAULT, columns: int = COLUMNS_DEFAULT) -> str:
     """Return the plots of a journal as text, `columns` characters wide."""
-    return "\n".join(write_sparklines(series_of(events, panel_names), columns)) + "\n"
+    return "\n".join(write_sparklines(series_of(events, only), columns)) + "\n"
 
 
 def write_lines(history: History, header: Header) -> str:
