@@ -6,7 +6,6 @@ import time
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from coreto.client.cancellation import is_cancelled
 from coreto.client.direct_requests import publish_direct
 from coreto.client.reference_list import ListedServer, ServerAnswer, ask_each
 from coreto.net import cancellation
@@ -48,7 +47,7 @@ def request_election(
     answers = ask_each(context, servers, "election", timestamp)
     deadline = time.monotonic() + AGREE_SECONDS
     after = current_coordinator()
-    while servers and after is None and time.monotonic() < deadline and not is_cancelled():
+    while servers and after is None and time.monotonic() < deadline:
         cancellation.sleep(POLL_SECONDS)
         after = current_coordinator()
     return ElectionOutcome(answers, before, after)
