@@ -71,6 +71,8 @@ class ChatSession:
         self.open_conversation = ""
         """The open conversation, to which text without a slash is sent: a channel, or a user with @ in front."""
         self.known_names = KnownNames()
+        self.known_names_lock = threading.Lock()
+        """Held while `known_names` is replaced: commands and the regular check change it from different threads."""
         self.view = DisplayOptions(all=not interactive)
         self.cluster = ClusterView()
         self.on_progress: Callable[[str], None] = lambda _doing: None
@@ -160,7 +162,10 @@ class ChatSession:
         self._remember_roles(control.in_force())
 
     def _remember_roles(self, faults: FaultsInForce) -> None:
-        self.known_names = msgspec.structs.replace(self.known_names, roles=tuple(role.name for role in faults.roles))
+        with self.known_names_lock:
+            self.known_names = msgspec.structs.replace(
+                self.known_names, roles=tuple(role.name for role in faults.roles)
+            )
 
     # The user and the open conversation.
 
@@ -243,9 +248,10 @@ class ChatSession:
         if not conversation.startswith("@"):
             self.arrivals.begin(conversation, seq=seq)
             self.chat.follow(conversation, after=seq)
-        self.known_names = msgspec.structs.replace(
-            self.known_names, joined=_in_front(self.known_names.joined, [conversation])
-        )
+        with self.known_names_lock:
+            self.known_names = msgspec.structs.replace(
+                self.known_names, joined=_in_front(self.known_names.joined, [conversation])
+            )
 
     def without_ignored(self, rows: Sequence[HistoryRow]) -> Sequence[HistoryRow]:
         """Return a history without the messages from ignored users."""
@@ -311,8 +317,9 @@ class ChatSession:
     def forget(self, conversation: str) -> None:
         """Like `leave`, but keep the subscription."""
         self.unread_counts.forget(conversation)
-        joined = tuple(name for name in self.known_names.joined if name != conversation)
-        self.known_names = msgspec.structs.replace(self.known_names, joined=joined)
+        with self.known_names_lock:
+            joined = tuple(name for name in self.known_names.joined if name != conversation)
+            self.known_names = msgspec.structs.replace(self.known_names, joined=joined)
         if self.open_conversation == conversation:
             self.open_conversation = joined[0] if joined else ""
 
@@ -324,19 +331,21 @@ class ChatSession:
 
     def remember(self, *, users: Iterable[str] = (), channels: Iterable[str] = ()) -> None:
         """Move these names to the front of the list of known names."""
-        self.known_names = msgspec.structs.replace(
-            self.known_names,
-            users=_in_front(users, self.known_names.users),
-            channels=_in_front(channels, self.known_names.channels),
-        )
+        with self.known_names_lock:
+            self.known_names = msgspec.structs.replace(
+                self.known_names,
+                users=_in_front(users, self.known_names.users),
+                channels=_in_front(channels, self.known_names.channels),
+            )
 
     def remember_all(self, *, users: Sequence[str] = (), channels: Sequence[str] = ()) -> None:
         """Add names to the end of the list of known names."""
-        self.known_names = msgspec.structs.replace(
-            self.known_names,
-            users=_in_front(self.known_names.users, users),
-            channels=_in_front(self.known_names.channels, channels),
-        )
+        with self.known_names_lock:
+            self.known_names = msgspec.structs.replace(
+                self.known_names,
+                users=_in_front(self.known_names.users, users),
+                channels=_in_front(self.known_names.channels, channels),
+            )
 
     def set_coordinator(self, coordinator: object, epoch: object = None) -> None:
         """Record the coordinator and its epoch."""
@@ -486,9 +495,10 @@ class ChatSession:
     def _switch_to(self, conversation: str) -> None:
         if self.open_conversation and self.open_conversation != conversation:
             self.unread_counts.mark_read(self.open_conversation)
-        self.known_names = msgspec.structs.replace(
-            self.known_names, joined=_in_front([conversation], self.known_names.joined)
-        )
+        with self.known_names_lock:
+            self.known_names = msgspec.structs.replace(
+                self.known_names, joined=_in_front([conversation], self.known_names.joined)
+            )
         self.open_conversation = conversation
 
     def _leave_direct_chats(self) -> None:

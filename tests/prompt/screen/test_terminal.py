@@ -383,6 +383,7 @@ def test_tab_completes_a_command(ana):
 
 
 def test_a_name_is_completed_within_a_text(ana, chat):
+    wait_for(lambda: "bia" in ana.session.known_names.users, ana.screen)  # another thread asks for the names
     ana.types("oi @b")
     ana.sees("@bia")
     ana.types(TAB)

@@ -151,10 +151,11 @@ class Arrivals:
         self._last_seqs[new_name] = self._last_seqs.pop(channel, 0)
         self._session.unread_counts.rename(channel, new_name)
         self._session.read_sync.rename(channel, new_name)
-        known = self._session.known_names
-        self._session.known_names = msgspec.structs.replace(
-            known, joined=renamed(known.joined), channels=renamed(known.channels)
-        )
+        with self._session.known_names_lock:
+            known = self._session.known_names
+            self._session.known_names = msgspec.structs.replace(
+                known, joined=renamed(known.joined), channels=renamed(known.channels)
+            )
         if self._session.open_conversation == channel:
             self._session.open_conversation = new_name
 
@@ -163,8 +164,9 @@ class Arrivals:
         name may belong to another channel by now."""
         self._session.read_sync.rename(channel, "")
         self._last_indexes.pop(channel, None)
-        channels = tuple(name for name in self._session.known_names.channels if name != channel)
-        self._session.known_names = msgspec.structs.replace(self._session.known_names, channels=channels)
+        with self._session.known_names_lock:
+            channels = tuple(name for name in self._session.known_names.channels if name != channel)
+            self._session.known_names = msgspec.structs.replace(self._session.known_names, channels=channels)
         self._session.forget(channel)
 
     def _on_message(self, message: ReceivedMessage) -> ChatMessage | None:
