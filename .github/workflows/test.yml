@@ -36,6 +36,8 @@ jobs:
       - name: Let git read a checkout that belongs to the runner's user
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run -m ${{ matrix.group }}
+      - if: matrix.group == 'processes'
+        run: scripts/races --seeds 1,2
 
   default:
     strategy:
