@@ -19,11 +19,11 @@ from contextlib import ExitStack, suppress
 
 import zmq
 
-from coreto.tools.capture.delivery import Publisher
+from coreto.tools.capture.delivery import PubSocket
 from coreto.tools.capture.findings.listing import LOST_REQUESTS
 from coreto.tools.capture.findings.requesting import REPLY_SECONDS
 from coreto.tools.capture.tap import Tap
-from coreto.tools.capture.wire.zmtp import FITTING
+from coreto.tools.capture.wire.zmtp import COMPATIBLE_TYPES
 from tests.support.captures import Wire, pcap
 
 STEPS, PEERS_MAX, SECONDS_MAX = 24, 3, 30
@@ -106,7 +106,7 @@ class Case:
         self.retries, self.was_cut = Counter(), False
         self.received, self.expected, self.filtered = set(), set(), set()
         """Pairs of an address and a body. The last two are what the model says of each publication."""
-        self.hub = self._start(self.chance.choice([*FITTING, "ROUTER", "ROUTER", "REQ", "REP", "DEALER"]))
+        self.hub = self._start(self.chance.choice([*COMPATIBLE_TYPES, "ROUTER", "ROUTER", "REQ", "REP", "DEALER"]))
         self.hub_listens = self.chance.random() < 0.75
         self.ping, self.pong = (stack.enter_context(context.socket(zmq.PAIR)) for _end in range(2))
         self.ping.bind("tcp://127.0.0.1:*")
@@ -116,7 +116,7 @@ class Case:
         for _step in range(STEPS):
             draw, connected = self.chance.random(), [relay for relay in self.relays if relay.ways]
             if len(self.relays) < PEERS_MAX and (draw < 0.25 or not connected):
-                peer = self._start(self.chance.choice(FITTING[self.hub.kind]))
+                peer = self._start(self.chance.choice(COMPATIBLE_TYPES[self.hub.kind]))
                 ends = (peer, self.hub) if self.hub_listens else (self.hub, peer)
                 self.relays.append(Relay(self.wire, *ends, self.stack))
             elif draw > 0.96 and connected:
@@ -186,7 +186,7 @@ class Case:
         for side in self.tap.sides:
             if (
                 side.sender.address == program.address
-                and isinstance(side.model, Publisher)
+                and isinstance(side.model, PubSocket)
                 and not side.stream.is_ended
             ):
                 is_sent = side.model.match([*frames, self.bodies[-1]][0]) is not None

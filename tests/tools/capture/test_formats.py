@@ -14,7 +14,7 @@ import pytest
 
 from coreto.cli.tools.tap_summary import FORMAT_NAMES
 from coreto.tools.capture.formats.base import UnreplaceableError
-from coreto.tools.capture.formats.census import Census
+from coreto.tools.capture.formats.census import FormatCounts
 from coreto.tools.capture.formats.payloads import read_payload, write_payload
 from coreto.tools.capture.formats.protobuf import Protobuf
 from coreto.tools.capture.formats.schema import Schema
@@ -220,7 +220,7 @@ def test_unknown_bytes_show_their_letters():
 
 
 def counted(*bodies):
-    census = Census()
+    census = FormatCounts()
     for body in bodies:
         census.add(read_payload(body, decoder()))
     return census

@@ -20,7 +20,7 @@ from coreto.journal.sink import Sink
 from coreto.texts import _
 from coreto.texts.user_text import reason_of
 from coreto.tools.capture.files import read_capture, read_corrections, read_protos
-from coreto.tools.capture.recent_events import Latest
+from coreto.tools.capture.recent_events import RecentEvents
 from coreto.tools.capture.tap import Tap
 
 EVENTS_MAX = 200_000
@@ -72,7 +72,7 @@ def read_captures(paths: Sequence[Path], options: argparse.Namespace, sink: Sink
 
 def journal_of(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Header, Sequence[Event]]:
     """Return the journal of captures, and say what of them could not be read."""
-    recent_events = Latest(EVENTS_MAX, EVENTS_BYTES_MAX)
+    recent_events = RecentEvents(EVENTS_MAX, EVENTS_BYTES_MAX)
     summary = read_captures(paths, options, recent_events.record).summary()
     for problem in summary.problems:
         say(problem)

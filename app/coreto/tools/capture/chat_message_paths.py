@@ -18,7 +18,7 @@ from coreto.tools.capture.meaning.content import fields_of, first_hop
 from coreto.tools.capture.message import Host, WireMessage
 from coreto.wire.codec import UndecodableError
 
-POSTS_MAX, ALIKE_MAX = 5000, 300
+POSTS_MAX, SAME_TEXT_MAX = 5000, 300
 """The latest posts that are followed: in all, and with one text."""
 TEXT_MAX, DEPTH_MAX = 200, 10
 """Texts are compared by this many letters, and looked for down to this depth."""
@@ -31,7 +31,7 @@ class _Post:
     id: str
     channel: str
     text: str
-    ways: dict[Host, set[str]] = field(default_factory=dict)
+    routes_by_server: dict[Host, set[str]] = field(default_factory=dict)
     """The kinds of messages in which each server has got it."""
 
 
@@ -44,7 +44,7 @@ class Posts:
 
     def add(self, request: WireMessage, channel: str, text: str) -> None:
         post = self._by_id[request.id] = _Post(request.id, channel, text[:TEXT_MAX])
-        self._by_text.setdefault(post.text, deque(maxlen=ALIKE_MAX)).append(post)
+        self._by_text.setdefault(post.text, deque(maxlen=SAME_TEXT_MAX)).append(post)
         if len(self._by_id) > POSTS_MAX:
             oldest = self._by_id.pop(next(iter(self._by_id)))
             if self._by_text[oldest.text][-1] is oldest:
@@ -52,31 +52,31 @@ class Posts:
 
     def deliver(self, hop: WireMessage, *, is_request: bool) -> tuple[str, ...]:
         """Note the request, a copy or a publication that reaches a server. Return the posts that are new to it."""
-        way = f"{hop.pattern} {hop.kind} {hop.port}"
-        if own := self._by_id.get(first_hop(hop).id):  # the client's own request, perhaps through a broker
-            carried = [own]
+        route = f"{hop.pattern} {hop.kind} {hop.port}"
+        if own_post := self._by_id.get(first_hop(hop).id):  # the client's own request, perhaps through a broker
+            carried_posts = [own_post]
         else:  # any other request of a client brings no post, even if it has the same text
-            carried = [] if is_request else list(self._carried(hop, way))
-        new = tuple(post.id for post in carried if hop.receiver not in post.ways)
-        for post in carried:
-            post.ways.setdefault(hop.receiver, set()).add(way)
-        return new
+            carried_posts = [] if is_request else list(self._posts_carried_by(hop, route))
+        new_post_ids = tuple(post.id for post in carried_posts if hop.receiver not in post.routes_by_server)
+        for post in carried_posts:
+            post.routes_by_server.setdefault(hop.receiver, set()).add(route)
+        return new_post_ids
 
-    def _carried(self, hop: WireMessage, way: str) -> Iterator[_Post]:
+    def _posts_carried_by(self, hop: WireMessage, route: str) -> Iterator[_Post]:
         """Yield the posts that a copy or a publication brings. If bots sent "oi" as the posts 1, 2 and 3, and a server
         has got 1 in this way, a snapshot with two "oi" brings it 2 and 3."""
         counts = _text_counts(hop)
         for text, count in self._posted_texts(counts).items():
-            alike = list(self._by_text[text]) if text else []
-            in_named_channel = [post for post in alike if post.channel in counts or post.channel == hop.topic] or alike
-            known_to_author = [post for post in in_named_channel if hop.author in post.ways] or in_named_channel
-            not_yet_received = [post for post in known_to_author if way not in post.ways.get(hop.receiver, ())]
+            same_text = list(self._by_text[text]) if text else []
+            in_named_channel = [post for post in same_text if post.channel in counts or post.channel == hop.topic] or same_text
+            known_to_author = [post for post in in_named_channel if hop.author in post.routes_by_server] or in_named_channel
+            not_yet_received = [post for post in known_to_author if route not in post.routes_by_server.get(hop.receiver, ())]
             yield from not_yet_received[-count:]
 
     def _posted_texts(self, counts: dict[str, int]) -> dict[str, int]:
         """Return the texts that are those of posts. If none is, a recent post may end a longer text: `ana: oi`."""
-        if exact := {text: count for text, count in counts.items() if text in self._by_text}:
-            return exact
+        if exact_matches := {text: count for text, count in counts.items() if text in self._by_text}:
+            return exact_matches
         for post in islice(reversed(self._by_id.values()), SEARCHED_MAX):
             if post.text and any(text.endswith(f" {post.text}") for text in counts):
                 return {post.text: 1}

@@ -6,7 +6,7 @@ message on* if it sends the very bytes that it has just received on another conn
 
 Between DEALER and ROUTER either end may speak first. What a broker passes on to a worker is a request, whatever the
 worker said before. A request may get several replies. Without an empty frame, messages are requests and replies only
-where they alternate (`Turns`).
+where they alternate (`TurnCounts`).
 """
 
 from __future__ import annotations
@@ -15,27 +15,27 @@ from collections import OrderedDict, deque
 from collections.abc import Callable
 from typing import Protocol
 
-from coreto.tools.capture.delivery import UNKNOWN, Models
+from coreto.tools.capture.delivery import UNKNOWN, SocketModels
 from coreto.tools.capture.formats.payloads import Payload, is_word, read_payload, split_topic, write_word
 from coreto.tools.capture.formats.protobuf import Protobuf
-from coreto.tools.capture.message import Host, Link, Turns, WireMessage
-from coreto.tools.capture.wire.network import Way, write_address
-from coreto.tools.capture.wire.tcp import Stream, trouble_of
-from coreto.tools.capture.wire.zmtp import fit
+from coreto.tools.capture.message import Host, Link, TurnCounts, WireMessage
+from coreto.tools.capture.wire.network import Flow, write_address
+from coreto.tools.capture.wire.tcp import Stream, connection_error
+from coreto.tools.capture.wire.zmtp import are_compatible
 
-OPEN_MAX, OPEN_BYTES_MAX = 10_000, 8 << 20
+OPEN_REQUESTS_MAX, OPEN_BYTES_MAX = 10_000, 8 << 20
 """Maximum requests that wait for a reply; beyond this, the oldest are forgotten."""
 RECENT_MAX, RECENT_BYTES_MAX = 4096, 2 << 20
 """At least this many of the latest messages are recognised when they are passed on."""
-PASSED_SECONDS = 60.0
+FORWARDED_SECONDS = 60.0
 HOPS_MAX = 4
-LEADING_MAX = 16
+LEADING_FRAMES_MAX = 16
 """Maximum frames before the body that are decoded."""
-FURTHER_SECONDS = 5.0
+FURTHER_REPLY_SECONDS = 5.0
 """A further reply to the same request follows the previous one within this time."""
-UNSURE_MAX = 64
+POSSIBLE_REQUESTS_MAX = 64
 """Maximum messages of one connection that wait to turn out requests."""
-EARLY_MAX, EARLY_BYTES_MAX = 1000, 4 << 20
+EARLY_MESSAGES_MAX, EARLY_BYTES_MAX = 1000, 4 << 20
 """Maximum messages that wait for the handshake of the other direction, if it was captured late or not at all."""
 
 _PUBLISHING, _SUBSCRIBING = ("PUB", "XPUB"), ("SUB", "XSUB")
@@ -49,19 +49,19 @@ _SUBSCRIPTIONS = {b"\x01": Payload("empty", "", "subscribe"), b"\x00": Payload("
 class Observer(Protocol):
     """Gets the messages, and what happens to connections."""
 
-    def on_message(self, message: WireMessage, side: Side) -> None: ...
+    def on_message(self, message: WireMessage, direction: Direction) -> None: ...
 
-    def on_connection(self, side: Side) -> None: ...
+    def on_connection(self, direction: Direction) -> None: ...
 
-    def on_closed(self, side: Side) -> None: ...
+    def on_closed(self, direction: Direction) -> None: ...
 
-    def on_refused(self, way: Way) -> None: ...
+    def on_refused(self, flow: Flow) -> None: ...
 
-    def on_broken_off(self, asking: Stream) -> None:
+    def on_broken_off(self, client_stream: Stream) -> None:
         """Get the direction from the end that connects, of a connection whose handshake did not succeed."""
 
 
-class Hosts(Protocol):
+class HostDirectory(Protocol):
     """Knows who is at the end of a connection."""
 
     def at(self, address: str, port: int = 0, connection: int = 0) -> Host:
@@ -70,30 +70,30 @@ class Hosts(Protocol):
     def link(self, host: Host, link: Link) -> None: ...
 
 
-class Side:
+class Direction:
     """One direction of a connection between two hosts."""
 
     __slots__ = (
-        "back",
+        "reverse",
         "is_lost",
         "last_answer",
         "last_reply",
         "last_stamped",
         "listens",
         "model",
-        "open",
+        "open_requests",
         "port",
         "receiver",
         "sender",
         "socket",
         "stream",
-        "unsure",
-        "way",
+        "possible_requests",
+        "route",
     )  # fmt: skip
-    back: Side
+    reverse: Direction
 
-    def __init__(self, stream: Stream, hosts: Hosts, models: Models) -> None:
-        source, source_port, target, target_port = stream.way
+    def __init__(self, stream: Stream, hosts: HostDirectory, models: SocketModels) -> None:
+        source, source_port, target, target_port = stream.flow
         self.stream = stream
         self.socket = stream.zmtp.socket
         self.listens = _listens(stream)
@@ -102,10 +102,10 @@ class Side:
         self.port = source_port if self.listens else target_port
         self.model = models.open(stream, self.sender, self.receiver, listens=self.listens)
         """The socket of the sender."""
-        self.way = f"{self.socket}:{self.port}"
-        self.open: dict[tuple[bytes, ...], deque[WireMessage]] = {}
+        self.route = f"{self.socket}:{self.port}"
+        self.open_requests: dict[tuple[bytes, ...], deque[WireMessage]] = {}
         """The requests in this direction that have no reply yet, by envelope."""
-        self.unsure: deque[WireMessage] | None = None
+        self.possible_requests: deque[WireMessage] | None = None
         """The messages without an empty frame that may turn out to be requests."""
         self.last_answer: tuple[float, WireMessage] | None = None
         """When the sender, a DEALER or a ROUTER, last replied, and to which request."""
@@ -122,298 +122,298 @@ class Side:
     @property
     def is_whole(self) -> bool:
         """Whether all that crossed the connection has been read."""
-        is_lost = bool(trouble_of(self.stream)) if self.is_lost is None else self.is_lost
-        return not is_lost and bool(self.socket and self.back.socket)
+        is_lost = bool(connection_error(self.stream)) if self.is_lost is None else self.is_lost
+        return not is_lost and bool(self.socket and self.reverse.socket)
 
 
 class Conversations:
     """Listens to the TCP connections, and passes messages to the observer."""
 
     def __init__(
-        self, hosts: Hosts, protobuf: Protobuf, only_format: str, observer: Observer, now: Callable[[], float]
+        self, hosts: HostDirectory, protobuf: Protobuf, only_format: str, observer: Observer, now: Callable[[], float]
     ) -> None:
-        self.waiting: OrderedDict[int, tuple[WireMessage, Side]] = OrderedDict()
+        self.open_requests: OrderedDict[int, tuple[WireMessage, Direction]] = OrderedDict()
         """The requests without a reply, by their number."""
         self._hosts = hosts
         self._protobuf = protobuf
         self._only_format = only_format
         self._observer = observer
         self._now = now
-        self._models = Models()
-        self._sides: dict[Stream, Side] = {}
-        self._early: dict[Stream, list[tuple[float, list[bytes], int]]] = {}
+        self._models = SocketModels()
+        self._directions: dict[Stream, Direction] = {}
+        self._early_messages: dict[Stream, list[tuple[float, list[bytes], int]]] = {}
         self._early_bytes = 0
         self._waiting_bytes = 0
-        self._recent: dict[tuple[object, bytes], WireMessage] = {}
-        self._older: dict[tuple[object, bytes], WireMessage] = {}
+        self._recent_messages: dict[tuple[object, bytes], WireMessage] = {}
+        self._older_messages: dict[tuple[object, bytes], WireMessage] = {}
         self._recent_bytes = 0
-        self._count = 0
+        self._message_count = 0
 
     # What happens on connections.
 
     def on_socket(self, stream: Stream) -> None:
-        if stream.back.zmtp.socket and stream not in self._sides:
-            if stream.is_late or fit(stream.zmtp.socket, stream.back.zmtp.socket):
-                self._open(stream)
+        if stream.reverse.zmtp.socket and stream not in self._directions:
+            if stream.is_late or are_compatible(stream.zmtp.socket, stream.reverse.zmtp.socket):
+                self._open_connection(stream)
             else:
-                self._observer.on_broken_off(stream.back if _listens(stream) else stream)
+                self._observer.on_broken_off(stream.reverse if _listens(stream) else stream)
 
     def on_message(self, stream: Stream, frames: list[bytes], size: int) -> None:
-        side = self._sides.get(stream)
-        if side is not None:
-            self._take(side, self._now(), frames, size)
+        direction = self._directions.get(stream)
+        if direction is not None:
+            self._handle_message(direction, self._now(), frames, size)
             return
-        early = self._early.setdefault(stream, [])
-        early.append((self._now(), frames, size))
+        early_messages = self._early_messages.setdefault(stream, [])
+        early_messages.append((self._now(), frames, size))
         self._early_bytes += size + 200
-        if len(early) > EARLY_MAX or self._early_bytes > EARLY_BYTES_MAX:
-            self._open(stream)
+        if len(early_messages) > EARLY_MESSAGES_MAX or self._early_bytes > EARLY_BYTES_MAX:
+            self._open_connection(stream)
 
-    def on_refused(self, way: Way) -> None:
-        self._observer.on_refused(way)
+    def on_refused(self, flow: Flow) -> None:
+        self._observer.on_refused(flow)
 
     def on_end(self, stream: Stream) -> None:
-        if side := self._sides.get(stream):
-            for one in (side, side.back):
-                one.sender.connections -= 1
-                one.sender.ended = self._now()
-                one.model.close()
-                one.back.model.discard_unread(request for requests in one.open.values() for request in requests)
-            self._observer.on_closed(side)
-        elif stream.is_ended and not (stream.zmtp.socket and stream.back.zmtp.socket):
-            asking = stream.back if _listens(stream) else stream
-            if asking.zmtp.has_begun:
-                self._observer.on_broken_off(asking)
+        if direction := self._directions.get(stream):
+            for either_direction in (direction, direction.reverse):
+                either_direction.sender.connections -= 1
+                either_direction.sender.ended = self._now()
+                either_direction.model.close()
+                either_direction.reverse.model.discard_unread(request for requests in either_direction.open_requests.values() for request in requests)
+            self._observer.on_closed(direction)
+        elif stream.is_ended and not (stream.zmtp.socket and stream.reverse.zmtp.socket):
+            client_stream = stream.reverse if _listens(stream) else stream
+            if client_stream.zmtp.has_begun:
+                self._observer.on_broken_off(client_stream)
 
-    def on_forgotten(self, stream: Stream, trouble: str) -> None:
-        if stream in self._early or stream.back in self._early:
-            self._open(stream)
+    def on_forgotten(self, stream: Stream, error: str) -> None:
+        if stream in self._early_messages or stream.reverse in self._early_messages:
+            self._open_connection(stream)
         if not stream.is_ended:
             self.on_end(stream)
-        for one in (stream, stream.back):
-            if side := self._sides.pop(one, None):
-                side.is_lost = bool(trouble)
+        for either_stream in (stream, stream.reverse):
+            if direction := self._directions.pop(either_stream, None):
+                direction.is_lost = bool(error)
 
     def finish(self) -> None:
-        while self._early:
-            self._open(next(iter(self._early)))
+        while self._early_messages:
+            self._open_connection(next(iter(self._early_messages)))
 
-    def _open(self, stream: Stream) -> None:
-        side, back = Side(stream, self._hosts, self._models), Side(stream.back, self._hosts, self._models)
-        side.back, back.back = back, side
-        side.model.peer, back.model.peer = back.model, side.model
-        self._sides[stream], self._sides[stream.back] = side, back
-        for one in (side, back):
-            if one.sender.ended and not one.sender.connections:
-                one.sender.away = one.sender.ended, self._now()
-            one.sender.connections += not stream.is_ended
-            one.sender.first_time = one.sender.first_time or self._now()
-            if one.socket:
-                link = Link(one.socket, one.listens, one.port, one.receiver, one.back.socket, stream.is_late)
-                self._hosts.link(one.sender, link)
-        self._observer.on_connection(side)
-        for one in (side, back):
-            for time, frames, size in self._early.pop(one.stream, ()):
+    def _open_connection(self, stream: Stream) -> None:
+        forward, backward = Direction(stream, self._hosts, self._models), Direction(stream.reverse, self._hosts, self._models)
+        forward.reverse, backward.reverse = backward, forward
+        forward.model.peer, backward.model.peer = backward.model, forward.model
+        self._directions[stream], self._directions[stream.reverse] = forward, backward
+        for direction in (forward, backward):
+            if direction.sender.ended and not direction.sender.connections:
+                direction.sender.last_outage = direction.sender.ended, self._now()
+            direction.sender.connections += not stream.is_ended
+            direction.sender.first_time = direction.sender.first_time or self._now()
+            if direction.socket:
+                link = Link(direction.socket, direction.listens, direction.port, direction.receiver, direction.reverse.socket, stream.is_late)
+                self._hosts.link(direction.sender, link)
+        self._observer.on_connection(forward)
+        for direction in (forward, backward):
+            for time, frames, size in self._early_messages.pop(direction.stream, ()):
                 self._early_bytes -= size + 200
-                self._take(one, time, frames, size)
+                self._handle_message(direction, time, frames, size)
 
     # Messages.
 
-    def _take(self, side: Side, time: float, frames: list[bytes], size: int) -> None:
-        self._count += 1
+    def _handle_message(self, direction: Direction, time: float, frames: list[bytes], size: int) -> None:
+        self._message_count += 1
         message = WireMessage(
-            self._count, time, side.sender, side.receiver, side.socket, side.back.socket, side.port,
-            side.stream.number, frames, size, "message", frames[-1], _NO_PAYLOAD,
+            self._message_count, time, direction.sender, direction.receiver, direction.socket, direction.reverse.socket, direction.port,
+            direction.stream.number, frames, size, "message", frames[-1], _NO_PAYLOAD,
         )  # fmt: skip
-        if side.socket in _ROUTED:
-            self._route(message, side)
-        elif side.socket in _PUBLISHING:
-            self._publish(message, side)
-        elif side.socket in _SUBSCRIBING and len(frames) == 1 and frames[0][:1] in _SUBSCRIPTIONS:
+        if direction.socket in _ROUTED:
+            self._classify_request_or_reply(message, direction)
+        elif direction.socket in _PUBLISHING:
+            self._classify_publication(message, direction)
+        elif direction.socket in _SUBSCRIBING and len(frames) == 1 and frames[0][:1] in _SUBSCRIPTIONS:
             message.pattern, message.body, message.topic = "subscription", b"", write_word(frames[0][1:])
             message.payload = _SUBSCRIPTIONS[frames[0][:1]]
         if message.origin is not None:
             origin = message.origin
-            message.payload, origin.passed = origin.payload, True
+            message.payload, origin.was_forwarded = origin.payload, True
             if origin.leading or len(frames) > len(message.envelope) + 1 + (message.pattern == "publication"):
                 self._decode_leading(message)
         elif message.pattern != "subscription":
-            self._decode(message, side)
-        side.model.send(message)
-        if cause := side.back.model.receive(message):
-            message.is_doubtful = cause == UNKNOWN or not side.is_whole
+            self._decode(message, direction)
+        direction.model.send(message)
+        if cause := direction.reverse.model.receive(message):
+            message.is_doubtful = cause == UNKNOWN or not direction.is_whole
             message.dropped = "" if message.is_doubtful else cause
-        self._observer.on_message(message, side)
+        self._observer.on_message(message, direction)
         if message.receiver_socket == "REQ" and not message.dropped:
-            side.back.last_reply = message.payload
+            direction.reverse.last_reply = message.payload
 
-    def _decode(self, message: WireMessage, side: Side) -> None:
+    def _decode(self, message: WireMessage, direction: Direction) -> None:
         payload = message.payload = read_payload(message.body, self._protobuf, self._only_format, message.pattern)
-        payload.way = side.way
+        payload.route = direction.route
         if len(message.frames) > len(message.envelope) + 1 + (message.pattern == "publication"):
             self._decode_leading(message)
         if not payload.kind and message.pattern == "request":
             frames = message.frames[len(message.envelope) :]
             # The first of several frames, or the first field of a message without names, usually says what it is for.
             has_numbers = payload.format in ("protobuf", "pickle") and type(payload.value) is dict
-            first = write_word(frames[0]) if len(frames) > 1 else has_numbers and payload.value.get("1")
-            payload.kind = str(first) if is_word(first) else ""
+            first_field = write_word(frames[0]) if len(frames) > 1 else has_numbers and payload.value.get("1")
+            payload.kind = str(first_field) if is_word(first_field) else ""
 
     def _decode_leading(self, message: WireMessage) -> None:
-        frames = message.frames[1 if message.pattern == "publication" else len(message.envelope) : -1][:LEADING_MAX]
+        frames = message.frames[1 if message.pattern == "publication" else len(message.envelope) : -1][:LEADING_FRAMES_MAX]
         message.leading = tuple(read_payload(frame, self._protobuf, "", message.pattern) for frame in frames)
 
-    def _publish(self, message: WireMessage, side: Side) -> None:
+    def _classify_publication(self, message: WireMessage, direction: Direction) -> None:
         frames = message.frames
         topic, message.body = (frames[0], frames[-1]) if len(frames) > 1 else split_topic(frames[0])
         message.pattern, message.topic = "publication", write_word(topic)
-        whole = topic + message.body
-        if side.listens or side.socket == "XPUB" or side.sender.only_relays:
-            message.origin = self._origin(message, whole)
-        if not side.listens or message.receiver_socket == "XSUB" or side.receiver.only_relays:
-            self._remember(message, whole)
+        content = topic + message.body
+        if direction.listens or direction.socket == "XPUB" or direction.sender.only_relays:
+            message.origin = self._find_origin(message, content)
+        if not direction.listens or message.receiver_socket == "XSUB" or direction.receiver.only_relays:
+            self._remember_as_origin(message, content)
 
-    def _route(self, message: WireMessage, side: Side) -> None:
-        frames, socket, peer_socket = message.frames, side.socket, message.receiver_socket
-        origin = self._origin(message, message.body)
+    def _classify_request_or_reply(self, message: WireMessage, direction: Direction) -> None:
+        frames, socket, peer_socket = message.frames, direction.socket, message.receiver_socket
+        origin = self._find_origin(message, message.body)
         if len(frames) == 2:
             message.envelope = () if frames[0] else _DELIMITER
         elif b"" in frames[:-1]:
             message.envelope = tuple(frames[: frames.index(b"") + 1])
-        if origin is not None and socket != "REP" and _is_work(message, origin, side):
-            self._pass_request(message, origin, side)
+        if origin is not None and socket != "REP" and _forwards_request(message, origin, direction):
+            self._classify_forwarded_request(message, origin, direction)
         elif socket in _STRICT or peer_socket in _STRICT:
-            message.request = self._settle(side.back, message.envelope) if side.back.open else None
+            message.request = self._pop_open_request(direction.reverse, message.envelope) if direction.reverse.open_requests else None
             is_reply = message.request is not None or socket == "REP" or peer_socket == "REQ"
             message.pattern = "reply" if is_reply else "request"
         else:
-            self._route_freely(message, side)
+            self._classify_between_dealer_and_router(message, direction)
         if message.pattern == "request":
-            self._await(message, side)
-        elif origin is not None and origin.pattern == "reply" and message.request and message.request.passed:
+            self._add_open_request(message, direction)
+        elif origin is not None and origin.pattern == "reply" and message.request and message.request.was_forwarded:
             message.origin = origin
-        self._remember(message, message.body)
+        self._remember_as_origin(message, message.body)
 
-    def _pass_request(self, message: WireMessage, origin: WireMessage, side: Side) -> None:
+    def _classify_forwarded_request(self, message: WireMessage, origin: WireMessage, direction: Direction) -> None:
         message.pattern, message.origin, origin.pattern = "request", origin, "request"
         if not message.envelope:
             message.envelope = tuple(message.frames[: -len(origin.parts)])
-        if message.receiver_socket != "REP" and side.socket == "ROUTER":
-            side.receiver.works_for.add((side.sender, side.port))
-            while side.back.open:  # it has asked for work, and this is the answer
-                self._settle(side.back, next(iter(side.back.open)))
+        if message.receiver_socket != "REP" and direction.socket == "ROUTER":
+            direction.receiver.brokers.add((direction.sender, direction.port))
+            while direction.reverse.open_requests:  # it has asked for work, and this is the answer
+                self._pop_open_request(direction.reverse, next(iter(direction.reverse.open_requests)))
 
-    def _route_freely(self, message: WireMessage, side: Side) -> None:
+    def _classify_between_dealer_and_router(self, message: WireMessage, direction: Direction) -> None:
         """Find the place of a message between DEALER and ROUTER sockets."""
-        request = self._asked_with(message, side.back)
-        is_worker_line = (side.receiver, side.port) in side.sender.works_for
-        is_worker_line = is_worker_line or (side.sender, side.port) in side.receiver.works_for
+        request = self._pop_request_answered_by(message, direction.reverse)
+        is_worker_line = (direction.receiver, direction.port) in direction.sender.brokers
+        is_worker_line = is_worker_line or (direction.sender, direction.port) in direction.receiver.brokers
         if not (is_worker_line or message.envelope):
-            request = self._take_turn(message, side, request)
-        last = side.last_answer
+            request = self._count_turn(message, direction, request)
+        last_answer = direction.last_answer
         if request is not None:
             message.pattern, message.request, message.envelope = "reply", request, request.envelope
-            side.last_answer = message.time, request
+            direction.last_answer = message.time, request
         elif is_worker_line or not message.envelope:
             return
-        elif last is None or side.socket != "ROUTER" or last[1].envelope != message.envelope:
+        elif last_answer is None or direction.socket != "ROUTER" or last_answer[1].envelope != message.envelope:
             message.pattern = "request"
-        elif message.time - last[0] <= FURTHER_SECONDS:
-            message.pattern, message.request, side.last_answer = "reply", last[1], (message.time, last[1])
+        elif message.time - last_answer[0] <= FURTHER_REPLY_SECONDS:
+            message.pattern, message.request, direction.last_answer = "reply", last_answer[1], (message.time, last_answer[1])
 
-    def _asked_with(self, message: WireMessage, asking: Side) -> WireMessage | None:
+    def _pop_request_answered_by(self, message: WireMessage, request_direction: Direction) -> WireMessage | None:
         """Settle and return the open request that a message answers."""
         frames = message.frames
-        for envelope in [message.envelope] if message.envelope else (tuple(frames[:-1][:n]) for n in (2, 1, 0)):
-            if (requests := asking.open.get(envelope)) is not None:
+        for envelope in [message.envelope] if message.envelope else (tuple(frames[:-1][:length]) for length in (2, 1, 0)):
+            if (requests := request_direction.open_requests.get(envelope)) is not None:
                 # A worker's heartbeat lacks the client's address, which a second empty frame sets apart.
                 is_addressed = requests[0].origin is not None and requests[0].frames[:-1].count(b"") > 1
-                return None if is_addressed and frames.count(b"") < 2 else self._settle(asking, envelope)
+                return None if is_addressed and frames.count(b"") < 2 else self._pop_open_request(request_direction, envelope)
         return None
 
-    def _take_turn(self, message: WireMessage, side: Side, request: WireMessage | None) -> WireMessage | None:
+    def _count_turn(self, message: WireMessage, direction: Direction, request: WireMessage | None) -> WireMessage | None:
         """Count a message without an empty frame; return the one that it answers. `request` is known to be open."""
-        router = side if side.socket == "ROUTER" else side.back
-        if router.socket != "ROUTER" or router.back.socket != "DEALER" or (request and side is not router):
+        router = direction if direction.socket == "ROUTER" else direction.reverse
+        if router.socket != "ROUTER" or router.reverse.socket != "DEALER" or (request and direction is not router):
             return request
         host = router.sender
-        turns = host.turns.get(side.port) or host.turns.setdefault(side.port, Turns())
-        if side is not router:
-            turns.asked += 1
-            if turns.alternate(host.connections) and not side.unsure:
+        turns = host.turns.get(direction.port) or host.turns.setdefault(direction.port, TurnCounts())
+        if direction is not router:
+            turns.dealer_messages += 1
+            if turns.alternate(host.connections) and not direction.possible_requests:
                 message.pattern = "request"
             else:
-                side.unsure = side.unsure or deque(maxlen=UNSURE_MAX)
-                side.unsure.append(message)
+                direction.possible_requests = direction.possible_requests or deque(maxlen=POSSIBLE_REQUESTS_MAX)
+                direction.possible_requests.append(message)
             return None
-        turns.answered += bool(request or side.back.unsure)
-        if request or not side.back.unsure:
+        turns.answered += bool(request or direction.reverse.possible_requests)
+        if request or not direction.reverse.possible_requests:
             return request
-        asked = side.back.unsure.popleft()
-        if asked.pattern != "request" and not turns.alternate(host.connections):
-            side.back.unsure.clear()
+        candidate = direction.reverse.possible_requests.popleft()
+        if candidate.pattern != "request" and not turns.alternate(host.connections):
+            direction.reverse.possible_requests.clear()
             return None
-        asked.pattern, asked.answered = "request", True
-        return asked
+        candidate.pattern, candidate.answered = "request", True
+        return candidate
 
-    def _await(self, request: WireMessage, side: Side) -> None:
-        side.open.setdefault(request.envelope, deque()).append(request)
-        self.waiting[request.number] = request, side
+    def _add_open_request(self, request: WireMessage, direction: Direction) -> None:
+        direction.open_requests.setdefault(request.envelope, deque()).append(request)
+        self.open_requests[request.number] = request, direction
         self._waiting_bytes += min(request.size, OPEN_BYTES_MAX // 4)
-        while len(self.waiting) > OPEN_MAX or self._waiting_bytes > OPEN_BYTES_MAX:
-            oldest, its_side = next(iter(self.waiting.values()))
-            self._settle(its_side, oldest.envelope)
-            oldest.answered, its_side.is_lost = False, True
+        while len(self.open_requests) > OPEN_REQUESTS_MAX or self._waiting_bytes > OPEN_BYTES_MAX:
+            oldest, oldest_direction = next(iter(self.open_requests.values()))
+            self._pop_open_request(oldest_direction, oldest.envelope)
+            oldest.answered, oldest_direction.is_lost = False, True
 
-    def _settle(self, side: Side, envelope: tuple[bytes, ...]) -> WireMessage | None:
+    def _pop_open_request(self, direction: Direction, envelope: tuple[bytes, ...]) -> WireMessage | None:
         """Remove the oldest open request with this envelope, and return it."""
-        requests = side.open.get(envelope)
+        requests = direction.open_requests.get(envelope)
         if requests is None:
             return None
         request = requests.popleft()
         if not requests:
-            del side.open[envelope]
-        del self.waiting[request.number]
+            del direction.open_requests[envelope]
+        del self.open_requests[request.number]
         self._waiting_bytes -= min(request.size, OPEN_BYTES_MAX // 4)
         request.answered = True
         return request
 
-    def _origin(self, message: WireMessage, content: bytes) -> WireMessage | None:
+    def _find_origin(self, message: WireMessage, content: bytes) -> WireMessage | None:
         sender = message.sender
         if sender.is_socket and message.sender_socket in _STRICT:
             return None
         key = (None if sender.is_socket else sender, content)  # all loose sockets may belong to one program
-        origin = self._recent.get(key) or self._older.get(key)
-        if origin is None or origin.connection == message.connection or message.time - origin.time > PASSED_SECONDS:
+        origin = self._recent_messages.get(key) or self._older_messages.get(key)
+        if origin is None or origin.connection == message.connection or message.time - origin.time > FORWARDED_SECONDS:
             return None
-        is_alike = (origin.pattern == "publication") == (message.pattern == "publication")
-        return origin if is_alike and origin.author is not message.sender and origin.hops < HOPS_MAX else None
+        has_same_pattern = (origin.pattern == "publication") == (message.pattern == "publication")
+        return origin if has_same_pattern and origin.author is not message.sender and origin.hops < HOPS_MAX else None
 
-    def _remember(self, message: WireMessage, content: bytes) -> None:
+    def _remember_as_origin(self, message: WireMessage, content: bytes) -> None:
         receiver = message.receiver
         if receiver.is_socket and message.receiver_socket in _STRICT:
             return
         key = (None if receiver.is_socket else receiver, content)
-        if message.pattern == "publication" and (twin := self._recent.get(key) or self._older.get(key)):
-            twin.passed = True  # which of two equal messages is passed on cannot be seen
-        self._recent[key] = message
+        if message.pattern == "publication" and (equal_message := self._recent_messages.get(key) or self._older_messages.get(key)):
+            equal_message.was_forwarded = True  # which of two equal messages is passed on cannot be seen
+        self._recent_messages[key] = message
         self._recent_bytes += len(content) + (message.size if message.size < RECENT_BYTES_MAX else RECENT_BYTES_MAX)
-        if len(self._recent) > RECENT_MAX or self._recent_bytes > RECENT_BYTES_MAX * 2:
-            self._older, self._recent, self._recent_bytes = self._recent, {}, 0
+        if len(self._recent_messages) > RECENT_MAX or self._recent_bytes > RECENT_BYTES_MAX * 2:
+            self._older_messages, self._recent_messages, self._recent_bytes = self._recent_messages, {}, 0
 
 
 def _listens(stream: Stream) -> bool:
     """Without the SYN: systems take the ports of outgoing connections from the top of the range."""
-    return stream.way[1] < stream.way[3] if stream.connects is None else not stream.connects
+    return stream.flow[1] < stream.flow[3] if stream.connects is None else not stream.connects
 
 
-def _is_work(message: WireMessage, origin: WireMessage, side: Side) -> bool:
+def _forwards_request(message: WireMessage, origin: WireMessage, direction: Direction) -> bool:
     """Whether a message passes a request on. A server that echoes equal requests of two clients passes nothing on."""
     if origin.answered or origin.pattern == "reply":
         return False
     if origin.pattern == "message":
-        is_asked = origin.sender_socket == "DEALER" and origin.receiver_socket == "ROUTER"
+        is_dealer_to_router = origin.sender_socket == "DEALER" and origin.receiver_socket == "ROUTER"
         # Only a broker puts an address in front; a relay that tells everybody expects no answer.
-        return is_asked and (side.socket == "DEALER" or len(message.frames) > len(origin.frames))
-    own = side.back.open.get(message.envelope)
-    return side.socket != "ROUTER" or not own or own[0].body != message.body
+        return is_dealer_to_router and (direction.socket == "DEALER" or len(message.frames) > len(origin.frames))
+    open_requests = direction.reverse.open_requests.get(message.envelope)
+    return direction.socket != "ROUTER" or not open_requests or open_requests[0].body != message.body

@@ -44,8 +44,8 @@ class Corrections(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         defaults = msgspec.structs.asdict(Corrections())
         for setting, value in msgspec.structs.asdict(self).items():
             if value != defaults[setting]:
-                named = value if isinstance(value, dict) else {"": value}
-                rows |= {f"{setting}/{name}": meaning for name, meaning in named.items()}
+                entries = value if isinstance(value, dict) else {"": value}
+                rows |= {f"{setting}/{name}": meaning for name, meaning in entries.items()}
         return rows
 
     @classmethod
@@ -58,8 +58,8 @@ class Corrections(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             values[setting] = values.get(setting, {}) | {name: meaning} if is_table else meaning
         return msgspec.convert(values, cls)
 
-    def updated(self, later: Corrections) -> Corrections:
-        return Corrections.of_rows(self.by_row() | later.by_row())
+    def updated(self, overrides: Corrections) -> Corrections:
+        return Corrections.of_rows(self.by_row() | overrides.by_row())
 
 
 NO_CORRECTIONS = Corrections()
@@ -67,5 +67,5 @@ NO_CORRECTIONS = Corrections()
 
 def key_of(field: str | int) -> str:
     """Return the key under which `payloads.leaves` lists a field that the user wrote as `data.clock` or `6`."""
-    last = str(field).rpartition(".")[2]
-    return str(field) if last.isdigit() else last
+    last_key = str(field).rpartition(".")[2]
+    return str(field) if last_key.isdigit() else last_key

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from coreto.texts import N_, _
 from coreto.tools.capture.findings.connecting import REFUSED_SECONDS
-from coreto.tools.capture.findings.dispatcher import Watch
+from coreto.tools.capture.findings.dispatcher import Watchers
 from coreto.tools.capture.findings.requesting import REPLY_SECONDS
 from coreto.tools.capture.hosts import Hosts
 from coreto.tools.capture.message import VISITOR, WireMessage
@@ -23,37 +23,37 @@ EXAMINED = {
 NAMES_SHOWN = 5
 
 
-def examined(watch: Watch, stamps: int, announcements: int) -> dict[str, int]:
+def count_examined(watch: Watchers, stamps: int, announcements: int) -> dict[str, int]:
     counts = (
-        watch.connecting.made, watch.replies, watch.subscriptions, watch.publications, stamps,
+        watch.connecting.connection_count, watch.replies, watch.subscriptions, watch.publications, stamps,
         watch.heartbeats, announcements,
     )  # fmt: skip
     return dict(zip(EXAMINED, counts, strict=True))
 
 
 def describe_unexamined(
-    counts: dict[str, int], watch: Watch, hosts: Hosts, waiting: list[WireMessage], began: float, now: float
+    counts: dict[str, int], watch: Watchers, hosts: Hosts, open_requests: list[WireMessage], began: float, now: float
 ) -> list[str]:
-    """`waiting` are the requests that have neither a reply nor a finding at the end of the capture."""
+    """`open_requests` are the requests that have neither a reply nor a finding at the end of the capture."""
     sentences = []
-    stuck = [one for one in waiting if not one.passed and now - one.time < REPLY_SECONDS]
-    if stuck:
+    stuck_requests = [request for request in open_requests if not request.was_forwarded and now - request.time < REPLY_SECONDS]
+    if stuck_requests:
         sentences.append(
             _("The capture ends while {host} waits for {peer} to answer “{kind}”. If the programs ran on, this is "
               "where they got stuck.",
-              host=stuck[0].author.name, peer=stuck[0].receiver.name, kind=stuck[0].kind or stuck[0].id)
+              host=stuck_requests[0].author.name, peer=stuck_requests[0].receiver.name, kind=stuck_requests[0].kind or stuck_requests[0].id)
         )  # fmt: skip
     for address, port in watch.connecting.undecided(now)[:NAMES_SHOWN]:
         sentences.append(
             _("Port {port} of {peer} refuses connections at the end. Its program may only be slow to start.",
-              port=port, peer=known.name if (known := hosts.known(address)) else address)
+              port=port, peer=known_host.name if (known_host := hosts.by_address(address)) else address)
         )  # fmt: skip
-    if idle := [
+    if idle_names := [
         host.name for host in hosts.all if host.is_named and not host.links and host.name != VISITOR and hosts.is_live
     ]:
         sentences.append(
             _("No ZeroMQ connection of these containers was seen: {names}. Inside a container, localhost is that "
-              "container itself.", names=_some(idle))
+              "container itself.", names=_list_names(idle_names))
         )  # fmt: skip
     if not counts["connections"]:
         return sentences
@@ -64,29 +64,29 @@ def describe_unexamined(
                 count=int(REFUSED_SECONDS),
             )
         )
-    if watch.connecting.one_sided:
+    if watch.connecting.one_sided_count:
         sentences.append(_("Some connections were captured in one direction only, so no reply is missed on them."))
-    sentences += [*_undecided_losses(watch), *_limits(hosts)]
-    if absent := [_(EXAMINED[code]) for code, count in counts.items() if not count]:
-        sentences.append(_("None of these was recognised: {things}.", things=", ".join(absent)))
+    sentences += [*_describe_undecided_losses(watch), *_describe_limits(hosts)]
+    if absent_labels := [_(EXAMINED[code]) for code, count in counts.items() if not count]:
+        sentences.append(_("None of these was recognised: {things}.", things=", ".join(absent_labels)))
     return sentences
 
 
-def _undecided_losses(watch: Watch) -> Iterator[str]:
+def _describe_undecided_losses(watch: Watchers) -> Iterator[str]:
     for host, topic in list(watch.publishing.subscribing.undecided.items())[:NAMES_SHOWN]:
         yield _(
             "The subscription of {host} to “{topic}” brought nothing. Either nothing was published for it, or the "
             "publisher's socket dropped messages that do not begin with that topic.", host=host.name, topic=topic
         )  # fmt: skip
-    for host, bare in list(watch.publishing.signals.items())[:NAMES_SHOWN]:
+    for host, bare_topics in list(watch.publishing.signals.items())[:NAMES_SHOWN]:
         yield _(
             "{host} published the topic “{topic}” without a body. That is right for a signal. If a body followed as "
-            "a second message, the socket dropped it.", host=host.name, topic=bare.topic
+            "a second message, the socket dropped it.", host=host.name, topic=bare_topics.topic
         )  # fmt: skip
-    for host, missing in list(watch.publishing.gaps.items())[:NAMES_SHOWN]:
+    for host, missing_numbers in list(watch.publishing.gaps.items())[:NAMES_SHOWN]:
         yield _(
             "The publications that {host} received skip {count} numbers. Either these went to other topics, or a full "
-            "queue dropped them.", host=host.name, count=missing.count
+            "queue dropped them.", host=host.name, count=missing_numbers.count
         )  # fmt: skip
     for host in watch.requesting.mute_routers()[:NAMES_SHOWN]:
         yield _(
@@ -95,7 +95,7 @@ def _undecided_losses(watch: Watch) -> Iterator[str]:
         )  # fmt: skip
 
 
-def _limits(hosts: Hosts) -> Iterator[str]:
+def _describe_limits(hosts: Hosts) -> Iterator[str]:
     if hosts.vantage is not None:
         yield _(
             "Every connection has {host} at one end. What the others say to each other is not in this capture.",
@@ -108,9 +108,9 @@ def _limits(hosts: Hosts) -> Iterator[str]:
         )  # fmt: skip
     if any(host.addresses for host in hosts.all):
         yield _("Programs share an address, so it is inferred which sockets belong together.")
-    if loose := [host.name for host in hosts.all if host.reason == "unjoined"]:
-        yield _("Nothing shows to which program these sockets belong: {names}.", names=_some(loose))
+    if unjoined_names := [host.name for host in hosts.all if host.reason == "unjoined"]:
+        yield _("Nothing shows to which program these sockets belong: {names}.", names=_list_names(unjoined_names))
 
 
-def _some(names: list[str]) -> str:
+def _list_names(names: list[str]) -> str:
     return ", ".join(names[:NAMES_SHOWN]) + (" …" if len(names) > NAMES_SHOWN else "")

@@ -23,8 +23,8 @@ def with_error(log: Sequence[str], count: int) -> list[str]:
     """Return the last `count` lines of a log that are not blank. If its last error is further up, that error and the
     line after it take the place of the first of them."""
     lines = [line for line in log[-SEARCHED_LINES:] if line.strip()]
-    errors = [place for place, line in enumerate(lines) if _ERROR.search(line) and not _TRACE.match(line)]
-    if not errors or errors[-1] >= len(lines) - count:
+    error_indexes = [index for index, line in enumerate(lines) if _ERROR.search(line) and not _TRACE.match(line)]
+    if not error_indexes or error_indexes[-1] >= len(lines) - count:
         return lines[-count:]
-    head = [*lines[errors[-1] : errors[-1] + 2], GAP]
+    head = [*lines[error_indexes[-1] : error_indexes[-1] + 2], GAP]
     return [*head, *lines[len(lines) - max(count - len(head), 0) :]]

@@ -2,7 +2,7 @@
 
 Theory of operation. Each end of a connection has a model of its socket. The model gets every message that the socket
 sends or receives, in the order of the capture, so it judges a message by the state at that moment. DEALER, PUSH, PULL
-and XSUB accept everything. What a socket drops before sending is in no capture: `Publisher.match` says what it would
+and XSUB accept everything. What a socket drops before sending is in no capture: `PubSocket.match` says what it would
 send. The RFCs leave open what becomes of a wrong envelope and of a second peer; there the model follows libzmq.
 """
 
@@ -15,7 +15,7 @@ from typing import AnyStr
 
 from coreto.tools.capture.message import Host, WireMessage
 from coreto.tools.capture.wire.tcp import Stream
-from coreto.tools.capture.wire.zmtp import FITTING
+from coreto.tools.capture.wire.zmtp import COMPATIBLE_TYPES
 
 TOPICS_MAX, TOPIC_BYTES_MAX = 256, 256
 """With more or longer subscriptions on one connection, the model no longer knows what it carries."""
@@ -30,10 +30,10 @@ def matches(subscription: AnyStr, first_frame: AnyStr) -> bool:
     return first_frame.startswith(subscription)
 
 
-class Socket:
+class SocketModel:
     """One end of a connection. This class accepts every message."""
 
-    peer: Socket
+    peer: SocketModel
 
     def send(self, message: WireMessage) -> None:
         """Take note of a message that the socket has sent."""
@@ -49,7 +49,7 @@ class Socket:
         """Take the requests that had no reply when the connection ended."""
 
 
-class Unseen(Socket):
+class UnknownSocket(SocketModel):
     """A socket whose handshake was not captured."""
 
     def receive(self, message: WireMessage) -> str:
@@ -57,16 +57,16 @@ class Unseen(Socket):
 
 
 @dataclass(slots=True)
-class Askers:
+class ReqSockets:
     """The REQ sockets of one program. A capture does not show which of its connections belong to one socket."""
 
     has_abandoned: bool = False
     """Whether one lost its connection while it waited. That socket then takes a reply from any of its peers."""
-    latest: Req | None = None
+    latest: ReqSocket | None = None
     """The connection of the program's last request."""
 
 
-class Req(Socket):
+class ReqSocket(SocketModel):
     """Accepts one reply to its latest request. The reply must begin with the envelope of that request: an empty frame,
     after a request id if ZMQ_REQ_CORRELATE is set.
 
@@ -74,39 +74,39 @@ class Req(Socket):
     (`late_reply`). Without ids it takes that reply for the one to 2, and drops the right one (`displaced_reply`).
     """
 
-    def __init__(self, askers: Askers) -> None:
-        self._askers = askers
-        self._awaited: tuple[bytes, ...] | None = None
-        self._given_up: deque[tuple[bytes, ...]] = deque(maxlen=GIVEN_UP_MAX)
+    def __init__(self, siblings: ReqSockets) -> None:
+        self._req_sockets = siblings
+        self._awaited_envelope: tuple[bytes, ...] | None = None
+        self._abandoned_envelopes: deque[tuple[bytes, ...]] = deque(maxlen=GIVEN_UP_MAX)
         """The envelopes of earlier requests whose replies may still come."""
 
     def send(self, message: WireMessage) -> None:
-        if self._awaited is not None:
-            self._given_up.append(self._awaited)
-        self._awaited, self._askers.latest = message.envelope, self
+        if self._awaited_envelope is not None:
+            self._abandoned_envelopes.append(self._awaited_envelope)
+        self._awaited_envelope, self._req_sockets.latest = message.envelope, self
 
     def receive(self, message: WireMessage) -> str:
-        if message.envelope == self._awaited:
-            self._awaited = None
+        if message.envelope == self._awaited_envelope:
+            self._awaited_envelope = None
             # If the socket has since asked another peer, it has timed out on this one.
-            return "" if self._askers.latest is self else UNKNOWN
+            return "" if self._req_sockets.latest is self else UNKNOWN
         if b"" not in message.frames[:-1]:
             return "no_delimiter"
-        if self._awaited is None and self._askers.has_abandoned:
+        if self._awaited_envelope is None and self._req_sockets.has_abandoned:
             return UNKNOWN
-        if message.envelope in self._given_up:
-            self._given_up.remove(message.envelope)
+        if message.envelope in self._abandoned_envelopes:
+            self._abandoned_envelopes.remove(message.envelope)
             return "late_reply" if len(message.envelope) > 1 else "displaced_reply"
-        if self._awaited is None or len(message.envelope) == len(self._awaited):
+        if self._awaited_envelope is None or len(message.envelope) == len(self._awaited_envelope):
             return "unasked_reply"
         return "wrong_envelope"
 
     def close(self) -> None:
-        if self._awaited is not None:
-            self._askers.has_abandoned = True
+        if self._awaited_envelope is not None:
+            self._req_sockets.has_abandoned = True
 
 
-class Rep(Socket):
+class RepSocket(SocketModel):
     """Accepts a request that has an empty frame before its data."""
 
     def receive(self, message: WireMessage) -> str:
@@ -119,49 +119,49 @@ class Rep(Socket):
 
 
 @dataclass(slots=True)
-class Peers:
+class PeerTable:
     """The connections of one ROUTER, REP or PAIR socket."""
 
-    hands_over: bool | None
+    has_handover: bool | None
     """Whether ZMQ_ROUTER_HANDOVER is set; None until the traffic has shown it."""
     is_one_socket: bool
     """The connections that a program opens itself may belong to several sockets."""
-    first: dict[bytes, Exclusive] = field(default_factory=dict)
-    latest: dict[bytes, Exclusive] = field(default_factory=dict)
+    first: dict[bytes, ExclusiveSocket] = field(default_factory=dict)
+    latest: dict[bytes, ExclusiveSocket] = field(default_factory=dict)
     """For each routing id, the open connection that holds it without that option, and with it."""
 
 
-class Exclusive(Socket):
+class ExclusiveSocket(SocketModel):
     """ROUTER and REP serve one connection for each routing id, and PAIR one in all. It is the first one, or the latest
     if ZMQ_ROUTER_HANDOVER is set. The others stay open, and are never read."""
 
-    def __init__(self, peers: Peers, routing_id: bytes, host: Host, served: Socket) -> None:
-        """`served` judges the messages if the connection is read."""
-        self._served = served
+    def __init__(self, peers: PeerTable, routing_id: bytes, host: Host, inner_model: SocketModel) -> None:
+        """`inner_model` judges the messages if the connection is read."""
+        self._inner_model = inner_model
         self.peers, self.routing_id, self.host = peers, routing_id, host
-        self.rival: Host | None = None
+        self.competitor: Host | None = None
         """The program that was connected with the same routing id as `host`, which is at the other end."""
         self.is_replaced = False
         first = peers.first.setdefault(routing_id, self)
         self.is_second = first is not self
         if self.is_second:
-            self.rival = first.host
+            self.competitor = first.host
         if previous := peers.latest.get(routing_id):
-            previous.is_replaced, previous.rival = True, previous.rival or host
+            previous.is_replaced, previous.competitor = True, previous.competitor or host
         peers.latest[routing_id] = self
 
     def send(self, message: WireMessage) -> None:
         if self.is_second:
-            self.peers.hands_over = True
-        elif self.is_replaced and self.peers.hands_over is None:
-            self.peers.hands_over = False
+            self.peers.has_handover = True
+        elif self.is_replaced and self.peers.has_handover is None:
+            self.peers.has_handover = False
 
     def receive(self, message: WireMessage) -> str:
-        if (cause := self._served.receive(message)) or self.rival is None:
+        if (cause := self._inner_model.receive(message)) or self.competitor is None:
             return cause
-        if not self.peers.is_one_socket or (self.peers.hands_over is None and self.is_second != self.is_replaced):
+        if not self.peers.is_one_socket or (self.peers.has_handover is None and self.is_second != self.is_replaced):
             return UNKNOWN
-        is_ignored = self.is_replaced if self.peers.hands_over else self.is_second
+        is_ignored = self.is_replaced if self.peers.has_handover else self.is_second
         return "ignored_peer" if is_ignored else ""
 
     def close(self) -> None:
@@ -170,10 +170,10 @@ class Exclusive(Socket):
                 del holders[self.routing_id]
 
     def discard_unread(self, unanswered: Iterable[WireMessage]) -> None:
-        self._served.discard_unread(unanswered)
+        self._inner_model.discard_unread(unanswered)
 
 
-class Publisher(Socket):
+class PubSocket(SocketModel):
     """PUB and XPUB send a publication only on the connections that have a subscription for it."""
 
     def __init__(self) -> None:
@@ -184,11 +184,11 @@ class Publisher(Socket):
         """Return the longest subscription that brings a publication, or None if the socket would drop it."""
         if first_frame in self.topics:
             return first_frame
-        found = None
+        longest = None
         for topic in self.topics:
-            if matches(topic, first_frame) and (found is None or len(topic) > len(found)):
-                found = topic
-        return found
+            if matches(topic, first_frame) and (longest is None or len(topic) > len(longest)):
+                longest = topic
+        return longest
 
     def receive(self, message: WireMessage) -> str:
         if message.pattern != "subscription":
@@ -203,10 +203,10 @@ class Publisher(Socket):
         return ""
 
 
-class Sub(Socket):
+class SubSocket(SocketModel):
     """Filters again, so it drops a publication that was under way when it cancelled the subscription."""
 
-    peer: Publisher
+    peer: PubSocket
 
     def receive(self, message: WireMessage) -> str:
         if self.peer.match(message.frames[0]) is not None:
@@ -214,24 +214,24 @@ class Sub(Socket):
         return "unsubscribed" if self.peer.is_complete else UNKNOWN
 
 
-_MODELS: dict[str, type[Socket]] = {"REP": Rep, "PUB": Publisher, "XPUB": Publisher, "SUB": Sub}
+_MODELS: dict[str, type[SocketModel]] = {"REP": RepSocket, "PUB": PubSocket, "XPUB": PubSocket, "SUB": SubSocket}
 
 
-class Models:
+class SocketModels:
     """Makes the models, and knows which connections belong to one socket."""
 
     def __init__(self) -> None:
-        self._peers: dict[tuple[Host, str, int], Peers] = {}
-        self._askers: dict[Host, Askers] = defaultdict(Askers)
+        self._peer_tables: dict[tuple[Host, str, int], PeerTable] = {}
+        self._req_sockets: dict[Host, ReqSockets] = defaultdict(ReqSockets)
 
-    def open(self, stream: Stream, host: Host, peer: Host, *, listens: bool) -> Socket:
+    def open(self, stream: Stream, host: Host, peer: Host, *, listens: bool) -> SocketModel:
         """Return a model of the socket of `host` that sends on `stream`."""
-        kind, other = stream.zmtp.socket, stream.back.zmtp
-        if stream.is_late or other.socket not in FITTING.get(kind, ()):
-            return Unseen()
-        model = Req(self._askers[host]) if kind == "REQ" else _MODELS.get(kind, Socket)()
-        if (kind == "PAIR" or (kind in ("ROUTER", "REP") and other.routing_id)) and not stream.is_ended:
-            new = Peers(hands_over=None if kind == "ROUTER" else False, is_one_socket=listens and bool(host.address))
-            peers = self._peers.setdefault((host, kind, stream.way[1] if listens else 0), new)
-            return Exclusive(peers, b"" if kind == "PAIR" else other.routing_id, peer, model)
+        socket_type, peer_handshake = stream.zmtp.socket, stream.reverse.zmtp
+        if stream.is_late or peer_handshake.socket not in COMPATIBLE_TYPES.get(socket_type, ()):
+            return UnknownSocket()
+        model = ReqSocket(self._req_sockets[host]) if socket_type == "REQ" else _MODELS.get(socket_type, SocketModel)()
+        if (socket_type == "PAIR" or (socket_type in ("ROUTER", "REP") and peer_handshake.routing_id)) and not stream.is_ended:
+            new_peers = PeerTable(has_handover=None if socket_type == "ROUTER" else False, is_one_socket=listens and bool(host.address))
+            peers = self._peer_tables.setdefault((host, socket_type, stream.flow[1] if listens else 0), new_peers)
+            return ExclusiveSocket(peers, b"" if socket_type == "PAIR" else peer_handshake.routing_id, peer, model)
         return model

@@ -51,10 +51,10 @@ def is_capture(path: Path) -> bool:
     """Whether a file is a capture, by its first bytes or else by its name. A pipe is not read."""
     try:
         if path.is_file():
-            with _opened(path) as file:
-                begin = file.read(4)
-            if begins_capture(begin) or begin.startswith(b"{"):
-                return begins_capture(begin)
+            with _open_decompressed(path) as file:
+                first_bytes = file.read(4)
+            if begins_capture(first_bytes) or first_bytes.startswith(b"{"):
+                return begins_capture(first_bytes)
     except (OSError, EOFError, zlib.error):
         pass
     return path.suffix.lower() in _SUFFIXES
@@ -71,12 +71,12 @@ def read_capture(
 ) -> Tap:
     """Read a capture, or the consecutive files of one; return the finished tap. A file may be compressed with gzip, or
     be a pipe. `progress` gets the number of messages so far. Raise `CaptureError` if a file cannot be read at all."""
-    told = corrections or Corrections()
+    user_corrections = corrections or Corrections()
     with ExitStack() as stack:
-        capture, layout = _Capture([paths] if isinstance(paths, Path) else paths, stack), Layout()
+        capture, layout = _RereadableCapture([paths] if isinstance(paths, Path) else paths, stack), Layout()
 
         def preview() -> Tap:
-            tap, size = Tap(None, None, names, protos, told, layout=layout), 0
+            tap, size = Tap(None, None, names, protos, user_corrections, layout=layout), 0
             for piece in capture.pieces():
                 tap.feed(*piece)
                 size += len(piece[0])
@@ -84,14 +84,14 @@ def read_capture(
                     break
             return tap
 
-        first = preview()
-        if first.is_late and (late := find_late(capture.pieces())):
-            layout.late = late
-            first = preview()
-        if first.sharing.survey(capture.pieces(), layout, Protobuf(protos), told, names or {}):
-            first = preview()
-        tap = Tap(sink, on_message, None, protos, told, after=first)
-        del first
+        preview_tap = preview()
+        if preview_tap.is_late and (late_sockets := find_late(capture.pieces())):
+            layout.late = late_sockets
+            preview_tap = preview()
+        if preview_tap.sharing.survey(capture.pieces(), layout, Protobuf(protos), user_corrections, names or {}):
+            preview_tap = preview()
+        tap = Tap(sink, on_message, None, protos, user_corrections, after=preview_tap)
+        del preview_tap
         for piece in capture.pieces(is_last=True):
             tap.feed(*piece)
             if progress:
@@ -100,11 +100,11 @@ def read_capture(
     return tap
 
 
-def read_protos(places: Iterable[Path]) -> Schema:
+def read_protos(locations: Iterable[Path]) -> Schema:
     """Read `.proto` files, and all of them in folders. What cannot be read is listed in the schema's `problems`."""
     schema = Schema()
-    for place in places:
-        for path in find_protos(place) if place.is_dir() else [place]:
+    for location in locations:
+        for path in find_protos(location) if location.is_dir() else [location]:
             try:
                 with path.open("rb") as file:
                     raw = file.read(TEXT_BYTES_MAX)
@@ -122,11 +122,11 @@ def read_protos(places: Iterable[Path]) -> Schema:
     return schema
 
 
-def read_corrections(place: Path) -> Corrections:
+def read_corrections(location: Path) -> Corrections:
     """Read the table `[tap]` of a file, or of the `check.toml` in a folder if it has one. Raise `TomlError` if it
     cannot be used."""
-    path = place / CORRECTIONS_FILE if place.is_dir() else place
-    if path is not place and not path.is_file():
+    path = location / CORRECTIONS_FILE if location.is_dir() else location
+    if path is not location and not path.is_file():
         return Corrections()
     file = read_toml_file(path, TEXT_BYTES_MAX)
     file.refuse((key, _("write [tap] above this line")) for key in islice(_stray_corrections(file.values), 1))
@@ -147,48 +147,48 @@ class _CheckFile(msgspec.Struct):
     tap: Corrections = Corrections()
 
 
-class _Capture:
+class _RereadableCapture:
     """Files that can be read several times. What comes from a pipe is kept in a temporary file until the last time."""
 
     def __init__(self, paths: Sequence[Path], stack: ExitStack) -> None:
         self._paths = paths
-        self._unread = None if all(path.is_file() for path in paths) else _all_pieces(paths)
+        self._unread_pieces = None if all(path.is_file() for path in paths) else _all_pieces(paths)
         self._copy = stack.enter_context(tempfile.SpooledTemporaryFile(PREVIEW_BYTES))  # noqa: SIM115 -- the stack closes it
-        self._copied: list[tuple[int, int]] = []
+        self._copied_pieces: list[tuple[int, int]] = []
 
     def pieces(self, *, is_last: bool = False) -> Iterator[tuple[bytes, int]]:
-        if self._unread is None:
+        if self._unread_pieces is None:
             yield from _all_pieces(self._paths)
             return
         self._copy.seek(0)
-        for size, number in self._copied:
-            yield self._copy.read(size), number
-        for data, number in self._unread:
+        for size, file_number in self._copied_pieces:
+            yield self._copy.read(size), file_number
+        for data, file_number in self._unread_pieces:
             if not is_last:
                 self._copy.write(data)
-                self._copied.append((len(data), number))
-            yield data, number
+                self._copied_pieces.append((len(data), file_number))
+            yield data, file_number
 
 
 @contextmanager
-def _opened(path: Path) -> Iterator[BufferedIOBase]:
+def _open_decompressed(path: Path) -> Iterator[BufferedIOBase]:
     with path.open("rb") as file:
         yield gzip.GzipFile(fileobj=file) if file.peek(2).startswith(_GZIP) else file
 
 
 def _all_pieces(paths: Sequence[Path]) -> Iterator[tuple[bytes, int]]:
     """Yield the pieces of the files, each with the number of its file."""
-    for number, path in enumerate(paths):
+    for file_number, path in enumerate(paths):
         try:
-            with _opened(path) as file:
+            with _open_decompressed(path) as file:
                 pieces = _pieces(file)
-                first = next(pieces)
-                _refuse_other_files(path, first)
-                yield first, number
-                yield from ((piece, number) for piece in pieces)
+                first_piece = next(pieces)
+                _refuse_other_files(path, first_piece)
+                yield first_piece, file_number
+                yield from ((piece, file_number) for piece in pieces)
         except OSError as error:
-            sentence = _("The capture {file} cannot be read: {reason}", file=path, reason=reason_of(error))
-            raise CaptureError(sentence) from None
+            error_text = _("The capture {file} cannot be read: {reason}", file=path, reason=reason_of(error))
+            raise CaptureError(error_text) from None
 
 
 def _pieces(file: BufferedIOBase) -> Iterator[bytes]:
@@ -199,12 +199,12 @@ def _pieces(file: BufferedIOBase) -> Iterator[bytes]:
         yield b"\0"  # so that the capture counts as cut off, even if it ends between two packets
 
 
-def _refuse_other_files(path: Path, begin: bytes) -> None:
-    if not begin:
+def _refuse_other_files(path: Path, first_bytes: bytes) -> None:
+    if not first_bytes:
         raise CaptureError(_("The capture {file} is empty.", file=path))
-    if begin.lstrip().startswith(b'{"journal"'):
+    if first_bytes.lstrip().startswith(b'{"journal"'):
         raise CaptureError(_("{file} is a journal, not a capture: see it with `coreto open`.", file=path))
-    if not begins_capture(begin):
+    if not begins_capture(first_bytes):
         raise CaptureError(
             _("{file} is not a capture in the format pcap or pcapng: save one with Wireshark, or with tcpdump -w FILE.",
               file=path)
@@ -213,13 +213,13 @@ def _refuse_other_files(path: Path, begin: bytes) -> None:
 
 def find_protos(folder: Path) -> list[Path]:
     """Return the `.proto` files below a folder. Links are not followed, because they may lead out of it."""
-    found: list[Path] = []
+    proto_paths: list[Path] = []
     for count, (parent, folders, names) in enumerate(os.walk(folder)):
         folders[:] = sorted(name for name in folders if name not in _NOT_THE_PROJECT and not name.startswith("."))
         paths = (
             Path(parent, name) for name in sorted(names) if name.lower().endswith(".proto") and not name.startswith(".")
         )
-        found += [path for path in paths if path.is_file() and not path.is_symlink()]
-        if count >= FOLDERS_MAX or len(found) >= PROTOS_MAX:
+        proto_paths += [path for path in paths if path.is_file() and not path.is_symlink()]
+        if count >= FOLDERS_MAX or len(proto_paths) >= PROTOS_MAX:
             break
-    return found[:PROTOS_MAX]
+    return proto_paths[:PROTOS_MAX]

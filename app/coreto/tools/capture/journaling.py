@@ -21,41 +21,41 @@ PATH_MAX = 300
 """Maximum characters in the keys that lead to a Lamport value."""
 
 
-class Journaling:
+class JournalWriter:
     """Gives events their lane, time and id, and reports hosts and guesses only when they change."""
 
     def __init__(self, sink: Sink, meaning: Meaning) -> None:
         self._sink = sink
         self._meaning = meaning
         self._posts = Posts()
-        self._count = 0
-        self._times: dict[str, float] = {}
+        self._event_count = 0
+        self._last_times: dict[str, float] = {}
         self._runs: dict[str, int] = {}
         self._hosts: dict[Host, HostSeen] = {}
         self._guesses: dict[str, Inferred] = {}
 
     def note(self, event: Event, lane: str, time: float) -> None:
         # A line arrives before packets that are older than it. It must not make them later than their replies.
-        place = self._place(lane, 0.0) | {"time": time} if isinstance(event, Logged) else self._place(lane, time)
-        self._sink(msgspec.structs.replace(event, **place))
+        envelope = self._next_envelope(lane, 0.0) | {"time": time} if isinstance(event, Logged) else self._next_envelope(lane, time)
+        self._sink(msgspec.structs.replace(event, **envelope))
 
     def restart(self, host: Host) -> None:
         """Begin a new run of a host: its Lamport values may be lower than before."""
         self._runs[host.name] = self._runs.get(host.name, 0) + 1
 
     def host(self, host: Host, time: float) -> None:
-        seen = HostSeen(
+        event = HostSeen(
             role=host.role, name=host.name, address=host.address, sockets=host.sockets, reason=host.reason,
             corrected=host.reason == "corrected", alias=host.alias,
         )  # fmt: skip
-        if self._hosts.get(host) != seen:
-            self._hosts[host] = seen
-            self.note(seen, host.name, time)
+        if self._hosts.get(host) != event:
+            self._hosts[host] = event
+            self.note(event, host.name, time)
 
-    def guess(self, what: str, value: str, reason: str, time: float) -> None:
-        guess = Inferred(role=OUTSIDE, what=what, value=value, reason=reason, corrected=reason == "corrected")
-        if self._guesses.get(what) != guess and (value or what in self._guesses or guess.corrected):
-            self._guesses[what] = guess
+    def guess(self, subject: str, value: str, reason: str, time: float) -> None:
+        guess = Inferred(role=OUTSIDE, what=subject, value=value, reason=reason, corrected=reason == "corrected")
+        if self._guesses.get(subject) != guess and (value or subject in self._guesses or guess.corrected):
+            self._guesses[subject] = guess
             self.note(guess, OUTSIDE, time)
 
     def message(self, message: WireMessage) -> None:
@@ -64,7 +64,7 @@ class Journaling:
         act = self._meaning.act(message) if is_traffic else ""
         stamp, stamp_field = self._stamp(message) if is_traffic else (0, "")
         is_own = message.origin is None and sender.role not in ("broker", "proxy")
-        both: dict[str, Any] = {
+        shared_fields: dict[str, Any] = {
             "kind": self._kind(message) if is_traffic else message.kind, "message": message.id, "stamp": stamp,
             "pattern": message.pattern, "topic": message.topic, "act": act,
         }  # fmt: skip
@@ -72,16 +72,16 @@ class Journaling:
             Sent(
                 role=sender.role, peer=receiver.name, clock=stamp if is_own else 0, size=message.size,
                 cause=cause.id if cause else "", socket=message.sender_socket, format=message.format,
-                payload=write_payload(message.shown), stamp_field=stamp_field,
+                payload=write_payload(message.displayed_value), stamp_field=stamp_field,
                 request=message.request.id if message.request else "", reading=self._reading(message, act),
-                forwarded=message.origin is not None, **both, **self._place(sender.name, message.time),
+                forwarded=message.origin is not None, **shared_fields, **self._next_envelope(sender.name, message.time),
             )
         )  # fmt: skip
-        self._sink(Received(role=receiver.role, peer=sender.name, **both, **self._place(receiver.name, message.time)))
+        self._sink(Received(role=receiver.role, peer=sender.name, **shared_fields, **self._next_envelope(receiver.name, message.time)))
 
     def _kind(self, message: WireMessage) -> str:
-        own = message.payload.kind if message.pattern == "reply" else ""
-        return own or self._meaning.kind(message) or message.kind or message.pattern
+        reply_kind = message.payload.kind if message.pattern == "reply" else ""
+        return reply_kind or self._meaning.kind(message) or message.kind or message.pattern
 
     def _stamp(self, message: WireMessage) -> tuple[int, str]:
         """Return the Lamport value, and the keys that lead to it in what is shown of the message."""
@@ -113,7 +113,7 @@ class Journaling:
         posts = self._posts.deliver(message, is_request=is_post) if may_carry else ()
         return Reading(text=text, posts=posts) if posts or text is not None else None
 
-    def _place(self, lane: str, time: float) -> dict[str, Any]:
-        self._count += 1
-        time = self._times[lane] = max(time, self._times.get(lane, 0.0))
-        return {"lane": lane, "time": time, "id": f"{lane}:tap{self._runs.get(lane, 0)}:{self._count}"}
+    def _next_envelope(self, lane: str, time: float) -> dict[str, Any]:
+        self._event_count += 1
+        time = self._last_times[lane] = max(time, self._last_times.get(lane, 0.0))
+        return {"lane": lane, "time": time, "id": f"{lane}:tap{self._runs.get(lane, 0)}:{self._event_count}"}

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from coreto.tools.capture.wire.network import Way
-from coreto.tools.capture.wire.tcp import Resumed
+from coreto.tools.capture.wire.network import Flow
+from coreto.tools.capture.wire.tcp import LateSocket
 
-Place = tuple[str, int, int]
+SocketId = tuple[str, int, int]
 """A socket on a shared address: the machine, the port, and the number of the connection, or 0 if it listens."""
 
 
@@ -29,11 +29,11 @@ class Program:
 class Layout:
     """Empty for a capture that began in time, and in which each program has its own address."""
 
-    late: dict[Way, Resumed] = field(default_factory=dict)
+    late: dict[Flow, LateSocket] = field(default_factory=dict)
     machines: dict[str, str] = field(default_factory=dict)
     """For each address that programs share, the one address by which its machine goes."""
-    programs: dict[Place, Program] = field(default_factory=dict)
+    programs: dict[SocketId, Program] = field(default_factory=dict)
 
 
-def write_place(address: str, port: int) -> str:
+def write_endpoint(address: str, port: int) -> str:
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"

@@ -25,15 +25,15 @@ class Link(NamedTuple):
 
 
 @dataclass(slots=True)
-class Turns:
+class TurnCounts:
     """DEALER and ROUTER owe each other nothing. They exchange requests and replies if nearly each message gets one."""
 
-    asked: int = 0
+    dealer_messages: int = 0
     answered: int = 0
 
-    def alternate(self, waiting: int) -> bool:
-        """`waiting` messages may still get their answer."""
-        return self.answered > 0 and self.answered * 4 >= (self.asked - waiting) * 3
+    def alternate(self, pending_count: int) -> bool:
+        """`pending_count` messages may still get their answer."""
+        return self.answered > 0 and self.answered * 4 >= (self.dealer_messages - pending_count) * 3
 
 
 @dataclass(eq=False, slots=True)
@@ -55,22 +55,22 @@ class Host:
     links: set[Link] = field(default_factory=set, repr=False)
     first_words: dict[Host, list[tuple[str, str]]] = field(default_factory=dict, repr=False)
     """The keys and words in its first request to each host."""
-    passes: str = ""
+    forwarded_pattern: str = ""
     """What most of its messages are, if it only passes them on: request (and replies) or publication."""
-    works: bool = False
+    is_worker: bool = False
     """Whether it gets requests that a broker passed on."""
-    works_for: set[tuple[Host, int]] = field(default_factory=set, repr=False)
+    brokers: set[tuple[Host, int]] = field(default_factory=set, repr=False)
     """The brokers, with their ports, from which it gets requests on a socket that could also ask."""
-    turns: dict[int, Turns] = field(default_factory=dict, repr=False)
+    turns: dict[int, TurnCounts] = field(default_factory=dict, repr=False)
     """For each port at which it has a ROUTER: how the messages without an empty frame have alternated."""
     only_relays: bool = False
     """Whether it has sockets that subscribe and sockets that publish, and no others."""
-    subscribes: bool = False
-    answers: bool = False
+    has_subscribed: bool = False
+    has_replied: bool = False
     """Whether it has answered a request itself."""
     sent: int = 0
     received: int = 0
-    passed: int = 0
+    forwarded_count: int = 0
     """How many of the messages that it sent it only passed on."""
     replies: int = 0
     first_time: float = 0.0
@@ -84,7 +84,7 @@ class Host:
     """Number of its open connections."""
     ended: float = 0.0
     """When a connection of it last ended."""
-    away: tuple[float, float] = (0.0, 0.0)
+    last_outage: tuple[float, float] = (0.0, 0.0)
     """When it last lost all its connections, and when it came back."""
     is_down: bool = False
     """Whether its container has ended. Behind a cut, its connections still look open."""
@@ -93,7 +93,7 @@ class Host:
         return now if self.connections else self.ended
 
     def was_away(self, time: float) -> bool:
-        return self.away[0] <= time < self.away[1] or (not self.connections and 0 < self.ended <= time)
+        return self.last_outage[0] <= time < self.last_outage[1] or (not self.connections and 0 < self.ended <= time)
 
     @property
     def has_one_port(self) -> bool:
@@ -101,9 +101,9 @@ class Host:
 
     @property
     def sockets(self) -> tuple[str, ...]:
-        written = {link: f"{link.socket} :{link.port}" if link.listens else link.socket for link in self.links}
-        certain = {text for link, text in written.items() if not link.is_inferred}
-        return tuple(text if text in certain else f"≈{text}" for text in sorted(set(written.values())))
+        labels = {link: f"{link.socket} :{link.port}" if link.listens else link.socket for link in self.links}
+        certain_labels = {text for link, text in labels.items() if not link.is_inferred}
+        return tuple(text if text in certain_labels else f"≈{text}" for text in sorted(set(labels.values())))
 
 
 @dataclass(eq=False, slots=True)
@@ -134,7 +134,7 @@ class WireMessage:
     origin: WireMessage | None = None
     """The message that the sender had received, if it only passes it on."""
     answered: bool = False
-    passed: bool = False
+    was_forwarded: bool = False
     """Whether the receiver has passed it on."""
     leading: tuple[Payload, ...] = ()
     """The decoded frames between the envelope or the topic and the body."""
@@ -152,7 +152,7 @@ class WireMessage:
         return (*self.leading, self.payload)
 
     @property
-    def shown(self) -> Any:  # noqa: ANN401 -- any value may come in
+    def displayed_value(self) -> Any:  # noqa: ANN401 -- any value may come in
         """The value of the body, or the list of the values of several frames."""
         return [part.value for part in self.parts] if self.leading else self.payload.value
 

@@ -27,7 +27,7 @@ class _Block(NamedTuple):
     """Its events that are no messages; they stay when the block is dropped."""
 
 
-class Latest:
+class RecentEvents:
     """Keeps all events that are no messages, and the latest of the others."""
 
     def __init__(self, events_max: int, bytes_max: int) -> None:
@@ -35,46 +35,46 @@ class Latest:
         """How many messages are kept, without subscriptions."""
         self._events_max, self._bytes_max = events_max, bytes_max
         self._encode = msgspec.json.Encoder().encode_lines
-        self._new: list[Event] = []
+        self._open_block: list[Event] = []
         self._blocks: deque[_Block] = deque()
-        self._older: deque[Event] = deque(maxlen=RING_EVENTS_MAX)
-        self._events = self._bytes = 0
+        self._older_state: deque[Event] = deque(maxlen=RING_EVENTS_MAX)
+        self._event_count = self._byte_count = 0
 
     def record(self, event: Event) -> None:
         # A block begins with a message, so that none is kept without its sending.
-        if len(self._new) >= min(BLOCK_EVENTS, self._events_max) and type(event) is Sent:
+        if len(self._open_block) >= min(BLOCK_EVENTS, self._events_max) and type(event) is Sent:
             self._close_block()
-        self._new.append(event)
+        self._open_block.append(event)
 
     def take(self) -> Sequence[Event]:
         """Return the events, and forget them."""
         self._close_block()
         decoder: msgspec.json.Decoder[Event] = msgspec.json.Decoder(AnyEvent)
         decode = decoder.decode_lines
-        if self._events <= IN_MEMORY_EVENTS_MAX:
+        if self._event_count <= IN_MEMORY_EVENTS_MAX:
             return sorted(
-                [*self._older, *(one for block in self._blocks for one in decode(block.lines))], key=attrgetter("time")
+                [*self._older_state, *(event for block in self._blocks for event in decode(block.lines))], key=attrgetter("time")
             )
         stored = StoredEvents(decode)
-        stored.add(self._encode(self._older), list(self._older))
+        stored.add(self._encode(self._older_state), list(self._older_state))
         while self._blocks:
             lines = self._blocks.popleft().lines
             stored.add(lines, decode(lines))
         return stored
 
     def _close_block(self) -> None:
-        events, self._new = self._new, []
+        events, self._open_block = self._open_block, []
         messages = sum(type(event) is Sent and event.pattern != "subscription" for event in events)
         state = [event for event in events if not isinstance(event, Traffic)]
         self._blocks.append(_Block(self._encode(events), len(events), messages, state))
-        self._count(self._blocks[-1], 1)
-        while self._events - self._blocks[0].events >= self._events_max or (
-            self._bytes > self._bytes_max and len(self._blocks) > 1
+        self._adjust_totals(self._blocks[-1], 1)
+        while self._event_count - self._blocks[0].events >= self._events_max or (
+            self._byte_count > self._bytes_max and len(self._blocks) > 1
         ):
-            self._older += self._blocks[0].state
-            self._count(self._blocks.popleft(), -1)
+            self._older_state += self._blocks[0].state
+            self._adjust_totals(self._blocks.popleft(), -1)
 
-    def _count(self, block: _Block, sign: int) -> None:
-        self._events += sign * block.events
-        self._bytes += sign * len(block.lines)
+    def _adjust_totals(self, block: _Block, sign: int) -> None:
+        self._event_count += sign * block.events
+        self._byte_count += sign * len(block.lines)
         self.messages += sign * block.messages

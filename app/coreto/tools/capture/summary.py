@@ -7,7 +7,7 @@ from collections import Counter
 import msgspec
 
 from coreto.texts import N_, _
-from coreto.tools.capture.wire.packets import Packets
+from coreto.tools.capture.wire.packets import PacketReader
 
 UNREAD = {
     "midstream": N_(
@@ -91,14 +91,14 @@ def describe_unread(unread: Counter[str]) -> list[str]:
     return [_(sentence, count=unread[code]) for code, sentence in UNREAD.items() if unread[code]]
 
 
-def describe_trouble(packets: Packets) -> str:
+def describe_capture_error(packets: PacketReader) -> str:
     """Return why a stream was not read to its end."""
-    if packets.trouble == "no_capture":
+    if packets.error == "no_capture":
         return _("This is not a capture in the format pcap or pcapng.")
-    if packets.trouble == "cut_off":
+    if packets.error == "cut_off":
         return _("The capture is cut off after packet {count}; everything before is shown.", count=packets.count)
     return _(
         "The capture is damaged after packet {count} (byte {place}); everything before is shown.",
         count=packets.count,
-        place=packets.place,
+        place=packets.bytes_read,
     )

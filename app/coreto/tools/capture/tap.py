@@ -10,20 +10,20 @@ from coreto.journal.events import CoordinatorNamed, Found, Logged, RoleEnded, Ro
 from coreto.journal.finding_sentences import describe_finding, describe_fix
 from coreto.journal.sink import Sink
 from coreto.texts import _
-from coreto.tools.capture.conversations import Conversations, Side
+from coreto.tools.capture.conversations import Conversations, Direction
 from coreto.tools.capture.corrections import Corrections
-from coreto.tools.capture.coverage import describe_unexamined, examined
+from coreto.tools.capture.coverage import describe_unexamined, count_examined
 from coreto.tools.capture.crash_logs import SEARCHED_LINES, with_error
-from coreto.tools.capture.findings.dispatcher import Watch
+from coreto.tools.capture.findings.dispatcher import Watchers
 from coreto.tools.capture.findings.listing import Findings, Key
-from coreto.tools.capture.findings.lookups import Lookups
-from coreto.tools.capture.formats.census import Census
+from coreto.tools.capture.findings.lookups import LookupWatcher
+from coreto.tools.capture.formats.census import FormatCounts
 from coreto.tools.capture.formats.protobuf import Protobuf
 from coreto.tools.capture.formats.schema import Schema
 from coreto.tools.capture.hosts import Hosts
-from coreto.tools.capture.journaling import OUTSIDE, Journaling
+from coreto.tools.capture.journaling import OUTSIDE, JournalWriter
 from coreto.tools.capture.layout import Layout
-from coreto.tools.capture.meaning.lamport import Lamport
+from coreto.tools.capture.meaning.lamport import LamportField
 from coreto.tools.capture.meaning.reading import Meaning
 from coreto.tools.capture.message import Host, WireMessage
 from coreto.tools.capture.summary import (
@@ -31,16 +31,16 @@ from coreto.tools.capture.summary import (
     FindingSummary,
     HostSummary,
     Summary,
-    describe_trouble,
+    describe_capture_error,
     describe_unread,
 )
-from coreto.tools.capture.survey.sharing import Sharing
+from coreto.tools.capture.survey.sharing import SharedAddresses
 from coreto.tools.capture.wire.dns import read_lookup
-from coreto.tools.capture.wire.network import Network, Way, write_address
-from coreto.tools.capture.wire.packets import Packets
-from coreto.tools.capture.wire.tcp import Connections, Stream, trouble_of
+from coreto.tools.capture.wire.network import Network, Flow, write_address
+from coreto.tools.capture.wire.packets import PacketReader
+from coreto.tools.capture.wire.tcp import Connections, Stream, connection_error
 
-LOOK_SECONDS = 0.5
+CHECK_SECONDS = 0.5
 """Seconds of the capture between two looks at what has not happened."""
 EAGER_HOSTS = 40
 """With more hosts than this, roles are inferred only at each look, and not with each new connection."""
@@ -66,32 +66,32 @@ class Tap:
         self.messages = 0
         self._corrections = corrections = corrections or Corrections()
         self._hosts: Hosts = after._hosts if after else Hosts(corrections, layout or Layout())
-        self._lamport: Lamport = after._lamport if after else Lamport(corrections.lamport)
+        self._lamport: LamportField = after._lamport if after else LamportField(corrections.lamport)
         self.meaning: Meaning = after.meaning if after else Meaning(self._hosts, self._lamport, corrections)
         if after:
             self.meaning.infer(is_last=True)
             self._hosts.rewind()
             self._lamport.infer()
             self._lamport.skip, self._lamport.offered = self._lamport.offered, 0
-        self._journal = Journaling(sink, self.meaning) if sink else None
+        self._journal = JournalWriter(sink, self.meaning) if sink else None
         self._on_message = on_message
         self._problems = list(protos.problems) if protos else []
         self._unread: Counter[str] = Counter()
         self._conversations = Conversations(self._hosts, Protobuf(protos), corrections.format, self, self._packet_time)
         self._connections = Connections(self._conversations, self._hosts.layout.late.get)
-        self._network = Network(self._connections.take, self._on_lookup, self._unread)
-        self._sources: dict[Hashable, Packets] = {}
+        self._network = Network(self._connections.on_segment, self._on_lookup, self._unread)
+        self._sources: dict[Hashable, PacketReader] = {}
         self._findings = Findings(self._on_finding)
-        self._watch = Watch(self._findings, self._hosts, self._has_unread, self.meaning)
-        self._formats = Census()
-        self._lines: dict[Host, deque[str]] = defaultdict(lambda: deque(maxlen=SEARCHED_LINES))
-        self._starts: dict[str, float] = {}
-        self._lookups = Lookups(self._findings, self._hosts)
-        self.sharing = Sharing()
-        self._with_unread: set[Host] | None = None
-        self._stamped = 0
+        self._watchers = Watchers(self._findings, self._hosts, self._has_unread, self.meaning)
+        self._formats = FormatCounts()
+        self._log_lines: dict[Host, deque[str]] = defaultdict(lambda: deque(maxlen=SEARCHED_LINES))
+        self._start_times: dict[str, float] = {}
+        self._lookups = LookupWatcher(self._findings, self._hosts)
+        self.sharing = SharedAddresses()
+        self._hosts_with_unread: set[Host] | None = None
+        self._stamped_count = 0
         self._first_start = 0.0
-        self._looked = 0.0
+        self._last_check_at = 0.0
         self._now = 0.0
         self._is_over = False
         for address, name in (names or {}).items():
@@ -102,7 +102,7 @@ class Tap:
     def feed(self, data: bytes, source: Hashable = 0) -> None:
         """Read the next bytes of a pcap or pcapng stream. Each stream has its own `source`."""
         if source not in self._sources:
-            self._sources[source] = Packets(self._network.take, self._on_name)
+            self._sources[source] = PacketReader(self._network.on_packet, self._on_name)
         self._sources[source].feed(data)
 
     def name(self, address: str, name: str) -> None:
@@ -112,37 +112,37 @@ class Tap:
     def tick(self, now: float) -> None:
         """Report what has not happened until `now`, in Unix seconds."""
         if not self._is_over:
-            self._look(now)
+            self._check(now)
 
     def started(self, name: str, time: float) -> None:
-        host = self._hosts.called(name)
+        host = self._hosts.by_name(name)
         self._findings.is_live = self._hosts.is_live = True
-        self._starts[name], self._first_start = time, self._first_start or time
-        self._update(time)
+        self._start_times[name], self._first_start = time, self._first_start or time
+        self._update_roles(time)
         if host.is_down:
             host.is_down = False
-            self._note(RoleStarted(role=OUTSIDE, name=name), OUTSIDE, time)
+            self._write_event(RoleStarted(role=OUTSIDE, name=name), OUTSIDE, time)
 
     def logged(self, name: str, text: str, time: float) -> None:
-        host = self._hosts.called(name)
+        host = self._hosts.by_name(name)
         text = text[:LINE_CHARACTERS_MAX].encode("utf-8", "replace").decode()
-        self._lines[host].append(text)
-        self._note(Logged(role=host.role, name=name, text=text), name, time)
+        self._log_lines[host].append(text)
+        self._write_event(Logged(role=host.role, name=name, text=text), name, time)
         self._lookups.on_line(host, text, time)
 
     def exited(self, name: str, status: int, time: float, *, killed: bool = False) -> None:
         """Note the end of a container; `killed`: on purpose."""
-        host = self._hosts.called(name)
+        host = self._hosts.by_name(name)
         host.is_down = True
         self._first_start = self._first_start or time
-        self._hosts.lose(host, self._starts.get(name, time), time)
-        self._watch.rivals.on_exit(host)
+        self._hosts.record_exit(host, self._start_times.get(name, time), time)
+        self._watchers.coordinators.on_exit(host)
         reason = "killed" if killed else "crashed" if status else "exited"
         detail = f"exit status {status}" if reason == "crashed" else ""
-        self._note(RoleEnded(role=OUTSIDE, name=name, reason=reason, detail=detail), OUTSIDE, time)
+        self._write_event(RoleEnded(role=OUTSIDE, name=name, reason=reason, detail=detail), OUTSIDE, time)
         if not killed:
             self._now = max(self._now, time)
-            log = list(self._lines[host])
+            log = list(self._log_lines[host])
             lines = with_error(log, LAST_LINES) if status else log[-LAST_LINES:]
             self._findings.add(Key("exited", (host,), str(status)), time, lines=tuple(lines), status=status)
             self._findings.report()
@@ -154,7 +154,7 @@ class Tap:
                 packets.finish()
             self._conversations.finish()
             self._is_over = True
-            self._look(max(self._now, self._network.now))
+            self._check(max(self._now, self._network.now))
 
     # Output.
 
@@ -164,21 +164,21 @@ class Tap:
         return self._connections.may_resume
 
     def hosts(self) -> list[HostSummary]:
-        self._update(self._now)
+        self._update_roles(self._now)
         return [_host_summary(host) for host in self._hosts.all]
 
     def summary(self) -> Summary:
         self._lamport.infer()
-        self._update(self._now)
+        self._update_roles(self._now)
         unread = self._unread + self._connections.unread(is_over=self._is_over)
         announcements = [
-            AnnouncementSummary(one.time, one.sender.name, one.name, one.message)
-            for one in self._watch.rivals.announcements
+            AnnouncementSummary(announcement.time, announcement.sender.name, announcement.name, announcement.message)
+            for announcement in self._watchers.coordinators.announcements
         ]
         began = self._network.began or self._first_start
-        counts = examined(self._watch, self._stamped, len(announcements))
-        unanswered = self._conversations.waiting.values() if self._is_over else ()
-        waiting = [request for request, side in unanswered if self._watch.requesting.is_awaited(request, side)]
+        counts = count_examined(self._watchers, self._stamped_count, len(announcements))
+        unanswered = self._conversations.open_requests.values() if self._is_over else ()
+        awaited_requests = [request for request, direction in unanswered if self._watchers.requesting.is_awaited(request, direction)]
         return Summary(
             messages=self.messages,
             packets=sum(packets.count for packets in self._sources.values()),
@@ -191,116 +191,116 @@ class Tap:
             coordinator=announcements[-1].coordinator if announcements else None,
             hosts=[_host_summary(host) for host in self._hosts.all],
             announcements=announcements,
-            findings=[_finding_summary(found) for found in self._findings.current()],
+            findings=[_finding_summary(event) for event in self._findings.current()],
             unread=dict(unread),
             problems=self._all_problems(unread),
             examined=counts,
-            unexamined=describe_unexamined(counts, self._watch, self._hosts, waiting, began, self._now),
+            unexamined=describe_unexamined(counts, self._watchers, self._hosts, awaited_requests, began, self._now),
         )
 
     # What the conversations report.
 
-    def on_message(self, message: WireMessage, side: Side) -> None:
+    def on_message(self, message: WireMessage, direction: Direction) -> None:
         if message.pattern != "subscription":
             self.messages += 1
             self._hosts.count(message)
             self.meaning.add(message)
             if message.origin is None:
-                self._on_own_message(message, side)
-            self._watch.on_message(message, side)
-        elif not message.sender.subscribes:
-            message.sender.subscribes = self._hosts.is_stale = True
+                self._on_own_message(message, direction)
+            self._watchers.on_message(message, direction)
+        elif not message.sender.has_subscribed:
+            message.sender.has_subscribed = self._hosts.is_stale = True
         if self._hosts.is_stale and len(self._hosts.all) <= EAGER_HOSTS:
-            self._update(message.time)
+            self._update_roles(message.time)
         if message.pattern == "subscription":
-            self._watch.on_subscription(message, side)
+            self._watchers.on_subscription(message, direction)
         if self._journal:
             self._journal.message(message)
         if message.topic == self.meaning.topic and message.pattern == "publication" and message.origin is None:
             self._on_election_topic(message)
         if self._on_message:
             self._on_message(message)
-        if abs(message.time - self._looked) >= LOOK_SECONDS:
-            self._look(message.time)
+        if abs(message.time - self._last_check_at) >= CHECK_SECONDS:
+            self._check(message.time)
 
-    def on_connection(self, side: Side) -> None:
-        self._watch.on_connection(side)
-        self.sharing.on_connection(side)
-        for host in (side.sender, side.receiver):
+    def on_connection(self, direction: Direction) -> None:
+        self._watchers.on_connection(direction)
+        self.sharing.on_connection(direction)
+        for host in (direction.sender, direction.receiver):
             if self._journal and host.connections <= 1 and host.sent:
                 self._journal.restart(host)
         if self._journal and len(self._hosts.all) <= EAGER_HOSTS:
-            self._update(self._connections.now)
+            self._update_roles(self._connections.now)
 
-    def on_closed(self, side: Side) -> None:
-        self.sharing.on_closed(side)
-        self._watch.on_closed(side, self._connections.now)
+    def on_closed(self, direction: Direction) -> None:
+        self.sharing.on_closed(direction)
+        self._watchers.on_closed(direction, self._connections.now)
 
-    def on_broken_off(self, asking: Stream) -> None:
-        self.sharing.on_attempt(asking.way)
-        self._watch.connecting.on_broken_off(asking, self._connections.now)
+    def on_broken_off(self, client_stream: Stream) -> None:
+        self.sharing.on_attempt(client_stream.flow)
+        self._watchers.connecting.on_broken_off(client_stream, self._connections.now)
 
-    def on_refused(self, way: Way) -> None:
-        self._watch.connecting.on_refused(way, self._connections.now)
+    def on_refused(self, flow: Flow) -> None:
+        self._watchers.connecting.on_refused(flow, self._connections.now)
 
-    def _on_own_message(self, message: WireMessage, side: Side) -> None:
+    def _on_own_message(self, message: WireMessage, direction: Direction) -> None:
         payload = message.payload
         self._formats.add(payload)
-        before = message.request.payload if message.request else side.last_reply
+        read_before = message.request.payload if message.request else direction.last_reply
         if message.sender.role in ("broker", "proxy"):  # it may wrap the values of others in messages of its own
-            found = self._lamport.read(payload)
-            payload.stamp = found[1] if found else 0
+            clock_field = self._lamport.read(payload)
+            payload.stamp = clock_field[1] if clock_field else 0
             return
-        self._lamport.add(message.sender, payload, before)
-        found = self._lamport.read(payload)
-        if found and found[1]:
-            stamp = payload.stamp = found[1]
-            self._stamped += 1
-            last, side.last_stamped = side.last_stamped, payload
-            if last and last.stamp > stamp and self._lamport.is_above(last, payload, found):
-                self._watch.on_lower_stamp("clock_fell", message, last.stamp, stamp)
-            elif before and before.stamp > stamp and self._lamport.is_above(before, payload, found):
-                self._watch.on_lower_stamp("clock_ignored", message, before.stamp, stamp)
+        self._lamport.add(message.sender, payload, read_before)
+        clock_field = self._lamport.read(payload)
+        if clock_field and clock_field[1]:
+            stamp = payload.stamp = clock_field[1]
+            self._stamped_count += 1
+            sent_before, direction.last_stamped = direction.last_stamped, payload
+            if sent_before and sent_before.stamp > stamp and self._lamport.is_above(sent_before, payload, clock_field):
+                self._watchers.on_lower_stamp("clock_fell", message, sent_before.stamp, stamp)
+            elif read_before and read_before.stamp > stamp and self._lamport.is_above(read_before, payload, clock_field):
+                self._watchers.on_lower_stamp("clock_ignored", message, read_before.stamp, stamp)
 
     def _on_election_topic(self, message: WireMessage) -> None:
-        if (announcement := self._watch.rivals.on_election_topic(message)) is None:
+        if (announcement := self._watchers.coordinators.on_election_topic(message)) is None:
             return
-        named = CoordinatorNamed(
+        event = CoordinatorNamed(
             role=message.sender.role, name=message.sender.name, coordinator=announcement.name, how=announcement.how,
             topic=message.topic, message=message.id,
         )  # fmt: skip
-        self._note(named, message.sender.name, message.time)
+        self._write_event(event, message.sender.name, message.time)
 
     # Names.
 
     def _on_name(self, address: str, name: str) -> None:
         self._hosts.name(address, name, is_hint=True)
 
-    def _on_lookup(self, time: float, asker: bytes, data: bytes) -> None:
+    def _on_lookup(self, time: float, client_address: bytes, data: bytes) -> None:
         if (lookup := read_lookup(data)) is not None:
             if len(lookup.addresses) == 1:
                 self._on_name(write_address(lookup.addresses[0]), lookup.name)
-            self._lookups.on_lookup(write_address(asker), lookup, time)
+            self._lookups.on_lookup(write_address(client_address), lookup, time)
 
     # Inference.
 
     def _packet_time(self) -> float:
         return self._connections.now
 
-    def _look(self, now: float) -> None:
-        self._looked, self._now, self._with_unread = now, max(self._now, now), None
+    def _check(self, now: float) -> None:
+        self._last_check_at, self._now, self._hosts_with_unread = now, max(self._now, now), None
         if self._is_over:
             self._lamport.infer()
-        self._update(now)
-        self._watch.look(
-            now, self._conversations.waiting.values(), self._connections.calling.values(), is_over=self._is_over
+        self._update_roles(now)
+        self._watchers.check(
+            now, self._conversations.open_requests.values(), self._connections.unanswered.values(), is_over=self._is_over
         )
         if self._journal:
             self._journal.guess("lamport", self._lamport.field or "", self._lamport_reason(), now)
             reason = "corrected" if self._corrections.format else "decoded"
             self._journal.guess("format", ", ".join(sorted(self._formats.names)), reason, now)
 
-    def _update(self, time: float) -> None:
+    def _update_roles(self, time: float) -> None:
         if self._hosts.is_stale:
             self._hosts.infer()
             self.meaning.note_roles()
@@ -309,28 +309,28 @@ class Tap:
                     self._journal.host(host, time)
 
     def _has_unread(self, host: Host) -> bool:
-        if self._with_unread is None:
+        if self._hosts_with_unread is None:
             # An old connection that has no whole frames is that of a browser or a terminal.
             is_read = self._hosts.layout.late or not self.is_late
-            harmless = ("", "other", "midstream") if is_read else ("", "other")
-            streams = [stream for stream in self._connections.streams() if trouble_of(stream) not in harmless]
-            ends = [end for stream in streams for end in (stream.way[0], stream.way[2])]
-            self._with_unread = {known for end in ends if (known := self._hosts.known(write_address(end)))}
+            harmless_errors = ("", "other", "midstream") if is_read else ("", "other")
+            streams = [stream for stream in self._connections.streams() if connection_error(stream) not in harmless_errors]
+            ends = [end for stream in streams for end in (stream.flow[0], stream.flow[2])]
+            self._hosts_with_unread = {known_host for end in ends if (known_host := self._hosts.by_address(write_address(end)))}
             if any(self._hosts.is_shared(write_address(end)) for end in ends):
-                self._with_unread |= {other for other in self._hosts.all if other.is_socket or other.addresses}
-        return host in self._with_unread
+                self._hosts_with_unread |= {other for other in self._hosts.all if other.is_socket or other.addresses}
+        return host in self._hosts_with_unread
 
     def _lamport_reason(self) -> str:
         return "unread" if self._lamport.reason == "none" and self._formats.is_unread else self._lamport.reason
 
     def _all_problems(self, unread: Counter[str]) -> list[str]:
-        problems = [describe_trouble(packets) for packets in self._sources.values() if packets.trouble]
+        problems = [describe_capture_error(packets) for packets in self._sources.values() if packets.error]
         if problems:  # the damage explains why messages are unfinished
             unread = unread - Counter(unfinished=unread["unfinished"])
         problems += [*describe_unread(unread), *self._formats.problems(), *self._problems]
         if self._findings.left_out:
             problems.append(_("Further findings that are not listed: {count}.", count=len(self._findings.left_out)))
-        for earlier, later in self._watch.rivals.undecided():
+        for earlier, later in self._watchers.coordinators.undecided():
             problems.append(
                 _("{earlier} announced itself as coordinator, and then {later} did. The traffic does not show whether "
                   "{earlier} gave way.", earlier=earlier, later=later)
@@ -345,10 +345,10 @@ class Tap:
                 problems.append(sentence)
         return problems
 
-    def _on_finding(self, found: Found) -> None:
-        self._note(found, OUTSIDE, max(self._now, self._connections.now))
+    def _on_finding(self, event: Found) -> None:
+        self._write_event(event, OUTSIDE, max(self._now, self._connections.now))
 
-    def _note(self, event: Event, lane: str, time: float) -> None:
+    def _write_event(self, event: Event, lane: str, time: float) -> None:
         if self._journal:
             self._journal.note(event, lane, time)
 
@@ -368,16 +368,16 @@ def _host_summary(host: Host) -> HostSummary:
     )
 
 
-def _finding_summary(found: Found) -> FindingSummary:
-    text = describe_finding(found)
+def _finding_summary(event: Found) -> FindingSummary:
+    text = describe_finding(event)
     return FindingSummary(
-        found.finding,
+        event.finding,
         text,
-        found.at,
-        found.names,
-        found.count,
-        found.message,
-        found.inferred,
-        found.lines,
-        describe_fix(found),
+        event.at,
+        event.names,
+        event.count,
+        event.message,
+        event.inferred,
+        event.lines,
+        describe_fix(event),
     )

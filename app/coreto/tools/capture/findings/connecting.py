@@ -6,13 +6,13 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from coreto.tools.capture.conversations import Side
+from coreto.tools.capture.conversations import Direction
 from coreto.tools.capture.findings.listing import Case, Findings, Key
 from coreto.tools.capture.hosts import Hosts
 from coreto.tools.capture.message import Host, Link
-from coreto.tools.capture.wire.network import Way, write_address
+from coreto.tools.capture.wire.network import Flow, write_address
 from coreto.tools.capture.wire.tcp import Stream
-from coreto.tools.capture.wire.zmtp import FITTING, fit
+from coreto.tools.capture.wire.zmtp import COMPATIBLE_TYPES, are_compatible
 
 WATCHED_MAX = 10_000
 REFUSED_SECONDS = 10.0
@@ -38,11 +38,11 @@ class _Refusals:
     retries: int = 0
 
 
-class Connecting:
+class ConnectionWatcher:
     """Watches connections that come to nothing."""
 
     def __init__(self, findings: Findings, hosts: Hosts) -> None:
-        self.made = self.one_sided = 0
+        self.connection_count = self.one_sided_count = 0
         self.last_retry = 0.0
         """When a program last tried to connect to a ZeroMQ port that has closed."""
         self._findings = findings
@@ -50,41 +50,41 @@ class Connecting:
         self._listening: dict[Port, tuple[Host, str]] = {}
         """Who has accepted a connection at a port, and with which socket if that is known."""
         self._refused: dict[tuple[str, Port], _Refusals] = {}
-        self._unfit: dict[tuple[Host, Port], tuple[float, str]] = {}
+        self._mismatched: dict[tuple[Host, Port], tuple[float, str]] = {}
         """The time, and the type of the socket that connects if it has named it."""
-        self._foreign: dict[tuple[Host, Port], float] = {}
-        self._fitting: Counter[tuple[Host, Port]] = Counter()
-        self._attempts: Counter[Port] = Counter()
-        self._brief: set[tuple[str, Port]] = set()
+        self._not_zeromq: dict[tuple[Host, Port], float] = {}
+        self._connection_counts: Counter[tuple[Host, Port]] = Counter()
+        self._failed_handshakes: Counter[Port] = Counter()
+        self._short_lived: set[tuple[str, Port]] = set()
         """The machines that close sockets to a port at once, although nothing is wrong with their type. A handshake
         that they break off without naming a type proves nothing."""
         self._sources: dict[tuple[Host, Port], str] = {}
-        """The machine of each program in `_unfit`."""
+        """The machine of each program in `_mismatched`."""
 
-    def on_connection(self, side: Side) -> None:
-        asker = side.back if side.listens else side
-        self.made += 1
-        self.one_sided += not (side.socket and side.back.socket)
-        port = self._port(asker.stream.way)
-        if len(self._listening) < WATCHED_MAX and len(self._fitting) < WATCHED_MAX:
-            self._listening[port] = asker.receiver, asker.back.socket
-            self._fitting[asker.sender, port] += 1
+    def on_connection(self, direction: Direction) -> None:
+        client_direction = direction.reverse if direction.listens else direction
+        self.connection_count += 1
+        self.one_sided_count += not (direction.socket and direction.reverse.socket)
+        port = self._target_port(client_direction.stream.flow)
+        if len(self._listening) < WATCHED_MAX and len(self._connection_counts) < WATCHED_MAX:
+            self._listening[port] = client_direction.receiver, client_direction.reverse.socket
+            self._connection_counts[client_direction.sender, port] += 1
         # Then the handshake that broke off may have been that of this very socket, closed too early.
-        time, socket = self._unfit.get((asker.sender, port), (0.0, None))
-        if socket in ("", asker.socket) and asker.stream.began - time > HANDSHAKE_SECONDS:
-            del self._unfit[asker.sender, port], self._sources[asker.sender, port]
+        time, socket = self._mismatched.get((client_direction.sender, port), (0.0, None))
+        if socket in ("", client_direction.socket) and client_direction.stream.began - time > HANDSHAKE_SECONDS:
+            del self._mismatched[client_direction.sender, port], self._sources[client_direction.sender, port]
 
-    def on_closed(self, side: Side) -> None:
-        asker = side.back if side.listens else side
-        if asker.socket in SENDING_ONLY:
-            self._note_if_brief(asker.stream)
+    def on_closed(self, direction: Direction) -> None:
+        client_direction = direction.reverse if direction.listens else direction
+        if client_direction.socket in SENDING_ONLY:
+            self._record_if_short_lived(client_direction.stream)
 
-    def _note_if_brief(self, asking: Stream) -> None:
-        if asking.closes and asking.ended - asking.began < HANDSHAKE_SECONDS and len(self._brief) < WATCHED_MAX:
-            self._brief.add((write_address(asking.way[0]), self._port(asking.way)))
+    def _record_if_short_lived(self, client_stream: Stream) -> None:
+        if client_stream.closes and client_stream.ended - client_stream.began < HANDSHAKE_SECONDS and len(self._short_lived) < WATCHED_MAX:
+            self._short_lived.add((write_address(client_stream.flow[0]), self._target_port(client_stream.flow)))
 
-    def on_refused(self, way: Way, now: float) -> None:
-        key = write_address(way[0]), self._port(way)
+    def on_refused(self, flow: Flow, now: float) -> None:
+        key = write_address(flow[0]), self._target_port(flow)
         if key[1] in self._listening:
             self.last_retry = now
         if key in self._refused or len(self._refused) < WATCHED_MAX:
@@ -92,89 +92,89 @@ class Connecting:
             refusals.retries += 0 < now - refusals.last < RETRY_SECONDS
             refusals.last = now
 
-    def on_broken_off(self, asking: Stream, now: float) -> None:
-        own, other, port = asking.zmtp.socket, asking.back.zmtp.socket, self._port(asking.way)
+    def on_broken_off(self, client_stream: Stream, now: float) -> None:
+        client_type, listener_type, port = client_stream.zmtp.socket, client_stream.reverse.zmtp.socket, self._target_port(client_stream.flow)
         # libzmq checks the other's type as soon as it arrives, and may close before it has named its own.
-        silent = asking.back if own else asking
-        is_rejected = bool(own or other) and silent.closes and silent.zmtp.is_greeted
-        is_unfit = bool(own and other) or (is_rejected and now - asking.began < HANDSHAKE_SECONDS)
-        is_foreign = asking.back.zmtp.trouble == "other"
+        silent_stream = client_stream.reverse if client_type else client_stream
+        is_rejected = bool(client_type or listener_type) and silent_stream.closes and silent_stream.zmtp.is_greeted
+        is_unfit = bool(client_type and listener_type) or (is_rejected and now - client_stream.began < HANDSHAKE_SECONDS)
+        is_foreign = client_stream.reverse.zmtp.error == "other"
         if not (is_unfit or is_foreign):
-            self._note_if_brief(asking)
-        if not (is_unfit or is_foreign) or len(self._unfit) + len(self._foreign) >= WATCHED_MAX:
+            self._record_if_short_lived(client_stream)
+        if not (is_unfit or is_foreign) or len(self._mismatched) + len(self._not_zeromq) >= WATCHED_MAX:
             return
-        peer, known = self._listening.get(port) or (self._hosts.at(write_address(asking.way[2]), port[1]), "")
-        self._attempts[port] += 1
+        peer, known_type = self._listening.get(port) or (self._hosts.at(write_address(client_stream.flow[2]), port[1]), "")
+        self._failed_handshakes[port] += 1
         if is_unfit:
-            self._listening[port] = peer, other or known
-        address = write_address(asking.way[0])
+            self._listening[port] = peer, listener_type or known_type
+        address = write_address(client_stream.flow[0])
         is_shared = self._hosts.is_shared(address)
-        if is_shared and self._attempts[port] > ATTEMPTS_MAX:
+        if is_shared and self._failed_handshakes[port] > ATTEMPTS_MAX:
             return
-        host = self._hosts.somebody_at(address, asking.began) if is_shared else self._hosts.at(address)
+        host = self._hosts.program_at(address, client_stream.began) if is_shared else self._hosts.at(address)
         if is_foreign:
-            self._foreign.setdefault((host, port), asking.began)
+            self._not_zeromq.setdefault((host, port), client_stream.began)
             return
-        if other and peer.address:
-            self._hosts.link(peer, Link(other, True, port[1], host, ""))
-        if own or self._fitting[host, port] < 2:
-            time, before = self._unfit.get((host, port), (asking.began, ""))
-            self._unfit[host, port] = time, own or before
+        if listener_type and peer.address:
+            self._hosts.link(peer, Link(listener_type, True, port[1], host, ""))
+        if client_type or self._connection_counts[host, port] < 2:
+            time, earlier_type = self._mismatched.get((host, port), (client_stream.began, ""))
+            self._mismatched[host, port] = time, client_type or earlier_type
             self._sources[host, port] = address
 
-    def look(self, now: float, calling: Iterable[Stream]) -> None:
-        """`calling` are the connections whose first packet has no answer."""
-        cases = [*self._unfit_cases(), *self._refused_cases()]
-        for (host, port), time in self._foreign.items():
-            peer = self._at(port[0])
-            cases.append(Case(Key("not_zeromq", (host, peer), str(port[1])), time, fields=self._fields(port)))
+    def check(self, now: float, unanswered_streams: Iterable[Stream]) -> None:
+        """`unanswered_streams` are the connections whose first packet has no answer."""
+        cases = [*self._wrong_socket_cases(), *self._refused_cases()]
+        for (host, port), time in self._not_zeromq.items():
+            peer = self._host_at(port[0])
+            cases.append(Case(Key("not_zeromq", (host, peer), str(port[1])), time, fields=self._port_fields(port)))
         unreachable: dict[Key, Case] = {}
-        for stream in () if self._findings.is_live or not self.made else calling:
-            known, port = self._hosts.known(write_address(stream.way[0])), self._port(stream.way)
-            is_ours = any(number == port[1] for _address, number in self._listening) or (
-                known and known.links and port[1] >= SYSTEM_PORTS
+        for stream in () if self._findings.is_live or not self.connection_count else unanswered_streams:
+            known_host, port = self._hosts.by_address(write_address(stream.flow[0])), self._target_port(stream.flow)
+            is_project_port = any(number == port[1] for _address, number in self._listening) or (
+                known_host and known_host.links and port[1] >= SYSTEM_PORTS
             )
             if (
-                is_ours
-                and stream.acknowledged is stream.back.acknowledged is None
+                is_project_port
+                and stream.acknowledged is stream.reverse.acknowledged is None
                 and now - stream.began >= REFUSED_SECONDS
                 and port not in self._listening
             ):
-                ends = self._at(write_address(stream.way[0]), stream.began), self._at(port[0])
+                ends = self._host_at(write_address(stream.flow[0]), stream.began), self._host_at(port[0])
                 key = Key("unreachable", ends, str(port[1]))
-                unreachable.setdefault(key, Case(key, stream.began, fields=self._fields(port)))
-        self._findings.hold(("wrong_socket", "refused", "not_zeromq", "unreachable"), [*cases, *unreachable.values()])
+                unreachable.setdefault(key, Case(key, stream.began, fields=self._port_fields(port)))
+        self._findings.replace_all(("wrong_socket", "refused", "not_zeromq", "unreachable"), [*cases, *unreachable.values()])
 
     def undecided(self, now: float) -> list[tuple[str, int]]:
         """Return the ports that refuse connections at the end of the capture, but not yet for long."""
         return sorted({
-            port for (_source, port), one in self._refused.items()
-            if now - one.last < 1 and one.last - one.first < REFUSED_SECONDS and one.retries >= RETRIES_MIN
+            port for (_source, port), refusals in self._refused.items()
+            if now - refusals.last < 1 and refusals.last - refusals.first < REFUSED_SECONDS and refusals.retries >= RETRIES_MIN
             and port not in self._listening
         })  # fmt: skip
 
-    def _unfit_cases(self) -> Iterator[Case]:
-        placed = {port for host, port in self._unfit if host.address}
-        for (host, port), (time, socket) in self._unfit.items():
-            peer, other = self._listening[port]
-            if (socket and other and fit(socket, other)) or (not host.address and port in placed):
+    def _wrong_socket_cases(self) -> Iterator[Case]:
+        ports_with_known_client = {port for host, port in self._mismatched if host.address}
+        for (host, port), (time, socket) in self._mismatched.items():
+            peer, listener_type = self._listening[port]
+            if (socket and listener_type and are_compatible(socket, listener_type)) or (not host.address and port in ports_with_known_client):
                 continue
-            if not socket and (self._sources[host, port], port) in self._brief:
+            if not socket and (self._sources[host, port], port) in self._short_lived:
                 continue
-            fields = self._fields(port) | {
+            fields = self._port_fields(port) | {
                 "socket": socket,
-                "other": other,
-                "fitting": ", ".join(FITTING.get(other, ())),
+                "other": listener_type,
+                "fitting": ", ".join(COMPATIBLE_TYPES.get(listener_type, ())),
             }
-            fields["needed"] = ", ".join(FITTING.get(socket, ())) if other else ""
-            if not (socket and other):
+            fields["needed"] = ", ".join(COMPATIBLE_TYPES.get(socket, ())) if listener_type else ""
+            if not (socket and listener_type):
                 fields["cause"] = "other_unknown" if socket else "own_unknown"
-            better = [
-                (one is not peer, number, one.name) for (_address, number), (one, its) in self._listening.items()
-                if its in FITTING.get(socket, ()) and (one is peer or one.role in ("broker", "proxy"))
+            fitting_listeners = [
+                (listener is not peer, number, listener.name) for (_address, number), (listener, its_type) in self._listening.items()
+                if its_type in COMPATIBLE_TYPES.get(socket, ()) and (listener is peer or listener.role in ("broker", "proxy"))
             ]  # fmt: skip
-            if better:
-                _is_other, number, name = min(better)
+            if fitting_listeners:
+                _is_other, number, name = min(fitting_listeners)
                 fields |= {"better_port": str(number), "better": name}
             yield Case(Key("wrong_socket", (host, peer), str(port[1])), time, fields=fields)
 
@@ -182,29 +182,29 @@ class Connecting:
         for (source, port), refusals in self._refused.items():
             if refusals.last - refusals.first < REFUSED_SECONDS or port in self._listening:
                 continue
-            known = self._hosts.known(source)
-            if refusals.retries >= RETRIES_MIN or (known and known.links):
-                both = (self._machine(port[0]), (self._machine(source), port[1])) in self._refused and source != port[0]
-                fields = self._fields(port) | (
-                    {"cause": "both_connect"} if both and not self._hosts.is_shared(source) else {}
+            known_host = self._hosts.by_address(source)
+            if refusals.retries >= RETRIES_MIN or (known_host and known_host.links):
+                is_mutual = (self._machine_of(port[0]), (self._machine_of(source), port[1])) in self._refused and source != port[0]
+                fields = self._port_fields(port) | (
+                    {"cause": "both_connect"} if is_mutual and not self._hosts.is_shared(source) else {}
                 )
-                ends = self._at(source, refusals.first), self._at(port[0])
-                if ends[1] in self._findings.named(0, "exited"):
+                ends = self._host_at(source, refusals.first), self._host_at(port[0])
+                if ends[1] in self._findings.hosts_named(0, "exited"):
                     fields["cause"] = "exited"
                 yield Case(Key("refused", ends, str(port[1])), refusals.first, fields=fields)
 
-    def _fields(self, port: Port) -> dict[str, str]:
-        own = sorted(
+    def _port_fields(self, port: Port) -> dict[str, str]:
+        listeners = sorted(
             (number, socket) for (address, number), (_host, socket) in self._listening.items() if address == port[0]
         )
-        ports = [f"{number} ({socket})" if socket else str(number) for number, socket in own if number != port[1]]
+        ports = [f"{number} ({socket})" if socket else str(number) for number, socket in listeners if number != port[1]]
         return {"port": str(port[1]), "ports": ", ".join(ports[:PORTS_SHOWN])}
 
-    def _at(self, address: str, started: float = 0.0) -> Host:
-        return self._hosts.somebody_at(address, started) if self._hosts.is_shared(address) else self._hosts.at(address)
+    def _host_at(self, address: str, started: float = 0.0) -> Host:
+        return self._hosts.program_at(address, started) if self._hosts.is_shared(address) else self._hosts.at(address)
 
-    def _machine(self, address: str) -> str:
+    def _machine_of(self, address: str) -> str:
         return self._hosts.layout.machines.get(address, address)
 
-    def _port(self, way: Way) -> Port:
-        return self._machine(write_address(way[2])), way[3]
+    def _target_port(self, flow: Flow) -> Port:
+        return self._machine_of(write_address(flow[2])), flow[3]

@@ -6,13 +6,13 @@ import re
 from collections import Counter, deque
 from dataclasses import dataclass, field
 
-from coreto.tools.capture.conversations import Side
-from coreto.tools.capture.delivery import Publisher
+from coreto.tools.capture.conversations import Direction
+from coreto.tools.capture.delivery import PubSocket
 from coreto.tools.capture.formats.payloads import WORD_MAX
 from coreto.tools.capture.message import WireMessage
 
-INLETS_MAX, UNDER_WAY_MAX = 8, 10_000
-PASS_SECONDS = 1.0
+INLETS_MAX, IN_FLIGHT_MAX = 8, 10_000
+FORWARD_SECONDS = 1.0
 """Seconds in which a proxy passes a publication on."""
 
 _NUMBER = re.compile(rb"\d{1,18}")
@@ -43,12 +43,12 @@ class Subscription:
     was_named: bool
     """Whether a reply had its topic just before."""
     ended: float = float("inf")
-    heard: int = 0
-    bare: Tally = field(default_factory=Tally)
+    received: int = 0
+    without_body: Tally = field(default_factory=Tally)
     """Publications that are only a topic."""
-    is_body_due: bool = False
+    should_have_body: bool = False
     """Whether something has shown that they should have had a body."""
-    longer: Tally = field(default_factory=Tally)
+    with_longer_topic: Tally = field(default_factory=Tally)
     """Publications whose topic continues the last word of this one."""
     requests: int = 0
     words: Counter[str] = field(default_factory=Counter)
@@ -68,10 +68,10 @@ class Numbering:
 
 @dataclass(eq=False, slots=True)
 class Feed:
-    """One connection; `side` is the direction of its publications."""
+    """One connection; `direction` is the direction of its publications."""
 
-    side: Side
-    socket: Publisher
+    direction: Direction
+    socket: PubSocket
     work_before: tuple[int, int]
     """When it connected: the messages that the subscriber had sent, and the publications that anybody had received."""
     subscriptions: dict[bytes, Subscription] = field(default_factory=dict)
@@ -81,31 +81,31 @@ class Feed:
     last: WireMessage | None = None
     numberings: dict[str, Numbering] | None = None
     """None until two publications share a packet, which shows that they have waited in a queue."""
-    due: int = 0
+    expected: int = 0
     """How many publications a proxy has received for this subscriber."""
     behind_since: WireMessage | None = None
     """The latest of them that arrived when all earlier ones had been sent: a loss begins there."""
-    due_times: deque[float] = field(default_factory=lambda: deque(maxlen=UNDER_WAY_MAX))
+    expected_times: deque[float] = field(default_factory=lambda: deque(maxlen=IN_FLIGHT_MAX))
     """When those arrived that are not yet sent."""
     excused: int = 0
     """How many of them arrived just as a subscription began or ended."""
 
     def expect(self, message: WireMessage) -> None:
-        if self.due <= self.sent + self.excused:
+        if self.expected <= self.sent + self.excused:
             self.behind_since = message
-        self.due += 1
-        self.due_times.append(message.time)
+        self.expected += 1
+        self.expected_times.append(message.time)
 
-    def under_way(self, now: float) -> int:
+    def in_flight(self, now: float) -> int:
         """Return how many publications the proxy has had no time to pass on."""
-        count = sum(now - time < PASS_SECONDS for time in self.due_times)
-        return count if count < UNDER_WAY_MAX else self.due - self.sent
+        count = sum(now - time < FORWARD_SECONDS for time in self.expected_times)
+        return count if count < IN_FLIGHT_MAX else self.expected - self.sent
 
     def follow_numbers(self, message: WireMessage) -> None:
         numbers = message.payload.numbers
         if not numbers:
             text = b" ".join(frame[:WORD_MAX] for frame in message.frames[:3])
-            numbers = {str(place): int(digits) for place, digits in enumerate(_NUMBER.findall(text))}
+            numbers = {str(index): int(digits) for index, digits in enumerate(_NUMBER.findall(text))}
         if self.numberings is None:
             self.numberings = {key: Numbering(value) for key, value in numbers.items()}
             return
@@ -122,7 +122,7 @@ class Feed:
 
 
 @dataclass(slots=True)
-class Station:
+class HostFeeds:
     """The feeds of one program."""
 
     outlets: list[Feed] = field(default_factory=list)
@@ -130,8 +130,8 @@ class Station:
     inlets: deque[Feed] = field(default_factory=lambda: deque(maxlen=INLETS_MAX))
     """The latest ones on which it subscribes."""
     topics: dict[str, str] = field(default_factory=dict)
-    """The topics on which it has published, by their `folded` form."""
+    """The topics on which it has published, by their `normalize_topic` form."""
 
 
-def folded(topic: str) -> str:
+def normalize_topic(topic: str) -> str:
     return topic.strip().casefold()

@@ -23,7 +23,7 @@ ORDER = (
 )  # fmt: skip
 """A mistake that is earlier in this list can cause the later ones."""
 
-_GUESSED = frozenset({"clock_fell", "clock_ignored", "two_coordinators", "no_heartbeat", "mixed_formats", "same_name",
+_INFERRED_CODES = frozenset({"clock_fell", "clock_ignored", "two_coordinators", "no_heartbeat", "mixed_formats", "same_name",
                       "no_publisher", "wrong_topic", "silent", "slow_joiner", "no_body", "queue_full"})  # fmt: skip
 
 
@@ -67,21 +67,21 @@ class Findings:
         """The hashes of the findings beyond `FINDINGS_MAX`."""
         self.is_live = False
         self._on_change = on_change
-        self._all: dict[Key, _Finding] = {}
+        self._findings: dict[Key, _Finding] = {}
         self._changed: dict[Key, None] = {}
-        self._count = 0
+        self._last_number = 0
 
     def add(self, key: Key, time: float, message: str = "", lines: tuple[str, ...] = (), **fields: object) -> None:
-        if key not in self._all:
+        if key not in self._findings:
             if self.is_live and any(host.name == VISITOR for host in key.hosts):
                 return
-            if len(self._all) >= FINDINGS_MAX:
+            if len(self._findings) >= FINDINGS_MAX:
                 if len(self.left_out) < LEFT_OUT_MAX:
                     self.left_out.add(hash(key))
                 return
-            self._count += 1
-            self._all[key] = _Finding(self._count)
-        finding = self._all[key]
+            self._last_number += 1
+            self._findings[key] = _Finding(self._last_number)
+        finding = self._findings[key]
         finding.count += 1
         finding.lines = lines
         if len(finding.cases) < CASES_MAX:
@@ -91,19 +91,19 @@ class Findings:
         self._changed[key] = None
 
     def has(self, key: Key) -> bool:
-        return key in self._all
+        return key in self._findings
 
-    def named(self, place: int, *codes: str) -> set[Host]:
+    def hosts_named(self, index: int, *codes: str) -> set[Host]:
         """Return the hosts that the findings with these codes name first (0) or last (-1)."""
-        return {key.hosts[place] for key in self._all if key.code in codes}
+        return {key.hosts[index] for key in self._findings if key.code in codes}
 
-    def hold(self, codes: tuple[str, ...], cases: Iterable[Case]) -> None:
+    def replace_all(self, codes: tuple[str, ...], cases: Iterable[Case]) -> None:
         """Let `cases` be all findings with these codes. Of several with one key, the last counts."""
-        held = {case.key: case for case in cases}
-        for key in [key for key in self._all if key.code in codes and key not in held]:
+        cases_by_key = {case.key: case for case in cases}
+        for key in [key for key in self._findings if key.code in codes and key not in cases_by_key]:
             self.withdraw(key)
-        for key, case in held.items():
-            finding = self._all.get(key)
+        for key, case in cases_by_key.items():
+            finding = self._findings.get(key)
             if finding is None:
                 self.add(key, case.time, case.message, (), **case.fields)
             elif next(iter(finding.cases.values())).fields != case.fields:
@@ -111,7 +111,7 @@ class Findings:
 
     def withdraw(self, key: Key, message: str | None = None) -> None:
         """Withdraw the case that a message shows, or else the whole finding."""
-        finding = self._all.get(key)
+        finding = self._findings.get(key)
         if finding is None:
             return
         finding.count = 0 if message is None else finding.count - 1
@@ -120,37 +120,37 @@ class Findings:
                 finding.cases.pop(message or "", None)
             self._changed[key] = None
         else:
-            self._on_change(_found(key, self._all.pop(key)))
+            self._on_change(_event_of(key, self._findings.pop(key)))
             self._changed.pop(key, None)
 
     def report(self) -> None:
         """Pass on the findings that changed."""
         changed, self._changed = self._changed, {}
         for key in changed:
-            self._on_change(_found(key, self._all[key]))
+            self._on_change(_event_of(key, self._findings[key]))
 
     def current(self) -> list[Found]:
-        found = [_found(*item) for item in self._all.items()]
-        return sorted(found, key=lambda one: (rank_of(one), one.at))
+        events = [_event_of(*item) for item in self._findings.items()]
+        return sorted(events, key=lambda event: (rank_of(event), event.at))
 
 
-def _found(key: Key, finding: _Finding) -> Found:
-    code, hosts, first = key.code, key.hosts, next(iter(finding.cases.values()))
-    fields = first.fields
+def _event_of(key: Key, finding: _Finding) -> Found:
+    code, hosts, first_case = key.code, key.hosts, next(iter(finding.cases.values()))
+    fields = first_case.fields
     return Found(
         role="cluster", finding=code, key=f"{code}-{finding.number}", on=finding.count > 0,
         names=tuple(host.name for host in hosts), fields=fields, count=int(fields.get("count", finding.count or 1)),
-        at=first.time, message=first.message, inferred=code in _GUESSED, lines=finding.lines,
+        at=first_case.time, message=first_case.message, inferred=code in _INFERRED_CODES, lines=finding.lines,
     )  # fmt: skip
 
 
-def rank_of(found: Found) -> float:
+def rank_of(event: Found) -> float:
     """Return the place of a finding in the order of causes. Summary and page sort by it, and then by time."""
-    if found.finding not in ORDER:
+    if event.finding not in ORDER:
         return len(ORDER)
-    if found.finding == "exited" and found.fields.get("status") == "0":
+    if event.finding == "exited" and event.fields.get("status") == "0":
         return ORDER.index("gone")
-    if found.finding == "refused" and found.fields.get("cause") == "exited":
+    if event.finding == "refused" and event.fields.get("cause") == "exited":
         return ORDER.index("exited") + 0.5
-    is_vague = found.finding == "wrong_socket" and "cause" in found.fields
-    return ORDER.index(found.finding) + 0.1 * is_vague
+    is_vague = event.finding == "wrong_socket" and "cause" in event.fields
+    return ORDER.index(event.finding) + 0.1 * is_vague

@@ -23,19 +23,19 @@ _IN_LOG = re.compile(
 )
 
 
-class Lookups:
+class LookupWatcher:
     """Reports each name once for each host that looks for it in vain."""
 
     def __init__(self, findings: Findings, hosts: Hosts) -> None:
         self._findings = findings
         self._hosts = hosts
         self._resolved: set[str] = set()
-        self._first_asked: dict[tuple[str, str], float] = {}
+        self._first_asked_at: dict[tuple[str, str], float] = {}
         self._failed: dict[str, dict[Host, str]] = {}
 
-    def on_lookup(self, asker: str, lookup: Lookup, time: float) -> None:
-        """Take a DNS message from or to the address `asker`."""
-        label = _label(lookup.name)
+    def on_lookup(self, client_address: str, lookup: Lookup, time: float) -> None:
+        """Take a DNS message from or to the address `client_address`."""
+        label = _first_label(lookup.name)
         if lookup.addresses:
             if len(self._resolved) < NAMES_MAX:
                 self._resolved.add(label)
@@ -44,38 +44,38 @@ class Lookups:
             return
         is_short = "." not in lookup.name
         # In a network without a way out, no answer comes at all.
-        is_open = lookup.is_question and is_short and not self._hosts.is_live
-        if is_open or (lookup.failed and (is_short or self._hosts.known(asker))):
-            if len(self._first_asked) < NAMES_MAX:
-                self._first_asked.setdefault((asker, label), time)
-            since = self._first_asked.get((asker, label), time)
+        is_unanswered = lookup.is_question and is_short and not self._hosts.is_live
+        if is_unanswered or (lookup.failed and (is_short or self._hosts.by_address(client_address))):
+            if len(self._first_asked_at) < NAMES_MAX:
+                self._first_asked_at.setdefault((client_address, label), time)
+            since = self._first_asked_at.get((client_address, label), time)
             if self._hosts.is_live:
-                self._report(self._hosts.at(asker), lookup.name, since)
+                self._report(self._hosts.at(client_address), lookup.name, since)
             elif time - since >= MISSING_SECONDS:
-                self.add(self._hosts.at(asker), lookup.name, since)
+                self.add(self._hosts.at(client_address), lookup.name, since)
 
     def on_line(self, host: Host, text: str, time: float) -> None:
-        if found := _IN_LOG.search(text):
-            self.add(host, found[1] or found[2], time)
+        if match := _IN_LOG.search(text):
+            self.add(host, match[1] or match[2], time)
 
-    def add(self, host: Host, wanted: str, time: float) -> None:
+    def add(self, host: Host, host_name: str, time: float) -> None:
         """Report a name, unless it is that of a container: it resolves only while that runs, which is no news."""
-        label = _label(wanted)
+        label = _first_label(host_name)
         if not any(label == name.lower() for other in self._hosts.all for name in names_of(other)):
-            self._report(host, wanted, time)
+            self._report(host, host_name, time)
 
-    def _report(self, host: Host, wanted: str, time: float) -> None:
-        label = _label(wanted)
+    def _report(self, host: Host, host_name: str, time: float) -> None:
+        label = _first_label(host_name)
         if label in self._resolved or len(self._failed) >= NAMES_MAX:
             return
         names = self._failed.setdefault(label, {})
-        if host not in names or len(wanted) < len(names[host]):
-            names[host] = wanted
+        if host not in names or len(host_name) < len(names[host]):
+            names[host] = host_name
             key = Key("unresolved", (host,), label)
             self._findings.withdraw(key)
-            self._findings.add(key, time, wanted=wanted[:NAME_CHARACTERS_MAX])
+            self._findings.add(key, time, wanted=host_name[:NAME_CHARACTERS_MAX])
 
 
-def _label(name: str) -> str:
+def _first_label(name: str) -> str:
     """Resolvers also try a name with each search domain, so only its first label counts."""
     return name.partition(".")[0].lower()

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterator
 
-from coreto.tools.capture.conversations import Side
-from coreto.tools.capture.delivery import TOPICS_MAX, Publisher
-from coreto.tools.capture.findings.feeds import PASS_SECONDS, Feed, Station, Subscription, Tally, folded
+from coreto.tools.capture.conversations import Direction
+from coreto.tools.capture.delivery import TOPICS_MAX, PubSocket
+from coreto.tools.capture.findings.feeds import FORWARD_SECONDS, Feed, HostFeeds, Subscription, Tally, normalize_topic
 from coreto.tools.capture.findings.listing import FINDINGS_MAX, LOST_PUBLICATIONS, Case, Findings, Key
-from coreto.tools.capture.findings.subscribing import Subscribing
+from coreto.tools.capture.findings.subscribing import SubscriptionWatcher
 from coreto.tools.capture.hosts import Hosts
 from coreto.tools.capture.meaning.words import says
 from coreto.tools.capture.message import Host, WireMessage
@@ -22,21 +22,21 @@ FEEDS_MAX = 1024
 UNWANTED_MAX, UNWANTED_BYTES_MAX = 10_000, 8 << 20
 SETTLE_SECONDS = 0.25
 """A subscription that has crossed the network is in force after this long."""
-HABIT_MIN = 3
+REPEATS_MIN = 3
 """Fewer publications without a body may be signals, and fewer full TCP windows a short burst."""
 STEPS_MIN, STEPS_PER_JUMP, STEPS_PER_JUMP_FILTERED = 100, 3, 200
 """A number counts publications if it rises by one this often. Publications on other topics make it jump too, so it
 takes longer runs if the subscriber filters and reads fast enough."""
 
-_HELD = ("no_subscription", "no_publisher", "wrong_topic", "prefix_topic", *LOST_PUBLICATIONS)
+_CODES = ("no_subscription", "no_publisher", "wrong_topic", "prefix_topic", *LOST_PUBLICATIONS)
 
 
-class Publishing:
+class PublicationWatcher:
     """Watches each connection of a publisher whose handshake was captured."""
 
-    def __init__(self, findings: Findings, hosts: Hosts, has_unread: Callable[[Host], bool], election: str) -> None:
-        self._stations: dict[Host, Station] = defaultdict(Station)
-        self.subscribing = Subscribing(findings, hosts, self._stations, election)
+    def __init__(self, findings: Findings, hosts: Hosts, has_unread: Callable[[Host], bool], election_topic: str) -> None:
+        self._feeds_by_host: dict[Host, HostFeeds] = defaultdict(HostFeeds)
+        self.subscribing = SubscriptionWatcher(findings, hosts, self._feeds_by_host, election_topic)
         self.signals: dict[Host, Tally] = {}
         """Each publisher's bare topics that may be meant as signals."""
         self.gaps: dict[Host, Tally] = {}
@@ -44,65 +44,65 @@ class Publishing:
         self._findings = findings
         self._hosts = hosts
         self._has_unread = has_unread
-        self._feeds: dict[Side, Feed] = {}
-        self._is_crowded = False
-        self._of_closed: dict[Key, Case] = {}
+        self._feeds: dict[Direction, Feed] = {}
+        self._has_too_many_feeds = False
+        self._cases_of_closed_feeds: dict[Key, Case] = {}
         self._unwanted: deque[tuple[WireMessage, bytes | None]] = deque()
         """Publications for which a proxy had no subscriber, each with the subscription that brought it there."""
         self._unwanted_bytes = 0
-        self._wanted: set[bytes] = set()
+        self._subscribed_topics: set[bytes] = set()
 
-    def on_connection(self, side: Side) -> None:
-        for one in (side, side.back):
-            if isinstance(one.model, Publisher) and not one.stream.is_ended:
+    def on_connection(self, direction: Direction) -> None:
+        for either_direction in (direction, direction.reverse):
+            if isinstance(either_direction.model, PubSocket) and not either_direction.stream.is_ended:
                 if len(self._feeds) >= FEEDS_MAX:
-                    self._is_crowded = True
+                    self._has_too_many_feeds = True
                     return
-                feed = self._feeds[one] = Feed(one, one.model, (one.receiver.sent, self.subscribing.deliveries))
-                self._stations[one.sender].outlets.append(feed)
-                self._stations[one.receiver].inlets.append(feed)
+                feed = self._feeds[either_direction] = Feed(either_direction, either_direction.model, (either_direction.receiver.sent, self.subscribing.deliveries))
+                self._feeds_by_host[either_direction.sender].outlets.append(feed)
+                self._feeds_by_host[either_direction.receiver].inlets.append(feed)
 
-    def on_closed(self, side: Side, now: float) -> None:
-        if feed := self._feeds.pop(side, None) or self._feeds.pop(side.back, None):
-            if len(self._of_closed) < FINDINGS_MAX:
-                self._of_closed |= {case.key: case for case in self._judge(feed, now, is_last=True)}
-            self._stations[feed.side.sender].outlets.remove(feed)
+    def on_closed(self, direction: Direction, now: float) -> None:
+        if feed := self._feeds.pop(direction, None) or self._feeds.pop(direction.reverse, None):
+            if len(self._cases_of_closed_feeds) < FINDINGS_MAX:
+                self._cases_of_closed_feeds |= {case.key: case for case in self._cases_of(feed, now, is_last=True)}
+            self._feeds_by_host[feed.direction.sender].outlets.remove(feed)
             self.subscribing.on_closed(feed)
 
-    def on_subscription(self, message: WireMessage, side: Side) -> None:
-        feed, topic = self._feeds.get(side.back), message.frames[0][1:]
+    def on_subscription(self, message: WireMessage, direction: Direction) -> None:
+        feed, topic = self._feeds.get(direction.reverse), message.frames[0][1:]
         if feed is None:
             return
-        known = feed.subscriptions.get(topic)
+        subscription = feed.subscriptions.get(topic)
         if topic not in feed.socket.topics:
-            feed.excused += feed.under_way(message.time)
-            if known:
-                known.ended = message.time
-        elif (known is None and len(feed.subscriptions) < TOPICS_MAX) or (known and known.ended <= message.time):
+            feed.excused += feed.in_flight(message.time)
+            if subscription:
+                subscription.ended = message.time
+        elif (subscription is None and len(feed.subscriptions) < TOPICS_MAX) or (subscription and subscription.ended <= message.time):
             feed.subscriptions[topic] = self.subscribing.begin(message)
-            if side.socket == "SUB" and len(self._wanted) < UNWANTED_MAX:
-                self._wanted.add(topic)
+            if direction.socket == "SUB" and len(self._subscribed_topics) < UNWANTED_MAX:
+                self._subscribed_topics.add(topic)
 
-    def on_publication(self, message: WireMessage, side: Side) -> None:
-        feed = self._feeds.get(side)
+    def on_publication(self, message: WireMessage, direction: Direction) -> None:
+        feed = self._feeds.get(direction)
         if feed is None:
             return
-        last, feed.last = feed.last, message
+        previous, feed.last = feed.last, message
         feed.sent += 1
-        if feed.due_times:
-            feed.due_times.popleft()
+        if feed.expected_times:
+            feed.expected_times.popleft()
         if message.topic not in feed.topics and len(feed.topics) < TOPICS_MAX:
             feed.topics.add(message.topic)
-            if len(published := self._stations[message.sender].topics) < TOPICS_MAX:
-                published[folded(message.topic)] = message.topic
+            if len(published_topics := self._feeds_by_host[message.sender].topics) < TOPICS_MAX:
+                published_topics[normalize_topic(message.topic)] = message.topic
         topic = feed.socket.match(message.frames[0])
         if topic is not None and (subscription := feed.subscriptions.get(topic)):
-            subscription.heard += 1
+            subscription.received += 1
             if not message.body or message.topic != subscription.topic or not topic:
-                _note_shape(subscription, message, last)
-            if not message.body and not subscription.is_body_due:
-                subscription.is_body_due = self._is_body_due(message)
-        if feed.numberings or (feed.numberings is None and last and last.time == message.time):
+                _tally_odd_shape(subscription, message, previous)
+            if not message.body and not subscription.should_have_body:
+                subscription.should_have_body = self._should_have_body(message)
+        if feed.numberings or (feed.numberings is None and previous and previous.time == message.time):
             feed.follow_numbers(message)
         if message.receiver.role == "proxy":
             self._on_arrival_at_proxy(message, topic)
@@ -111,47 +111,47 @@ class Publishing:
 
     def _on_arrival_at_proxy(self, message: WireMessage, brought_by: bytes | None) -> None:
         is_wanted = False
-        for feed in self._stations[message.receiver].outlets:
+        for feed in self._feeds_by_host[message.receiver].outlets:
             if (topic := feed.socket.match(message.frames[0])) is not None:
                 is_wanted = True
                 feed.expect(message)
                 subscription = feed.subscriptions.get(topic)
                 if subscription is None or (
-                    not subscription.heard and message.time - subscription.time < SETTLE_SECONDS
+                    not subscription.received and message.time - subscription.time < SETTLE_SECONDS
                 ):
                     feed.excused += 1
         if not is_wanted and len(self._unwanted) < UNWANTED_MAX and self._unwanted_bytes < UNWANTED_BYTES_MAX:
             self._unwanted.append((message, brought_by))
             self._unwanted_bytes += message.size
 
-    def look(self, now: float, *, is_over: bool) -> None:
-        while self._unwanted and now - self._unwanted[0][0].time >= PASS_SECONDS:
+    def check(self, now: float, *, is_over: bool) -> None:
+        while self._unwanted and now - self._unwanted[0][0].time >= FORWARD_SECONDS:
             message, topic = self._unwanted.popleft()
             self._unwanted_bytes -= message.size
             # An XSUB may have subscribed for a reader that the capture does not show.
-            is_for_unseen = message.receiver_socket == "XSUB" and topic is not None and topic not in self._wanted
-            if not (message.passed or is_for_unseen) and (socket := self._outlet_of(message.receiver)):
+            is_for_unseen = message.receiver_socket == "XSUB" and topic is not None and topic not in self._subscribed_topics
+            if not (message.was_forwarded or is_for_unseen) and (socket := self._outlet_type_of(message.receiver)):
                 key = Key("unheard", (message.sender, message.receiver), message.topic)
                 self._findings.add(key, message.time, message.id, topic=message.topic, socket=socket)
         self.subscribing.count_unused(self._feeds.values())
-        cases = list(self._of_closed.values())
+        cases = list(self._cases_of_closed_feeds.values())
         for feed in self._feeds.values():
-            cases += self._judge(feed, now, is_last=is_over)
-        self._findings.hold(_HELD, self.subscribing.revised(cases))
+            cases += self._cases_of(feed, now, is_last=is_over)
+        self._findings.replace_all(_CODES, self.subscribing.revised(cases))
 
-    def _outlet_of(self, proxy: Host) -> str:
+    def _outlet_type_of(self, proxy: Host) -> str:
         """Return the type of a proxy's one publishing socket, if the capture shows all that it passes on."""
         outlets = {(link.socket, link.port, link.is_inferred) for link in proxy.links if "PUB" in link.socket}
         lacks_clients = any(host.role == "broker" and host.has_one_port for host in self._hosts.all)
-        is_partial = self._hosts.is_partial or lacks_clients or self._is_crowded or self._has_unread(proxy)
-        changes_messages = proxy.sent and not proxy.passed
+        is_partial = self._hosts.is_partial or lacks_clients or self._has_too_many_feeds or self._has_unread(proxy)
+        changes_messages = proxy.sent and not proxy.forwarded_count
         if is_partial or changes_messages or len(outlets) != 1:
             return ""
         socket, _port, is_inferred = outlets.pop()
         return "" if is_inferred else socket
 
-    def _judge(self, feed: Feed, now: float, *, is_last: bool) -> list[Case]:
-        if not (feed.side.is_whole and feed.socket.is_complete):
+    def _cases_of(self, feed: Feed, now: float, *, is_last: bool) -> list[Case]:
+        if not (feed.direction.is_whole and feed.socket.is_complete):
             return []
         return [
             *self._full_queue(feed, now),
@@ -161,66 +161,66 @@ class Publishing:
         ]
 
     def _full_queue(self, feed: Feed, now: float) -> Iterator[Case]:
-        side = feed.side
-        key = Key("queue_full", (side.sender, side.receiver))
-        if first := feed.behind_since:
-            unsent = feed.due - feed.sent
-            lost = unsent - feed.under_way(now) if unsent > feed.excused else 0
-            if lost > feed.excused and self._outlet_of(side.sender):
-                tally = Tally(lost, first.time, first.id, first.topic)
-                yield _case(key, tally, feed, cause="proxy", total=str(feed.due))
+        direction = feed.direction
+        key = Key("queue_full", (direction.sender, direction.receiver))
+        if first_unsent := feed.behind_since:
+            unsent = feed.expected - feed.sent
+            lost = unsent - feed.in_flight(now) if unsent > feed.excused else 0
+            if lost > feed.excused and self._outlet_type_of(direction.sender):
+                tally = Tally(lost, first_unsent.time, first_unsent.id, first_unsent.topic)
+                yield _case(key, tally, feed, cause="proxy", total=str(feed.expected))
             return
-        is_slow = side.stream.stalls >= HABIT_MIN
-        run = STEPS_PER_JUMP if is_slow or b"" in feed.subscriptions else STEPS_PER_JUMP_FILTERED
-        counters = [one for one in (feed.numberings or {}).values() if one.steps >= max(STEPS_MIN, run * one.jumps)]
-        missing = min((one.missing for one in counters), key=lambda tally: tally.count, default=Tally())
+        is_slow = direction.stream.stalls >= REPEATS_MIN
+        steps_per_jump = STEPS_PER_JUMP if is_slow or b"" in feed.subscriptions else STEPS_PER_JUMP_FILTERED
+        counters = [numbering for numbering in (feed.numberings or {}).values() if numbering.steps >= max(STEPS_MIN, steps_per_jump * numbering.jumps)]
+        missing = min((numbering.missing for numbering in counters), key=lambda tally: tally.count, default=Tally())
         if missing.count and b"" in feed.subscriptions:
             yield _case(key, missing, feed, cause="numbers", total=str(feed.sent + missing.count))
         elif is_slow:
-            yield Case(key, side.stream.began, fields={"socket": side.socket})
+            yield Case(key, direction.stream.began, fields={"socket": direction.socket})
         elif missing.count and len(self.gaps) < FINDINGS_MAX:
-            self.gaps[side.receiver] = missing
+            self.gaps[direction.receiver] = missing
 
     def _without_body(self, feed: Feed) -> Iterator[Case]:
         """A topic alone may be a signal, such as `reload`. It is a mistake only if a body was due."""
-        publisher = feed.side.sender
-        for one in feed.subscriptions.values():
+        publisher = feed.direction.sender
+        for subscription in feed.subscriptions.values():
             # If topic and body are two messages, every second message is a bare topic.
-            is_usual = one.bare.count >= HABIT_MIN and 2 * one.bare.count + 1 >= one.heard
-            if not is_usual or publisher.passed or says("heartbeat", one.bare.topic):
+            is_usual = subscription.without_body.count >= REPEATS_MIN and 2 * subscription.without_body.count + 1 >= subscription.received
+            if not is_usual or publisher.forwarded_count or says("heartbeat", subscription.without_body.topic):
                 continue
-            if one.is_body_due or not one.topic:
-                yield _case(Key("no_body", (publisher,)), one.bare, feed, cause="" if one.topic else "apart")
+            if subscription.should_have_body or not subscription.topic:
+                yield _case(Key("no_body", (publisher,)), subscription.without_body, feed, cause="" if subscription.topic else "apart")
             elif len(self.signals) < FINDINGS_MAX:
-                self.signals[publisher] = one.bare
+                self.signals[publisher] = subscription.without_body
 
-    def _is_body_due(self, message: WireMessage) -> bool:
+    def _should_have_body(self, message: WireMessage) -> bool:
         """Whether a bare topic reached its sender with a body, or is a channel that a request has just named."""
-        arrived = (feed.last for feed in self._stations[message.sender].inlets)
-        had_body = any(one is not None and one.topic == message.topic and one.body for one in arrived)
+        last_arrivals = (feed.last for feed in self._feeds_by_host[message.sender].inlets)
+        had_body = any(publication is not None and publication.topic == message.topic and publication.body for publication in last_arrivals)
         return had_body or self.subscribing.expects_content(message.topic)
 
 
-def _note_shape(subscription: Subscription, message: WireMessage, last: WireMessage | None) -> None:
-    wanted, topic = subscription.topic, message.topic
-    if not wanted:
-        if not topic and last and last.topic and not last.body and len(last.frames) == len(message.frames) == 1:
-            subscription.bare.add(last)
+def _tally_odd_shape(subscription: Subscription, message: WireMessage, previous: WireMessage | None) -> None:
+    subscribed_topic, topic = subscription.topic, message.topic
+    if not subscribed_topic:
+        if not topic and previous and previous.topic and not previous.body and len(previous.frames) == len(message.frames) == 1:
+            subscription.without_body.add(previous)
     elif message.body:
-        if len(topic) > len(wanted) and topic[len(wanted) - 1 : len(wanted) + 1].isalnum():
-            subscription.longer.add(message)
-    elif topic == wanted and len(message.frames) == 1:
-        subscription.bare.add(message)
+        if len(topic) > len(subscribed_topic) and topic[len(subscribed_topic) - 1 : len(subscribed_topic) + 1].isalnum():
+            subscription.with_longer_topic.add(message)
+    elif topic == subscribed_topic and len(message.frames) == 1:
+        subscription.without_body.add(message)
 
 
 def _longer_topics(feed: Feed) -> Iterator[Case]:
     """A subscription that is never a whole topic is meant as a prefix."""
-    publisher, reader = feed.side.sender, feed.side.receiver
-    for one in feed.subscriptions.values():
-        if one.longer.count and reader.role != "proxy" and one.topic in feed.topics and b"" not in feed.subscriptions:
-            yield _case(Key("prefix_topic", (reader, publisher), one.topic), one.longer, feed, wanted=one.topic)
+    publisher, reader = feed.direction.sender, feed.direction.receiver
+    for subscription in feed.subscriptions.values():
+        if subscription.with_longer_topic.count and reader.role != "proxy" and subscription.topic in feed.topics and b"" not in feed.subscriptions:
+            yield _case(Key("prefix_topic", (reader, publisher), subscription.topic), subscription.with_longer_topic, feed, wanted=subscription.topic)
 
 
 def _case(key: Key, tally: Tally, feed: Feed, **fields: str) -> Case:
-    usual = {"socket": feed.side.socket, "topic": tally.topic, "count": str(tally.count)}
-    return Case(key, tally.time, tally.message, usual | fields)
+    common_fields = {"socket": feed.direction.socket, "topic": tally.topic, "count": str(tally.count)}
+    return Case(key, tally.time, tally.message, common_fields | fields)

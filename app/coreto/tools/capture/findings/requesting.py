@@ -6,8 +6,8 @@ from collections import Counter, deque
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from coreto.tools.capture.conversations import Side
-from coreto.tools.capture.delivery import Exclusive, Socket
+from coreto.tools.capture.conversations import Direction
+from coreto.tools.capture.delivery import ExclusiveSocket, SocketModel
 from coreto.tools.capture.findings.listing import CASES_MAX, FINDINGS_MAX, Case, Findings, Key
 from coreto.tools.capture.formats.payloads import write_name
 from coreto.tools.capture.hosts import Hosts
@@ -19,8 +19,8 @@ REPLY_SECONDS = 3.0
 """A request counts as unanswered after this long."""
 SLOW_FACTOR, SLOW_MEMORY_SECONDS, REPLY_SECONDS_MAX = 2, 60.0, 30.0
 """In a slow system it gets twice as long as the slowest reply of the last minute took, up to this maximum."""
-LAST_REPLY_SECONDS, SLOWER = 0.5, 10
-"""At the end of a capture it does so earlier, if it has waited `SLOWER` times as long as any other request."""
+LAST_REPLY_SECONDS, LAST_REPLY_FACTOR = 0.5, 10
+"""At the end of a capture it does so earlier, if it has waited `LAST_REPLY_FACTOR` times as long as any other request."""
 WAITED_SECONDS = 0.05
 
 _CODES = {
@@ -43,7 +43,7 @@ class _Contested:
     as_replaced: int = 0
 
 
-class Requesting:
+class RequestWatcher:
     """Watches the open requests, and the messages that a socket does not accept."""
 
     def __init__(self, findings: Findings, hosts: Hosts, has_unread: Callable[[Host], bool]) -> None:
@@ -52,17 +52,17 @@ class Requesting:
         self._findings = findings
         self._hosts = hosts
         self._has_unread = has_unread
-        self._contested: dict[Exclusive, _Contested] = {}
-        self._looked_at = 0
+        self._contested: dict[ExclusiveSocket, _Contested] = {}
+        self._last_checked_number = 0
         """The number of the latest request that was old enough to be judged."""
-        self._slowest = 0.0
-        self._slow: deque[tuple[float, float]] = deque(maxlen=CASES_MAX)
+        self._slowest_duration = 0.0
+        self._slow_replies: deque[tuple[float, float]] = deque(maxlen=CASES_MAX)
         """The time and the duration of the latest slow replies."""
 
-    def on_unaccepted(self, message: WireMessage, side: Side) -> None:
+    def on_unaccepted(self, message: WireMessage, direction: Direction) -> None:
         """Take a message that its receiver dropped, or may have dropped."""
-        socket = side.back.model
-        if isinstance(socket, Exclusive) and socket.peers.is_one_socket and message.dropped not in _CODES:
+        socket = direction.reverse.model
+        if isinstance(socket, ExclusiveSocket) and socket.peers.is_one_socket and message.dropped not in _CODES:
             if socket in self._contested or len(self._contested) < FINDINGS_MAX:
                 contested = self._contested.setdefault(socket, _Contested(message))
                 contested.as_second += socket.is_second
@@ -75,138 +75,138 @@ class Requesting:
             if message.dropped == "displaced_reply":
                 fields["relaxed"] = message.receiver.name
             self._findings.add(key, message.time, message.id, (), **fields)
-            if code == "no_delimiter" and side.back.open:
-                request = next(reversed(side.back.open.values()))[-1]
+            if code == "no_delimiter" and direction.reverse.open_requests:
+                request = next(reversed(direction.reverse.open_requests.values()))[-1]
                 request.is_reply_dropped = True
-                self.excuse(request)
+                self.withdraw_finding(request)
 
     def on_reply(self, reply: WireMessage, request: WireMessage) -> None:
-        took = reply.time - request.time
-        if took > self._slowest:
-            self._slowest = took
-        if took * SLOW_FACTOR > REPLY_SECONDS:
-            self._slow.append((reply.time, took))
+        duration = reply.time - request.time
+        if duration > self._slowest_duration:
+            self._slowest_duration = duration
+        if duration * SLOW_FACTOR > REPLY_SECONDS:
+            self._slow_replies.append((reply.time, duration))
         if request.origin is not None:
             request.origin.reply_time = reply.time
         if self.reported:
-            self.excuse(request)
+            self.withdraw_finding(request)
 
-    def excuse(self, request: WireMessage) -> None:
+    def withdraw_finding(self, request: WireMessage) -> None:
         if (key := self.reported.pop(request.number, None)) is not None:
             self._findings.withdraw(key, request.id)
 
-    def is_explained(self, request: WireMessage, side: Side) -> bool:
+    def is_explained(self, request: WireMessage, direction: Direction) -> bool:
         """Whether a finding already says why a request has no reply."""
-        socket = side.back.model
-        is_ignored = isinstance(socket, Exclusive) and self._ignored(socket) > 0
+        socket = direction.reverse.model
+        is_ignored = isinstance(socket, ExclusiveSocket) and self._ignored_count(socket) > 0
         return is_ignored or request.dropped in _CODES or request.is_reply_dropped or request.number in self.reported
 
-    def is_awaited(self, request: WireMessage, side: Side) -> bool:
+    def is_awaited(self, request: WireMessage, direction: Direction) -> bool:
         """Whether a request still holds up its asker, for no known reason. One that timed out and went on is not."""
-        has_gone_on = bool(_timeout(request, side)) and request.author.last_time > request.time
-        return not has_gone_on and not self.is_explained(request, side)
+        has_gone_on = bool(_gave_up_fields(request, direction)) and request.author.last_time > request.time
+        return not has_gone_on and not self.is_explained(request, direction)
 
     def mute_routers(self) -> list[Host]:
         """Return the programs that only read from DEALER sockets. They owe no reply, but may have tried to send one."""
-        mute = [host for host in self._hosts.all if host.received and not host.sent and not self._has_unread(host)]
+        mute_hosts = [host for host in self._hosts.all if host.received and not host.sent and not self._has_unread(host)]
         return [
-            host for host in mute if {(one.socket, one.peer_socket) for one in host.links} == {("ROUTER", "DEALER")}
+            host for host in mute_hosts if {(link.socket, link.peer_socket) for link in host.links} == {("ROUTER", "DEALER")}
         ]
 
-    def look(self, now: float, waiting: Iterable[tuple[WireMessage, Side]], *, is_over: bool) -> None:
+    def check(self, now: float, open_requests: Iterable[tuple[WireMessage, Direction]], *, is_over: bool) -> None:
         if self._contested:
-            self._look_at_contested(now, is_over=is_over)
-        patience = min(max(LAST_REPLY_SECONDS, SLOWER * self._slowest), REPLY_SECONDS) if is_over else REPLY_SECONDS
-        slow = max((took for time, took in self._slow if now - time < SLOW_MEMORY_SECONDS), default=0.0)
-        patience = max(patience, min(SLOW_FACTOR * slow, REPLY_SECONDS_MAX))
-        for request, side in waiting:
-            is_young = now - request.time < patience
+            self._check_contested(now, is_over=is_over)
+        timeout = min(max(LAST_REPLY_SECONDS, LAST_REPLY_FACTOR * self._slowest_duration), REPLY_SECONDS) if is_over else REPLY_SECONDS
+        slowest_recent = max((duration for time, duration in self._slow_replies if now - time < SLOW_MEMORY_SECONDS), default=0.0)
+        timeout = max(timeout, min(SLOW_FACTOR * slowest_recent, REPLY_SECONDS_MAX))
+        for request, direction in open_requests:
+            is_young = now - request.time < timeout
             if is_young and not is_over:
                 break
             # No reply can come over a connection that the other end has closed; but all may have been stopped at once.
-            is_lost = side.back.stream.closes and request.author.connections > 0
-            if request.number > self._looked_at and (not is_young or is_lost):
-                self._looked_at = request.number
-                self._look_at_request(request, side, now)
+            is_lost = direction.reverse.stream.closes and request.author.connections > 0
+            if request.number > self._last_checked_number and (not is_young or is_lost):
+                self._last_checked_number = request.number
+                self._check_request(request, direction, now)
 
-    def _look_at_request(self, request: WireMessage, side: Side, now: float) -> None:
-        if self.is_explained(request, side) or not side.is_whole or self._has_unread(request.receiver):
+    def _check_request(self, request: WireMessage, direction: Direction, now: float) -> None:
+        if self.is_explained(request, direction) or not direction.is_whole or self._has_unread(request.receiver):
             return
-        if code := self._code_of(request, side, now):
+        if code := self._code_of(request, direction, now):
             fields = {"kind": request.kind or request.id}
-            if side.back.stream.closes and side.stream.ended - request.time < REPLY_SECONDS:
+            if direction.reverse.stream.closes and direction.stream.ended - request.time < REPLY_SECONDS:
                 fields["cause"] = "closed"
             elif _has_lost_its_servers(request.receiver, request.time):
                 fields |= {"cause": "servers_gone", "broker": request.receiver.name}
             else:
-                fields |= _timeout(request, side)
+                fields |= _gave_up_fields(request, direction)
                 if request.receiver_socket == "ROUTER":
                     fields["router"] = request.receiver.name
-                fields |= _rival(side.back.model)
+                fields |= _competitor_fields(direction.reverse.model)
             key = Key(code, (request.author, request.receiver), request.kind)
             self._findings.add(key, request.time, request.id, (), **fields)
             if len(self.reported) < REPORTED_MAX:
                 self.reported[request.number] = key
 
-    def _code_of(self, request: WireMessage, side: Side, now: float) -> str:
+    def _code_of(self, request: WireMessage, direction: Direction, now: float) -> str:
         """Return the finding about a request without a reply, or an empty string."""
-        receiver, until = request.receiver, side.open_until(now)
-        if request.passed:  # it is reported where it got stuck, unless its reply has come back this far
+        receiver, until = request.receiver, direction.open_until(now)
+        if request.was_forwarded:  # it is reported where it got stuck, unless its reply has come back this far
             is_back = 0 < request.reply_time <= until - LAST_REPLY_SECONDS
-            return "unrouted" if is_back and (request.sender_socket, side.back.socket) == ("REQ", "ROUTER") else ""
+            return "unrouted" if is_back and (request.sender_socket, direction.reverse.socket) == ("REQ", "ROUTER") else ""
         is_strict = request.sender_socket == "REQ" or request.receiver_socket == "REP"
         if not is_strict and (request.origin is None or request.origin.answered):
             return ""  # DEALER and ROUTER owe each other no reply
-        if side.stream.closes and until - request.time < WAITED_SECONDS and receiver.replies:
+        if direction.stream.closes and until - request.time < WAITED_SECONDS and receiver.replies:
             return ""  # the asker did not wait, and the other does answer those who do
-        is_alone = not receiver.sent and all(link[:3] == ("ROUTER", True, side.port) for link in receiver.links)
-        has_closed = side.back.stream.closes and until - request.time < REPLY_SECONDS
+        is_alone = not receiver.sent and all(link[:3] == ("ROUTER", True, direction.port) for link in receiver.links)
+        has_closed = direction.reverse.stream.closes and until - request.time < REPLY_SECONDS
         return "no_server" if is_alone and not (self._hosts.is_partial or has_closed) else "unanswered"
 
-    def _ignored(self, socket: Exclusive) -> int:
+    def _ignored_count(self, socket: ExclusiveSocket) -> int:
         """Return how many messages of a connection were dropped, taking ZeroMQ's default for an unknown option."""
         contested = self._contested.get(socket)
-        if contested is None or contested.first.passed:
+        if contested is None or contested.first.was_forwarded:
             return 0
-        return contested.as_replaced if socket.peers.hands_over else contested.as_second
+        return contested.as_replaced if socket.peers.has_handover else contested.as_second
 
-    def _look_at_contested(self, now: float, *, is_over: bool) -> None:
+    def _check_contested(self, now: float, *, is_over: bool) -> None:
         cases: list[Case] = []
         counts: Counter[Key] = Counter()
         for socket, contested in self._contested.items():
-            first, count = contested.first, self._ignored(socket)
-            if count and socket.rival and (is_over or now - first.time >= LAST_REPLY_SECONDS):
+            first, count = contested.first, self._ignored_count(socket)
+            if count and socket.competitor and (is_over or now - first.time >= LAST_REPLY_SECONDS):
                 name = write_name(socket.routing_id)
                 key = Key("same_routing_id" if name else "second_peer", (first.sender, first.receiver), name)
                 counts[key] += count
-                fields = {"id": name, "other": socket.rival.name, "port": str(first.port), "count": str(counts[key])}
+                fields = {"id": name, "other": socket.competitor.name, "port": str(first.port), "count": str(counts[key])}
                 fields |= {
                     "socket": first.receiver_socket,
-                    "cause": "either" if socket.peers.hands_over is None else "",
+                    "cause": "either" if socket.peers.has_handover is None else "",
                 }
                 cases.append(Case(key, first.time, first.id, fields))
-        self._findings.hold(("same_routing_id", "second_peer"), cases)
+        self._findings.replace_all(("same_routing_id", "second_peer"), cases)
 
 
-def _timeout(request: WireMessage, side: Side) -> dict[str, str]:
+def _gave_up_fields(request: WireMessage, direction: Direction) -> dict[str, str]:
     """Return the fields of a finding if the asker stopped waiting early: it closed its socket, or asked again on the
     same REQ socket. The other program may then be correct, and only slow."""
-    ends = [side.stream.ended] if side.stream.closes else []
+    give_up_times = [direction.stream.ended] if direction.stream.closes else []
     if request.sender_socket == "REQ":
-        ends += [one.time for own in side.open.values() for one in own if one.number > request.number]
-    if not ends or request.origin is not None or min(ends) - request.time >= REPLY_SECONDS:
+        give_up_times += [other.time for requests in direction.open_requests.values() for other in requests if other.number > request.number]
+    if not give_up_times or request.origin is not None or min(give_up_times) - request.time >= REPLY_SECONDS:
         return {}
-    return {"cause": "gave_up", "waited": f"{min(ends) - request.time:.1f}"}
+    return {"cause": "gave_up", "waited": f"{min(give_up_times) - request.time:.1f}"}
 
 
-def _rival(socket: Socket) -> dict[str, str]:
+def _competitor_fields(socket: SocketModel) -> dict[str, str]:
     """Return the fields of a finding if another asker was there first with the same routing id. The receiver opened
     both connections, so the capture does not show whether they belong to one socket."""
-    if isinstance(socket, Exclusive) and socket.routing_id and socket.is_second and socket.rival:
-        return {"rival": socket.rival.name}
+    if isinstance(socket, ExclusiveSocket) and socket.routing_id and socket.is_second and socket.competitor:
+        return {"rival": socket.competitor.name}
     return {}
 
 
 def _has_lost_its_servers(broker: Host, time: float) -> bool:
     servers = [link.peer for link in broker.links if link.peer.role == "server"] if broker.role == "broker" else []
-    return bool(servers) and all(one.was_away(time) for one in servers)
+    return bool(servers) and all(server.was_away(time) for server in servers)

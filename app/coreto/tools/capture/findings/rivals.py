@@ -26,14 +26,14 @@ OBJECTION_SECONDS, OBJECTIONS_MAX = 1.5, 3
 
 
 @dataclass(slots=True)
-class _Pair:
+class _ClaimPair:
     earlier: Announcement
     later: Announcement
     objections: int = 0
     is_contested: bool = False
 
 
-class Rivals:
+class CoordinatorWatcher:
     """Watches the servers that have announced themselves."""
 
     def __init__(self, findings: Findings, hosts: Hosts, meaning: Meaning) -> None:
@@ -45,16 +45,16 @@ class Rivals:
         self._findings = findings
         self._hosts = hosts
         self._meaning = meaning
-        self._pairs: dict[tuple[Host, Host], _Pair] = {}
-        self._heard: dict[tuple[Host, Host], float] = {}
+        self._pairs: dict[tuple[Host, Host], _ClaimPair] = {}
+        self._last_heard_at: dict[tuple[Host, Host], float] = {}
         """When a claimant last got a message of another host on the topic, or directly."""
 
     def on_message(self, message: WireMessage) -> None:
         """Take a message from or to a claimant."""
         if message.receiver in self.claims and (message.topic == self._meaning.topic or message.origin is None):
-            self._heard[message.receiver, message.author] = message.time
+            self._last_heard_at[message.receiver, message.author] = message.time
         if self._pairs and message.origin is None and message.pattern == "request":
-            self._look_for_yielding(message)
+            self._check_for_step_down(message)
 
     def on_election_topic(self, message: WireMessage) -> Announcement | None:
         """Return the announcement that a publication makes, if it is a new one."""
@@ -62,8 +62,8 @@ class Rivals:
         self._forget_misread()
         if announcement is None:
             return None
-        last = next(reversed(self.announcements), None)
-        if last and last[2:] == announcement[2:] and message.time - last.time < COPY_SECONDS:
+        previous = next(reversed(self.announcements), None)
+        if previous and previous[2:] == announcement[2:] and message.time - previous.time < COPY_SECONDS:
             return None
         self.announcements[announcement] = self._examples.setdefault(self._meaning.shape(message), message)
         if len(self.announcements) > ANNOUNCEMENTS_MAX:
@@ -76,40 +76,40 @@ class Rivals:
         for shape, example in list(self._examples.items()):
             if self._meaning.act(example) == "heartbeat":
                 del self._examples[shape]
-                kept = self.announcements = {one: its for one, its in self.announcements.items() if its is not example}
-                self.claims = {host: claim for host, claim in self.claims.items() if claim in kept}
-                for both, pair in list(self._pairs.items()):
-                    if pair.earlier not in kept or pair.later not in kept:
-                        del self._pairs[both]
-                        self._findings.withdraw(Key("two_coordinators", both))
+                remaining = self.announcements = {announcement: its_example for announcement, its_example in self.announcements.items() if its_example is not example}
+                self.claims = {host: claim for host, claim in self.claims.items() if claim in remaining}
+                for hosts, pair in list(self._pairs.items()):
+                    if pair.earlier not in remaining or pair.later not in remaining:
+                        del self._pairs[hosts]
+                        self._findings.withdraw(Key("two_coordinators", hosts))
 
     def _on_announcement(self, announcement: Announcement) -> None:
         sender = announcement.sender
         if not announcement.is_own:
-            self._yield(sender)
+            self._step_down(sender)
             return
         for other, earlier in self.claims.items():
             if other is sender or not other.connections or earlier.name == announcement.name:
                 continue
             pair = self._pairs.get((sender, other))
             if pair is None:
-                known = self._pairs.setdefault((other, sender), _Pair(earlier, announcement))
-                if not self._is_proven(known):
-                    known.later = announcement  # it may have heard the first announcement, and miss this one
+                reverse_pair = self._pairs.setdefault((other, sender), _ClaimPair(earlier, announcement))
+                if not self._is_proven(reverse_pair):
+                    reverse_pair.later = announcement  # it may have heard the first announcement, and miss this one
             elif announcement.time - earlier.time > OBJECTION_SECONDS or pair.objections >= OBJECTIONS_MAX:
                 pair.is_contested = True
             elif not pair.is_contested and not self._findings.has(Key("two_coordinators", (sender, other))):
                 del self._pairs[sender, other]
-                self._pairs[other, sender] = _Pair(earlier, announcement, pair.objections + 1)
+                self._pairs[other, sender] = _ClaimPair(earlier, announcement, pair.objections + 1)
         self.claims[sender] = announcement
 
     def on_exit(self, host: Host) -> None:
         self.claims.pop(host, None)
-        self._pairs = {both: pair for both, pair in self._pairs.items() if host not in both}
+        self._pairs = {hosts: pair for hosts, pair in self._pairs.items() if host not in hosts}
 
-    def look(self, now: float, *, is_over: bool) -> None:
-        for both, pair in self._pairs.items():
-            key, later = Key("two_coordinators", both), pair.later
+    def check(self, now: float, *, is_over: bool) -> None:
+        for hosts, pair in self._pairs.items():
+            key, later = Key("two_coordinators", hosts), pair.later
             is_due = now - later.time >= YIELD_SECONDS or (is_over and pair.is_contested)
             if is_due and self._is_running(pair) and self._is_proven(pair) and not self._findings.has(key):
                 self._findings.add(key, later.time, later.message)
@@ -117,40 +117,40 @@ class Rivals:
     def undecided(self) -> list[tuple[str, str]]:
         """Return the names of each earlier coordinator that may or may not have given way, and of the later one."""
         latest = {
-            both[0]: both[1]
-            for both, pair in self._pairs.items()
-            if self._is_running(pair) and not self._findings.has(Key("two_coordinators", both))
+            hosts[0]: hosts[1]
+            for hosts, pair in self._pairs.items()
+            if self._is_running(pair) and not self._findings.has(Key("two_coordinators", hosts))
         }
         return [(earlier.name, later.name) for earlier, later in latest.items()]
 
-    def _is_running(self, pair: _Pair) -> bool:
+    def _is_running(self, pair: _ClaimPair) -> bool:
         return pair.earlier.sender.last_time > pair.later.time or pair.later.time - pair.earlier.time < YIELD_SECONDS
 
-    def _is_proven(self, pair: _Pair) -> bool:
+    def _is_proven(self, pair: _ClaimPair) -> bool:
         host, other = pair.earlier.sender, pair.later.sender
         # On a shared address, the socket on which it has heard may not be known as its own.
         is_seen = not self._hosts.is_partial and not (
             host.is_socket or (host.addresses and not any(link.socket == "SUB" for link in host.links))
         )
         return pair.is_contested or (
-            is_seen and self._heard.get((host, other), 0.0) < pair.later.time - OBJECTION_SECONDS
+            is_seen and self._last_heard_at.get((host, other), 0.0) < pair.later.time - OBJECTION_SECONDS
         )
 
-    def _look_for_yielding(self, request: WireMessage) -> None:
+    def _check_for_step_down(self, request: WireMessage) -> None:
         """A server has given way if it asks a later coordinator for the time, or calls it the coordinator."""
-        if (own := self.claims.get(request.sender)) is None:
+        if (own_claim := self.claims.get(request.sender)) is None:
             return
-        later = [host for host, claim in self.claims.items() if claim.time > own.time]
-        is_asked = request.receiver in later and (
+        later_claimants = [host for host, claim in self.claims.items() if claim.time > own_claim.time]
+        asks_for_time = request.receiver in later_claimants and (
             self._meaning.act(request) == "time" or says("synchronise", request.kind)
         )
-        if is_asked or (later and self._meaning.coordinator(request) in [host.name for host in later]):
-            self._yield(request.sender)
+        if asks_for_time or (later_claimants and self._meaning.coordinator(request) in [host.name for host in later_claimants]):
+            self._step_down(request.sender)
 
-    def _yield(self, host: Host) -> None:
+    def _step_down(self, host: Host) -> None:
         """Note that a host accepts another one as coordinator."""
         if self.claims.pop(host, None) is not None:
-            for both in [both for both in self._pairs if host in both]:
-                del self._pairs[both]
-                if both[0] is host:
-                    self._findings.withdraw(Key("two_coordinators", both))
+            for hosts in [hosts for hosts in self._pairs if host in hosts]:
+                del self._pairs[hosts]
+                if hosts[0] is host:
+                    self._findings.withdraw(Key("two_coordinators", hosts))

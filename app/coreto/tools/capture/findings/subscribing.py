@@ -15,7 +15,7 @@ from functools import partial
 from itertools import pairwise
 
 from coreto.tools.capture.delivery import matches
-from coreto.tools.capture.findings.feeds import Feed, Station, Subscription, Tally, folded
+from coreto.tools.capture.findings.feeds import Feed, HostFeeds, Subscription, Tally, normalize_topic
 from coreto.tools.capture.findings.listing import Case, Findings, Key
 from coreto.tools.capture.formats.payloads import WORD_MAX, leaves
 from coreto.tools.capture.hosts import Hosts
@@ -25,7 +25,7 @@ from coreto.tools.capture.message import Host, WireMessage
 from coreto.tools.capture.wire.network import write_address
 
 COUNTING_MAX, COMPARED_MAX, WORDS_MAX = 512, 16, 512
-PATIENCE_SECONDS = 5.0
+QUIET_SECONDS = 5.0
 BRIEF_SECONDS, BRIEF_MIN = 0.1, 3
 """This many connections of a publisher that end this soon show that it opens a socket for each message."""
 UNUSED_MIN = 8
@@ -36,119 +36,119 @@ NAMED_MIN = 5
 """Accepted requests that name a channel before a publication is due."""
 WATCHED_REQUESTS = 300
 """The words of this many requests after a subscription are counted."""
-ALIKE = 0.8
+SIMILARITY_MIN = 0.8
 
 
-class Subscribing:
+class SubscriptionWatcher:
     """Judges the subscriptions that have brought no publication."""
 
-    def __init__(self, findings: Findings, hosts: Hosts, stations: Mapping[Host, Station], election: str) -> None:
+    def __init__(self, findings: Findings, hosts: Hosts, feeds_by_host: Mapping[Host, HostFeeds], election_topic: str) -> None:
         self.deliveries = 0
         self.undecided: dict[Host, str] = {}
         """A topic of each subscriber that got nothing on a connection, for no reason that the capture shows."""
         self._findings = findings
         self._hosts = hosts
-        self._stations = stations
-        self._election_topic = election
-        self._counting: list[Subscription] = []
-        self._latest: deque[WireMessage] = deque(maxlen=16)
+        self._feeds_by_host = feeds_by_host
+        self._election_topic = election_topic
+        self._watched_subscriptions: list[Subscription] = []
+        self._recent_replies: deque[WireMessage] = deque(maxlen=16)
         self._subscribed: set[tuple[Host, ...]] = set()
-        self._unused: dict[tuple[Host, Host], Tally] = {}
+        self._unused_connections: dict[tuple[Host, Host], Tally] = {}
 
     def begin(self, message: WireMessage) -> Subscription:
-        was_named = any(message.frames[0][1:] in one.body for one in self._latest)
+        was_named = any(message.frames[0][1:] in reply.body for reply in self._recent_replies)
         subscription = Subscription(message.topic, message.time, message.id, was_named)
         self._subscribed.add((message.sender, message.receiver))
         if message.sender_socket == "SUB" and message.topic != self._election_topic:
-            self._counting = [*self._counting[-COUNTING_MAX:], subscription]
+            self._watched_subscriptions = [*self._watched_subscriptions[-COUNTING_MAX:], subscription]
         return subscription
 
     def expects_content(self, topic: str) -> bool:
         """Whether a topic is that of elections, or a channel: a recent request has it, other than as its kind."""
-        requests = (one.request for one in self._latest if one.request and one.request.kind != topic)
+        requests = (reply.request for reply in self._recent_replies if reply.request and reply.request.kind != topic)
         return topic == self._election_topic or any(topic in content_of(request).texts for request in requests)
 
     def on_reply(self, message: WireMessage, request: WireMessage) -> None:
         if message.size < WORDS_MAX * WORD_MAX:
-            self._latest.append(message)
-        if self._counting:
+            self._recent_replies.append(message)
+        if self._watched_subscriptions:
             values = (value for part in request.parts for _key, value in leaves(part.value) or [("", part.value)])
             words = {value for value in values if type(value) is str and len(value) <= WORD_MAX} - {request.kind}
-            self._counting = [
-                one
-                for one in self._counting
-                if one.requests < WATCHED_REQUESTS and not one.heard and one.ended > message.time
+            self._watched_subscriptions = [
+                subscription
+                for subscription in self._watched_subscriptions
+                if subscription.requests < WATCHED_REQUESTS and not subscription.received and subscription.ended > message.time
             ]
             status = status_of(leaves(message.value))
             is_accepted = status is None or status.is_success is not False
-            for one in self._counting:
-                one.requests += 1
+            for subscription in self._watched_subscriptions:
+                subscription.requests += 1
                 for word in words:
-                    if word in one.words or len(one.words) < WORDS_MAX:
-                        one.words[word] += is_accepted
+                    if word in subscription.words or len(subscription.words) < WORDS_MAX:
+                        subscription.words[word] += is_accepted
 
     def on_closed(self, feed: Feed) -> None:
         if _was_closed_at_once(feed):
-            self._unused.setdefault(self._ends_of(feed), Tally(time=feed.side.stream.began)).count += 1
+            self._unused_connections.setdefault(self._ends_of(feed), Tally(time=feed.direction.stream.began)).count += 1
 
     def count_unused(self, feeds: Iterable[Feed]) -> None:
         """Look among the open feeds for a publisher that opens socket after socket, and closes none."""
         starts = defaultdict(list)
         for feed in feeds:
-            could_have_sent = feed.subscriptions and feed.side.is_whole
-            if could_have_sent and not feed.sent and not feed.side.listens:
-                starts[self._ends_of(feed)].append(feed.side.stream.began)
+            could_have_sent = feed.subscriptions and feed.direction.is_whole
+            if could_have_sent and not feed.sent and not feed.direction.listens:
+                starts[self._ends_of(feed)].append(feed.direction.stream.began)
         for ends, times in starts.items():
-            if sum(later - time > BRIEF_SECONDS for time, later in pairwise(times)) >= UNUSED_MIN:
-                tally = self._unused.setdefault(ends, Tally(time=times[0]))
+            if sum(next_time - time > BRIEF_SECONDS for time, next_time in pairwise(times)) >= UNUSED_MIN:
+                tally = self._unused_connections.setdefault(ends, Tally(time=times[0]))
                 tally.count = max(tally.count, len(times))
 
     def _ends_of(self, feed: Feed) -> tuple[Host, Host]:
-        side = feed.side
-        address = write_address(side.stream.way[0])
-        return self._hosts.somebody_at(address) if side.sender.is_socket else side.sender, side.receiver
+        direction = feed.direction
+        address = write_address(direction.stream.flow[0])
+        return self._hosts.program_at(address) if direction.sender.is_socket else direction.sender, direction.receiver
 
     def judge(self, feed: Feed, now: float, *, is_last: bool) -> Iterator[Case]:
         """Yield the place at which the first quiet subscription of a connection ends, if the capture shows one."""
-        side = feed.side
-        reader, peer = side.receiver, side.sender
+        direction = feed.direction
+        reader, peer = direction.receiver, direction.sender
         if not feed.subscriptions:
             yield from self._without_subscription(feed, now)
             return
-        quiet = [one for one in feed.subscriptions.values() if not one.heard][:COMPARED_MAX]
-        if not quiet or reader.role == "proxy":
+        quiet_subscriptions = [candidate for candidate in feed.subscriptions.values() if not candidate.received][:COMPARED_MAX]
+        if not quiet_subscriptions or reader.role == "proxy":
             return
-        first = quiet[0]
-        inlets = self._stations[peer].inlets if peer.role == "proxy" else ()
-        only_passes_on = peer.sent == peer.passed
-        is_due = is_last or now - first.time >= PATIENCE_SECONDS
-        if _is_withheld(first, inlets, now):
-            yield self._case("not_forwarded", (peer,), feed, first)
-        elif _is_filtered(first, inlets, now) and only_passes_on:
-            if any(one.subscriptions for one in inlets):  # or else the proxy gets `no_subscription`
-                yield self._case("not_forwarded", (peer,), feed, first, cause="filtered", reader=reader.name)
-        elif found := self._wrong_topic(feed, quiet, now):
-            yield found
+        subscription = quiet_subscriptions[0]
+        inlets = self._feeds_by_host[peer].inlets if peer.role == "proxy" else ()
+        only_passes_on = peer.sent == peer.forwarded_count
+        is_due = is_last or now - subscription.time >= QUIET_SECONDS
+        if _is_withheld(subscription, inlets, now):
+            yield self._case("not_forwarded", (peer,), feed, subscription)
+        elif _is_filtered(subscription, inlets, now) and only_passes_on:
+            if any(candidate.subscriptions for candidate in inlets):  # or else the proxy gets `no_subscription`
+                yield self._case("not_forwarded", (peer,), feed, subscription, cause="filtered", reader=reader.name)
+        elif wrong_topic_case := self._wrong_topic(feed, quiet_subscriptions, now):
+            yield wrong_topic_case
         elif not peer.sent and is_due and self._is_mute(peer):
-            yield self._case("no_publication", (reader, peer), feed, first, cause="" if first.topic else "all")
-        elif is_last and not feed.sent and self._has_waited(feed, first, now):
-            self.undecided.setdefault(reader, first.topic)
+            yield self._case("no_publication", (reader, peer), feed, subscription, cause="" if subscription.topic else "all")
+        elif is_last and not feed.sent and self._has_waited(feed, subscription, now):
+            self.undecided.setdefault(reader, subscription.topic)
 
     def _without_subscription(self, feed: Feed, now: float) -> Iterator[Case]:
         """Either the subscriber never subscribed, or the publisher closed before the subscription could arrive."""
-        side = feed.side
-        ends, began = (side.receiver, side.sender), side.stream.began
-        had_time = side.back.socket == "SUB" and now - began >= PATIENCE_SECONDS
+        direction = feed.direction
+        ends, began = (direction.receiver, direction.sender), direction.stream.began
+        had_time = direction.reverse.socket == "SUB" and now - began >= QUIET_SECONDS
         if had_time and self._has_worked(feed):
-            yield Case(Key("no_subscription", ends), began, fields={"socket": side.socket})
-        elif _was_closed_at_once(feed) and side.receiver.role != "proxy" and self._is_mute(side.sender):
-            yield Case(Key("no_publication", ends), began, fields={"socket": side.socket, "cause": "closed"})
+            yield Case(Key("no_subscription", ends), began, fields={"socket": direction.socket})
+        elif _was_closed_at_once(feed) and direction.receiver.role != "proxy" and self._is_mute(direction.sender):
+            yield Case(Key("no_publication", ends), began, fields={"socket": direction.socket, "cause": "closed"})
 
     def revised(self, cases: Iterable[Case]) -> list[Case]:
         """Return the cases without those that other connections disprove or explain."""
         slow_joiners = [
             Case(Key("slow_joiner", ends), tally.time, fields={"count": str(tally.count)})
-            for ends, tally in self._unused.items()
+            for ends, tally in self._unused_connections.items()
             if tally.count >= BRIEF_MIN
         ]
         explained = {host for case in slow_joiners for host in case.key.hosts}
@@ -166,18 +166,18 @@ class Subscribing:
                 return publisher not in explained
         return True
 
-    def _case(self, code: str, hosts: tuple[Host, ...], feed: Feed, quiet: Subscription, **fields: str) -> Case:
+    def _case(self, code: str, hosts: tuple[Host, ...], feed: Feed, subscription: Subscription, **fields: str) -> Case:
         """Name the socket that filters: behind an XSUB, that is the socket of the publisher."""
-        inlets = self._stations[feed.side.sender].inlets if feed.side.sender.role == "proxy" else ()
-        sources = [one.side for one in inlets if one.side.back.socket == "XSUB" and b"" not in one.subscriptions]
-        sources = sources or [feed.side]
-        place = {"socket": sources[0].socket, "publisher": ", ".join(sorted({one.sender.name for one in sources}))}
-        return Case(Key(code, hosts), quiet.time, quiet.message, {"topic": quiet.topic} | place | fields)
+        inlets = self._feeds_by_host[feed.direction.sender].inlets if feed.direction.sender.role == "proxy" else ()
+        sources = [source.direction for source in inlets if source.direction.reverse.socket == "XSUB" and b"" not in source.subscriptions]
+        sources = sources or [feed.direction]
+        filter_fields = {"socket": sources[0].socket, "publisher": ", ".join(sorted({source.sender.name for source in sources}))}
+        return Case(Key(code, hosts), subscription.time, subscription.message, {"topic": subscription.topic} | filter_fields | fields)
 
     def _has_source(self, peer: Host) -> bool:
         """Whether it publishes itself, or is a proxy to which a publisher is connected, perhaps outside the capture."""
         is_unknown = self._hosts.is_partial and self._hosts.vantage is not peer
-        return peer.role != "proxy" or is_unknown or any("SUB" in one.socket and one.peer_socket for one in peer.links)
+        return peer.role != "proxy" or is_unknown or any("SUB" in link.socket and link.peer_socket for link in peer.links)
 
     def _is_mute(self, peer: Host) -> bool:
         """Whether it has sent nothing, although it exists only to publish. Of a proxy or of a socket on a shared
@@ -188,98 +188,98 @@ class Subscribing:
 
     def _has_worked(self, feed: Feed) -> bool:
         """Whether the subscriber has got far enough to have subscribed: a bot does so only after its login."""
-        host = feed.side.receiver
+        host = feed.direction.receiver
         if host.role != "proxy" and any(link.socket != "SUB" for link in host.links):
             return host.sent - feed.work_before[0] >= WORK_MIN
         # Its other sockets may have failed to connect, and on a shared address anybody's failure may be its own.
-        failed = self._findings.named(0, "wrong_socket", "refused", "unresolved", "unreachable")
-        return host not in failed and not (host.addresses and failed)
+        failed_hosts = self._findings.hosts_named(0, "wrong_socket", "refused", "unresolved", "unreachable")
+        return host not in failed_hosts and not (host.addresses and failed_hosts)
 
-    def _wrong_topic(self, feed: Feed, quiet: list[Subscription], now: float) -> Case | None:
+    def _wrong_topic(self, feed: Feed, quiet_subscriptions: list[Subscription], now: float) -> Case | None:
         """Look for a subscription that misses what it is meant for. Examples, in the order in which they are tried:
 
         subscribed to `geral`, or `gerall`; accepted requests name `geral`, and nothing arrives    same, alike
         subscribed to `Geral`; the publisher has sent `geral` to others                             spelling
         subscribed to `news`; no message ever has that word, although the system is busy           no cause
         """
-        reader, peer = feed.side.receiver, feed.side.sender
-        is_lost_in_proxy = feed.due > feed.sent + feed.excused + NAMED_MIN  # that is `queue_full`
-        if reader.role == "server" or feed.side.back.socket != "SUB" or is_lost_in_proxy:
+        reader, peer = feed.direction.receiver, feed.direction.sender
+        is_lost_in_proxy = feed.expected > feed.sent + feed.excused + NAMED_MIN  # that is `queue_full`
+        if reader.role == "server" or feed.direction.reverse.socket != "SUB" or is_lost_in_proxy:
             return None
-        waiting = [one for one in quiet if self._has_waited(feed, one, now)]
-        if not waiting:
+        overdue = [subscription for subscription in quiet_subscriptions if self._has_waited(feed, subscription, now)]
+        if not overdue:
             return None
-        case = partial(self._case, "wrong_topic" if self._has_source(peer) else "no_publisher", (reader, peer), feed)
-        names = {word for one in self._hosts.all for words in one.first_words.values() for _key, word in words}
-        for one in waiting:
-            if word := _meant_channel(feed, one, names):
-                cause = "same" if word == one.topic else "alike"
-                return case(one, word=word, cause=cause, requests=str(one.words[word]))
-            published = self._stations[peer].topics.get(folded(one.topic), one.topic)
-            is_spelled_otherwise = published != one.topic.removesuffix(" ") and published not in feed.topics
-            if is_spelled_otherwise and not _is_named(one, names):
-                return case(one, word=published, cause="spelling")
+        make_case = partial(self._case, "wrong_topic" if self._has_source(peer) else "no_publisher", (reader, peer), feed)
+        user_names = {word for host in self._hosts.all for words in host.first_words.values() for _key, word in words}
+        for subscription in overdue:
+            if word := _intended_channel(feed, subscription, user_names):
+                cause = "same" if word == subscription.topic else "alike"
+                return make_case(subscription, word=word, cause=cause, requests=str(subscription.words[word]))
+            published_topic = self._feeds_by_host[peer].topics.get(normalize_topic(subscription.topic), subscription.topic)
+            is_spelled_otherwise = published_topic != subscription.topic.removesuffix(" ") and published_topic not in feed.topics
+            if is_spelled_otherwise and not _is_named(subscription, user_names):
+                return make_case(subscription, word=published_topic, cause="spelling")
         sent_before, delivered_before = feed.work_before
         is_busy = max(reader.sent - sent_before, self.deliveries - delivered_before) >= WORK_MIN
-        is_never_named = not any(_is_named(one, names) for one in waiting)
-        return case(waiting[0]) if is_busy and reader.role == "client" and not feed.sent and is_never_named else None
+        is_never_named = not any(_is_named(subscription, user_names) for subscription in overdue)
+        return make_case(overdue[0]) if is_busy and reader.role == "client" and not feed.sent and is_never_named else None
 
-    def _has_waited(self, feed: Feed, one: Subscription, now: float) -> bool:
+    def _has_waited(self, feed: Feed, subscription: Subscription, now: float) -> bool:
         """Whether a subscription has long brought nothing. Elections are rare, and a longer subscription of the same
         socket may have been credited with the publications."""
-        if one.topic in ("", self._election_topic) or any(matches(one.topic, topic) for topic in feed.topics):
+        if subscription.topic in ("", self._election_topic) or any(matches(subscription.topic, topic) for topic in feed.topics):
             return False
-        return min(now, one.ended) - one.time >= PATIENCE_SECONDS
+        return min(now, subscription.ended) - subscription.time >= QUIET_SECONDS
 
 
 def _was_closed_at_once(feed: Feed) -> bool:
     """Whether the publisher closed a new connection, on which it had sent nothing."""
-    stream = feed.side.stream
-    return not feed.sent and stream.closes and stream.ended - stream.began < BRIEF_SECONDS and feed.side.is_whole
+    stream = feed.direction.stream
+    return not feed.sent and stream.closes and stream.ended - stream.began < BRIEF_SECONDS and feed.direction.is_whole
 
 
 def _is_withheld(subscription: Subscription, inlets: Collection[Feed], now: float) -> bool:
     """Whether a proxy has had the time to pass a subscription on to a publisher, and has never passed any."""
-    has_passed_some = any(one.subscriptions or one.sent for one in inlets)
-    reads_with_xsub = all(one.side.back.socket == "XSUB" for one in inlets)
-    return reads_with_xsub and not has_passed_some and _has_met_a_publisher(subscription, inlets, now)
+    has_passed_some = any(inlet.subscriptions or inlet.sent for inlet in inlets)
+    reads_with_xsub = all(inlet.direction.reverse.socket == "XSUB" for inlet in inlets)
+    return reads_with_xsub and not has_passed_some and _has_coexisted_with_publisher(subscription, inlets, now)
 
 
-def _has_met_a_publisher(subscription: Subscription, inlets: Collection[Feed], now: float) -> bool:
+def _has_coexisted_with_publisher(subscription: Subscription, inlets: Collection[Feed], now: float) -> bool:
     """Whether the subscription and a publisher's connection to the proxy have existed together for long."""
     return any(
-        min(one.side.open_until(now), subscription.ended) - max(one.side.stream.began, subscription.time)
-        >= PATIENCE_SECONDS
-        for one in inlets
-        if one.side.is_whole
+        min(inlet.direction.open_until(now), subscription.ended) - max(inlet.direction.stream.began, subscription.time)
+        >= QUIET_SECONDS
+        for inlet in inlets
+        if inlet.direction.is_whole
     )
 
 
 def _is_filtered(subscription: Subscription, inlets: Collection[Feed], now: float) -> bool:
     """Whether a proxy reads with a SUB socket, and none of its own subscriptions can bring this topic."""
-    if any(one.side.back.socket != "SUB" or not one.side.is_whole for one in inlets):
+    if any(inlet.direction.reverse.socket != "SUB" or not inlet.direction.is_whole for inlet in inlets):
         return False
-    wanted, topics = subscription.topic, [own.topic for one in inlets for own in one.subscriptions.values()]
-    may_bring = any(matches(topic, wanted) or matches(wanted, topic) for topic in topics)
-    return not may_bring and _has_met_a_publisher(subscription, inlets, now)
+    subscribed_topic, topics = subscription.topic, [proxy_subscription.topic for inlet in inlets for proxy_subscription in inlet.subscriptions.values()]
+    may_bring = any(matches(topic, subscribed_topic) or matches(subscribed_topic, topic) for topic in topics)
+    return not may_bring and _has_coexisted_with_publisher(subscription, inlets, now)
 
 
-def _meant_channel(feed: Feed, subscription: Subscription, names: set[str]) -> str:
+def _intended_channel(feed: Feed, subscription: Subscription, user_names: set[str]) -> str:
     """Return the word of the requests for which a subscription seems to be meant, or an empty string."""
     text = subscription.topic
     is_known = subscription.was_named or text in subscription.words
     for word, count in subscription.words.most_common(COMPARED_MAX):
-        has_arrived = any(_has_word(one, word) for one in feed.topics)
-        is_due = count >= NAMED_MIN and word not in names and not has_arrived  # `names` are users, and no channels
-        is_mistyped = is_due and not is_known and _is_alike(text, word)  # `gerall`; but `sala2` may be another channel
+        has_arrived = any(_has_word(topic, word) for topic in feed.topics)
+        is_due = count >= NAMED_MIN and word not in user_names and not has_arrived  # `user_names` are users, and no channels
+        is_mistyped = is_due and not is_known and _is_similar(text, word)  # `gerall`; but `sala2` may be another channel
         if is_mistyped or (is_due and _has_word(text, word)):
             return word
     return ""
 
 
-def _is_named(subscription: Subscription, names: set[str]) -> bool:
+def _is_named(subscription: Subscription, user_names: set[str]) -> bool:
     """Whether the topic occurs in other messages, as a channel or a user. Then it is no typing error."""
-    return subscription.was_named or any(_has_word(subscription.topic, word) for word in (*subscription.words, *names))
+    return subscription.was_named or any(_has_word(subscription.topic, word) for word in (*subscription.words, *user_names))
 
 
 def _has_word(text: str, word: str) -> bool:
@@ -290,5 +290,5 @@ def _has_word(text: str, word: str) -> bool:
     )
 
 
-def _is_alike(text: str, word: str) -> bool:
-    return SequenceMatcher(None, text.lower(), word.lower()).ratio() >= ALIKE
+def _is_similar(text: str, word: str) -> bool:
+    return SequenceMatcher(None, text.lower(), word.lower()).ratio() >= SIMILARITY_MIN

@@ -50,12 +50,12 @@ class Format(ABC):
     def _replace(self, body: bytes, path: Path, value: object) -> bytes: ...
 
 
-def is_named(key: object, step: str | int) -> bool:
+def step_matches(key: object, step: str | int) -> bool:
     """Whether a step of a path names this key of a map."""
     return str(step) == str(key) or (isinstance(key, bytes) and str(step) == key.decode("utf-8", "replace"))
 
 
-def like(old: object, new: object) -> object:
+def with_type_of(old: object, new: object) -> object:
     """Return `new` with the type of `old`, where a typed decoder would refuse the other type."""
     if isinstance(old, bytes) and isinstance(new, str):
         return new.encode()

@@ -6,7 +6,7 @@ import struct
 from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
-from coreto.tools.capture.formats.base import LIKELY, NO, Format, Path, is_named, like
+from coreto.tools.capture.formats.base import LIKELY, NO, Format, Path, step_matches, with_type_of
 from coreto.wire.codec import UndecodableError
 
 DEPTH_MAX = 100
@@ -59,12 +59,12 @@ class _Value(NamedTuple):
     data: bytes
 
 
-def _size(data: bytes, start: int = 0) -> int:
+def _read_size(data: bytes, start: int = 0) -> int:
     return int.from_bytes(data[start : start + 4], "little")
 
 
 def _is_document(data: bytes) -> bool:
-    return _size(data) == len(data) > 4 and not data[-1]
+    return _read_size(data) == len(data) > 4 and not data[-1]
 
 
 def _elements(document: bytes) -> Iterator[tuple[bytes, _Value]]:
@@ -78,7 +78,7 @@ def _elements(document: bytes) -> Iterator[tuple[bytes, _Value]]:
         elif kind in _FIXED_SIZES:
             end = start + _FIXED_SIZES[kind]
         else:
-            end = start + _size(document, start) + _UNCOUNTED_BYTES[kind]
+            end = start + _read_size(document, start) + _UNCOUNTED_BYTES[kind]
         if end >= len(document):
             raise ValueError("a document ends inside a value")
         yield document[position + 1 : start - 1], _Value(kind, document[start:end])
@@ -101,40 +101,40 @@ def _decode(value: _Value, depth: int = 0) -> object:
             return number / 1000
         return float(number) if kind == _TIMESTAMP else number
     if kind == _BINARY:
-        return _binary(data)
+        return _decode_binary(data)
     if kind == _SCOPED_CODE:  # its size, a string, and a document with the variables
-        end = 8 + _size(data, 4)
+        end = 8 + _read_size(data, 4)
         _decode(_Value(_DOCUMENT, data[end:]), depth + 1)
-        return _string(data[4:end])
-    return _CONSTANTS[kind] if kind in _CONSTANTS else _text(kind, data)
+        return _decode_string(data[4:end])
+    return _CONSTANTS[kind] if kind in _CONSTANTS else _decode_as_text(kind, data)
 
 
-def _binary(data: bytes) -> bytes:
+def _decode_binary(data: bytes) -> bytes:
     if data[4] != _OLD_BINARY:
         return data[5:]
-    if _size(data, 5) != len(data) - 9:
+    if _read_size(data, 5) != len(data) - 9:
         raise ValueError("binary data has two different sizes")
     return data[9:]
 
 
-def _text(kind: int, data: bytes) -> str:
+def _decode_as_text(kind: int, data: bytes) -> str:
     if kind == _OBJECT_ID:
         return data.hex()
     if kind == _DECIMAL:
-        return _decimal(int.from_bytes(data, "little"))
+        return _decode_decimal(int.from_bytes(data, "little"))
     if kind == _REGEX:
         return "/" + data[:-1].replace(b"\0", b"/").decode()
-    return _string(data)
+    return _decode_string(data)
 
 
-def _string(data: bytes) -> str:
-    string = data[4 : 4 + _size(data)]
+def _decode_string(data: bytes) -> str:
+    string = data[4 : 4 + _read_size(data)]
     if not string.endswith(b"\0"):
         raise ValueError("a string has a wrong size")
     return string[:-1].decode()
 
 
-def _decimal(bits: int) -> str:
+def _decode_decimal(bits: int) -> str:
     """Read an IEEE 754 decimal128: a sign, 14 bits of exponent with a bias of 6176, and 113 bits of digits."""
     from decimal import Decimal
 
@@ -150,16 +150,16 @@ def _replaced(old: _Value, path: Path, new: Any) -> _Value:  # noqa: ANN401 -- c
         if old.kind in (_DATETIME, _INT64):
             number = round(float(new) * 1000) if old.kind == _DATETIME else int(new)
             return _Value(old.kind, number.to_bytes(8, "little", signed=True))
-        return _encode(like(_decode(old), new))
+        return _encode(with_type_of(_decode(old), new))
     elements = list(_elements(old.data)) if old.kind in (_DOCUMENT, _ARRAY) else []
     for index, (name, inner) in enumerate(elements):
-        if is_named(name if old.kind == _DOCUMENT else index, path[0]):
+        if step_matches(name if old.kind == _DOCUMENT else index, path[0]):
             elements[index] = name, _replaced(inner, path[1:], new)
-            return _Value(old.kind, _document(elements))
+            return _Value(old.kind, _encode_document(elements))
     raise KeyError(path[0])
 
 
-def _document(elements: Iterable[tuple[bytes, _Value]]) -> bytes:
+def _encode_document(elements: Iterable[tuple[bytes, _Value]]) -> bytes:
     content = b"".join(bytes([value.kind]) + name + b"\0" + value.data for name, value in elements)
     return struct.pack("<i", len(content) + 5) + content + b"\0"
 
@@ -182,5 +182,5 @@ def _encode(value: object) -> _Value:
         case list():
             return _Value(_ARRAY, _encode(dict(enumerate(value))).data)
         case dict():
-            return _Value(_DOCUMENT, _document((str(key).encode(), _encode(inner)) for key, inner in value.items()))
+            return _Value(_DOCUMENT, _encode_document((str(key).encode(), _encode(inner)) for key, inner in value.items()))
     raise TypeError(type(value).__name__)

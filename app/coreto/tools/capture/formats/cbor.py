@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from itertools import count
 from typing import Any
 
-from coreto.tools.capture.formats.base import LIKELY, NO, POSSIBLE, Format, Path, is_named, like
+from coreto.tools.capture.formats.base import LIKELY, NO, POSSIBLE, Format, Path, step_matches, with_type_of
 from coreto.wire.codec import UndecodableError
 
 DEPTH_MAX = 100
@@ -32,15 +32,15 @@ class Cbor(Format):
     name, title = "cbor", "CBOR"
 
     def confidence(self, body: bytes) -> int:
-        first = body[0]
-        if 0xA0 <= first <= 0xBB or first == 0xBF or body.startswith(b"\xd9\xd9\xf7"):
+        first_byte = body[0]
+        if 0xA0 <= first_byte <= 0xBB or first_byte == 0xBF or body.startswith(b"\xd9\xd9\xf7"):
             return LIKELY
-        return POSSIBLE if 0x80 <= first <= 0x9F else NO
+        return POSSIBLE if 0x80 <= first_byte <= 0x9F else NO
 
     def decode(self, body: bytes) -> Any:  # noqa: ANN401 -- any value may come in
         reader = _Reader(body)
         try:
-            value = reader.item()
+            value = reader.read_item()
         except (ValueError, TypeError, IndexError) as error:
             raise UndecodableError(str(error)) from None
         if reader.position != len(body):
@@ -53,8 +53,8 @@ class Cbor(Format):
             reader.enter(step)
         if reader.skip_tags() == _TIME_TEXT and isinstance(value, int | float):
             value = datetime.fromtimestamp(value, UTC).isoformat()
-        start, old = reader.position, reader.item()
-        return body[:start] + _encode(like(old, value)) + body[reader.position :]
+        start, old = reader.position, reader.read_item()
+        return body[:start] + _encode(with_type_of(old, value)) + body[reader.position :]
 
 
 class _Reader:
@@ -62,23 +62,23 @@ class _Reader:
         self._body = body
         self.position = 0
 
-    def item(self, depth: int = 0) -> object:
+    def read_item(self, depth: int = 0) -> object:
         if depth > DEPTH_MAX:
             raise ValueError("nested too deeply")
-        if form := _FLOATS.get(self._body[self.position]):
-            return struct.unpack(form, self._take(1 + struct.calcsize(form))[1:])[0]
-        major, number = self._head()
+        if struct_format := _FLOATS.get(self._body[self.position]):
+            return struct.unpack(struct_format, self._read_bytes(1 + struct.calcsize(struct_format))[1:])[0]
+        major, number = self._read_head()
         if major in (_BYTES, _TEXT):
-            string = b"".join(self._chunks(major)) if number is None else self._take(number)
+            string = b"".join(self._read_chunks(major)) if number is None else self._read_bytes(number)
             return string if major == _BYTES else string.decode("utf-8", "replace")
         if major == _ARRAY:
-            return [self.item(depth + 1) for _index in self._members(number)]
+            return [self.read_item(depth + 1) for _index in self._members(number)]
         if major == _MAP:
-            return {self._as_key(self.item(depth + 1)): self.item(depth + 1) for _index in self._members(number)}
+            return {self._as_key(self.read_item(depth + 1)): self.read_item(depth + 1) for _index in self._members(number)}
         if number is None:
             raise ValueError("this type has no indefinite length")
         if major == _TAG:
-            return _untagged(number, self.item(depth + 1))
+            return _untagged(number, self.read_item(depth + 1))
         if major == _SIMPLE:
             return _CONSTANTS.get(number, f"simple({number})")
         return number if major == _UNSIGNED else -1 - number
@@ -86,26 +86,26 @@ class _Reader:
     def enter(self, step: str | int) -> None:
         """Move from the start of a map or an array to the start of one of its values."""
         self.skip_tags()
-        major, number = self._head()
+        major, number = self._read_head()
         if major in (_ARRAY, _MAP):
             for index in self._members(number):
-                if is_named(self.item() if major == _MAP else index, step):
+                if step_matches(self.read_item() if major == _MAP else index, step):
                     return
-                self.item()
+                self.read_item()
         raise KeyError(step)
 
     def skip_tags(self) -> int | None:
         """Return the innermost tag, if there is one."""
         tag = None
         while self._body[self.position] >> 5 == _TAG:
-            _major, tag = self._head()
+            _major, tag = self._read_head()
         return tag
 
-    def _head(self) -> tuple[int, int | None]:
+    def _read_head(self) -> tuple[int, int | None]:
         """Return the major type and its number; None for an indefinite length."""
-        major, extra = divmod(self._take(1)[0], 32)
+        major, extra = divmod(self._read_bytes(1)[0], 32)
         if extra in _NUMBER_BYTES:
-            return major, int.from_bytes(self._take(_NUMBER_BYTES[extra]))
+            return major, int.from_bytes(self._read_bytes(_NUMBER_BYTES[extra]))
         if extra == _INDEFINITE:
             return major, None
         if extra > max(_NUMBER_BYTES):
@@ -120,19 +120,19 @@ class _Reader:
                 return
             yield index
 
-    def _chunks(self, major: int) -> Iterator[bytes]:
+    def _read_chunks(self, major: int) -> Iterator[bytes]:
         for _index in self._members(None):
-            inner, length = self._head()
-            if inner != major or length is None:
+            chunk_major, length = self._read_head()
+            if chunk_major != major or length is None:
                 raise ValueError("a chunk of another type")
-            yield self._take(length)
+            yield self._read_bytes(length)
 
     def _as_key(self, value: object) -> object:
         if isinstance(value, list) and len(self._body) <= ANY_KEYS_BYTES_MAX:
             return tuple(map(self._as_key, value))
         return value
 
-    def _take(self, length: int) -> bytes:
+    def _read_bytes(self, length: int) -> bytes:
         start, self.position = self.position, self.position + length
         if self.position > len(self._body):
             raise ValueError("the body ends inside a value")
@@ -151,7 +151,7 @@ def _untagged(tag: int, value: Any) -> object:  # noqa: ANN401 -- any value may 
 def _encode(value: object) -> bytes:
     match value:
         case None | bool():
-            return _encode_head(_SIMPLE, next(number for number, one in _CONSTANTS.items() if one is value))
+            return _encode_head(_SIMPLE, next(number for number, constant in _CONSTANTS.items() if constant is value))
         case int():
             return _encode_head(_UNSIGNED, value) if value >= 0 else _encode_head(_NEGATIVE, -1 - value)
         case float():

@@ -12,7 +12,7 @@ CHANCE_SHARE = 0.02
 taken for chance."""
 
 
-class Census:
+class FormatCounts:
     """Gets each payload once, when its author sends it."""
 
     def __init__(self) -> None:
@@ -22,15 +22,15 @@ class Census:
 
     def add(self, payload: Payload) -> None:
         self._formats[payload.format] += 1
-        if payload.failed:
-            self._failures[payload.format, payload.failed] += 1
+        if payload.failed_format:
+            self._failures[payload.format, payload.failed_format] += 1
 
     @property
     def names(self) -> list[str]:
         """The formats in use, the most frequent first."""
-        least = CHANCE_SHARE * self._formats["bytes"]
+        count_min = CHANCE_SHARE * self._formats["bytes"]
         counts = self._formats.most_common()
-        return [name for name, count in counts if name != "empty" and (count >= least or name in ("json", "text"))]
+        return [name for name, count in counts if name != "empty" and (count >= count_min or name in ("json", "text"))]
 
     @property
     def is_unread(self) -> bool:
@@ -39,20 +39,20 @@ class Census:
 
     def problems(self) -> list[str]:
         """Return one sentence for each reason for which payloads were not decoded."""
-        sentences, unknown, used = [], self._formats["bytes"], self.names
+        sentences, unknown_count, used_formats = [], self._formats["bytes"], self.names
         for name in FORMATS:
             count = self._failures["bytes", name] + self._failures["text", name]
-            if count and name in used and not self.is_unread:
-                unknown -= self._failures["bytes", name]
+            if count and name in used_formats and not self.is_unread:
+                unknown_count -= self._failures["bytes", name]
                 sentence = _("Damaged payloads, which begin like {format} but cannot be decoded: {count}.",
                              format=FORMATS[name].title, count=count)  # fmt: skip
                 sentences.append(sentence)
-        if large := self._failures["bytes", "size"]:
+        if oversized_count := self._failures["bytes", "size"]:
             sentence = _("Payloads that were not decoded because they exceed {size} KiB: {count}.",
-                         size=DECODED_BYTES_MAX >> 10, count=large)  # fmt: skip
+                         size=DECODED_BYTES_MAX >> 10, count=oversized_count)  # fmt: skip
             sentences.append(sentence)
-        if unknown > large:
+        if unknown_count > oversized_count:
             sentence = _("Payloads in a format that Coreto does not know: {count}. Their fields were not read; only "
-                         "their letters are shown.", count=unknown - large)  # fmt: skip
+                         "their letters are shown.", count=unknown_count - oversized_count)  # fmt: skip
             sentences.append(sentence)
         return sentences

@@ -8,12 +8,12 @@ from typing import Any
 
 import msgspec
 
-from coreto.tools.capture.formats.base import LIKELY, NO, Format, Path, like
+from coreto.tools.capture.formats.base import LIKELY, NO, Format, Path, with_type_of
 from coreto.wire.codec import MALFORMED, UndecodableError, decode
 
 _BEGIN = re.compile(rb"(?:\xef\xbb\xbf)?\s*[{\[]|(?:\xff\xfe|\xfe\xff\0|\0)?(?:\s\0)*[{\[]\0")
-_BETWEEN = re.compile(r"[\s,:\ufeff]*")
-_strict = msgspec.json.Decoder().decode
+_SEPARATORS = re.compile(r"[\s,:\ufeff]*")
+_decode_strictly = msgspec.json.Decoder().decode
 _scan = json.JSONDecoder().raw_decode
 
 
@@ -27,7 +27,7 @@ class Json(Format):
 
     def decode(self, body: bytes) -> Any:  # noqa: ANN401 -- any value may come in
         try:
-            return _strict(body)
+            return _decode_strictly(body)
         except MALFORMED:
             value, encoding = decode(_as_utf8(body).rstrip(b"\0"))
         if encoding != "json":
@@ -37,20 +37,20 @@ class Json(Format):
     def _replace(self, body: bytes, path: Path, value: object) -> bytes:
         encoding = _encoding_of(body)
         text = body.decode(encoding)
-        at = _next(text, 0)
+        position = _skip_separators(text, 0)
         for step in path:
-            opening, at = text[at], _next(text, at + 1)
+            opening, position = text[position], _skip_separators(text, position + 1)
             if opening == "{":
-                key, at = _take(text, at)
+                key, position = _read_value(text, position)
                 while key != str(step):
-                    key, at = _take(text, _take(text, at)[1])
+                    key, position = _read_value(text, _read_value(text, position)[1])
             elif opening == "[" and int(step) >= 0:
                 for _earlier in range(int(step)):
-                    at = _take(text, at)[1]
+                    position = _read_value(text, position)[1]
             else:
                 raise KeyError(step)
-        old, end = _scan(text, at)
-        return (text[:at] + json.dumps(like(old, value), ensure_ascii=text.isascii()) + text[end:]).encode(encoding)
+        old, end = _scan(text, position)
+        return (text[:position] + json.dumps(with_type_of(old, value), ensure_ascii=text.isascii()) + text[end:]).encode(encoding)
 
 
 def _encoding_of(body: bytes) -> str:
@@ -65,12 +65,12 @@ def _as_utf8(body: bytes) -> bytes:
     return body if encoding == "utf-8" else body.decode(encoding, "replace").encode()
 
 
-def _take(text: str, at: int) -> tuple[object, int]:
+def _read_value(text: str, position: int) -> tuple[object, int]:
     """Return the value at a place, and the place of the next. Raise `ValueError` at the end of a map or list."""
-    value, end = _scan(text, at)
-    return value, _next(text, end)
+    value, end = _scan(text, position)
+    return value, _skip_separators(text, end)
 
 
-def _next(text: str, at: int) -> int:
-    found = _BETWEEN.match(text, at)
-    return found.end() if found else at
+def _skip_separators(text: str, position: int) -> int:
+    match = _SEPARATORS.match(text, position)
+    return match.end() if match else position

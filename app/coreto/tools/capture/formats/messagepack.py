@@ -6,7 +6,7 @@ from typing import Any
 
 import msgpack
 
-from coreto.tools.capture.formats.base import LIKELY, NO, POSSIBLE, Format, Path, is_named, like
+from coreto.tools.capture.formats.base import LIKELY, NO, POSSIBLE, Format, Path, step_matches, with_type_of
 from coreto.wire.codec import UndecodableError
 
 _MAPS = frozenset([*range(0x80, 0x90), 0xDE, 0xDF])
@@ -25,10 +25,10 @@ class MessagePack(Format):
     name, title = "msgpack", "MessagePack"
 
     def confidence(self, body: bytes) -> int:
-        first = body[0]
-        if first == _STRING_8 and len(body) > 1 and body[1] == len(body) - 2:
+        first_byte = body[0]
+        if first_byte == _STRING_8 and len(body) > 1 and body[1] == len(body) - 2:
             return LIKELY  # although its type and its length may also be a letter of UTF-8
-        return LIKELY if first in _MAPS or first in _LISTS else POSSIBLE if 0x80 <= first < 0xE0 else NO
+        return LIKELY if first_byte in _MAPS or first_byte in _LISTS else POSSIBLE if 0x80 <= first_byte < 0xE0 else NO
 
     def decode(self, body: bytes) -> Any:  # noqa: ANN401 -- any value may come in
         try:
@@ -55,14 +55,14 @@ class MessagePack(Format):
             else:
                 raise IndexError(step)
         start, old = reader.tell(), reader.unpack()
-        new = msgpack.Timestamp.from_unix(value) if isinstance(old, msgpack.Timestamp) else like(old, value)
+        new = msgpack.Timestamp.from_unix(value) if isinstance(old, msgpack.Timestamp) else with_type_of(old, value)
         packed: bytes = msgpack.packb(new, use_single_float=body[start] == _FLOAT_32)
         return body[:start] + packed + body[reader.tell() :]
 
 
 def _find_key(reader: msgpack.Unpacker, step: str | int) -> None:
     for _field in range(reader.read_map_header()):
-        if is_named(reader.unpack(), step):
+        if step_matches(reader.unpack(), step):
             return
         reader.skip()
     raise KeyError(step)

@@ -40,7 +40,7 @@ TIME_MIN = 10**9
 _KIND_SET = frozenset(KIND_KEYS)
 _WORD = re.compile(r"[^\W\d][\w.-]{0,63}")
 _NAME = re.compile(r"(?![\d.-]*$|[0-9a-f]{8}-[0-9a-f]{4}-)\w[\w.-]{0,63}")
-_WITHOUT_SCHEMA = tuple(one for one in FORMATS.values() if not isinstance(one, Protobuf))
+_WITHOUT_SCHEMA = tuple(codec for codec in FORMATS.values() if not isinstance(codec, Protobuf))
 _TEXT = FORMATS["text"]
 _LETTERS = re.compile(rb"((?:[ -~]|\xc3[\x80-\xbf]){3,})")
 _BARE_TOPIC = re.compile(rb"[\x21-\x7a]{1,64}")
@@ -49,21 +49,21 @@ _BARE_TOPIC = re.compile(rb"[\x21-\x7a]{1,64}")
 class Payload:
     """A decoded body. Every hop of a message has the same one."""
 
-    __slots__ = ("_numbers", "codec", "content", "failed", "format", "kind", "stamp", "value", "way")
+    __slots__ = ("_numbers", "codec", "content", "failed_format", "format", "kind", "stamp", "value", "route")
 
-    def __init__(self, form: str, value: Any, kind: str = "", codec: Format | None = None) -> None:  # noqa: ANN401
-        self.format = form
+    def __init__(self, format_name: str, value: Any, kind: str = "", codec: Format | None = None) -> None:  # noqa: ANN401
+        self.format = format_name
         """The name of its format, or `bytes` or `empty`."""
         self.codec = codec
         """What has decoded it, and can replace a field in the body."""
-        self.failed = ""
+        self.failed_format = ""
         """If it stays bytes or text: the format like which it begins, or `size` if it is too long."""
         self.value = value
         self.kind = kind
         """The word that says what the message is for, or an empty string."""
         self.stamp = 0
         """Its Lamport value by what was inferred when it was sent, or 0."""
-        self.way = ""
+        self.route = ""
         """The socket and port over which it was first sent. A field's number means the same only on the same way."""
         self.content: Any = None
         """Its values as `meaning.content` lists them, once they have been asked for."""
@@ -102,43 +102,43 @@ def read_payload(body: bytes, protobuf: Protobuf, only: str = "", pattern: str =
     if not body:
         return Payload("empty", "")
     if len(body) > DECODED_BYTES_MAX or only == "bytes":
-        return _noted(Payload("bytes", body), "" if only == "bytes" else "size")
-    later: list[Format] = []
-    failed = only
+        return _with_failed_format(Payload("bytes", body), "" if only == "bytes" else "size")
+    fallback_codecs: list[Format] = []
+    failed_format = only
     if only:
-        later.append(protobuf.for_pattern(pattern) if only == "protobuf" else FORMATS[only])
+        fallback_codecs.append(protobuf.for_pattern(pattern) if only == "protobuf" else FORMATS[only])
     else:
-        for one in _WITHOUT_SCHEMA:
-            if confidence := one.confidence(body):
+        for codec in _WITHOUT_SCHEMA:
+            if confidence := codec.confidence(body):
                 if confidence < LIKELY:
-                    later.append(one)
-                elif payload := _decoded(one, body):
-                    return _noted(payload, failed) if failed else payload
-                elif one is not _TEXT:
-                    failed = failed or one.name
+                    fallback_codecs.append(codec)
+                elif payload := _try_to_decode(codec, body):
+                    return _with_failed_format(payload, failed_format) if failed_format else payload
+                elif codec is not _TEXT:
+                    failed_format = failed_format or codec.name
         if protobuf.confidence(body):
-            later.append(protobuf.for_pattern(pattern))
-    for one in (*later, _TEXT):
-        if payload := _decoded(one, body):
-            return _noted(payload, failed) if failed else payload
-    return _noted(Payload("bytes", body), failed)
+            fallback_codecs.append(protobuf.for_pattern(pattern))
+    for codec in (*fallback_codecs, _TEXT):
+        if payload := _try_to_decode(codec, body):
+            return _with_failed_format(payload, failed_format) if failed_format else payload
+    return _with_failed_format(Payload("bytes", body), failed_format)
 
 
-def _noted(payload: Payload, failed: str) -> Payload:
-    if payload.format in ("bytes", "text") and failed != payload.format:
-        payload.failed = failed
+def _with_failed_format(payload: Payload, failed_format: str) -> Payload:
+    if payload.format in ("bytes", "text") and failed_format != payload.format:
+        payload.failed_format = failed_format
     return payload
 
 
-def _decoded(codec: Format, body: bytes) -> Payload | None:
+def _try_to_decode(codec: Format, body: bytes) -> Payload | None:
     try:
         value = codec.decode(body)
     except UndecodableError:
         return None
-    kind = _kind(value)
+    kind = _kind_in(value)
     if not kind and codec is _TEXT:
-        first = value if type(value) is str else value[0] if type(value) is list else ""
-        kind = word[0] if (word := _WORD.match(str(first))) else ""
+        first_field = value if type(value) is str else value[0] if type(value) is list else ""
+        kind = match[0] if (match := _WORD.match(str(first_field))) else ""
     elif not kind and type(codec) is Protobuf and codec.has_schema and not (member := codec.member(value)).isdigit():
         kind = member
     return Payload(codec.name, value, kind, codec)
@@ -149,8 +149,8 @@ def split_topic(frame: bytes) -> tuple[bytes, bytes]:
     topic, space, _rest = frame[: WORD_MAX + 1].partition(b" ")
     if space and topic[:1] not in b"{[\n" and b"{" not in topic and as_printable(topic):
         return topic, frame[len(topic) + 1 :]
-    bare = None if frame.startswith(b"[") else _BARE_TOPIC.match(frame)
-    return (bare[0], frame[bare.end() :]) if bare else (b"", frame)
+    bare_topic = None if frame.startswith(b"[") else _BARE_TOPIC.match(frame)
+    return (bare_topic[0], frame[bare_topic.end() :]) if bare_topic else (b"", frame)
 
 
 def leaves(value: object) -> list[tuple[str, Any]]:
@@ -160,20 +160,20 @@ def leaves(value: object) -> list[tuple[str, Any]]:
     """
     if type(value) is list:
         value = dict(enumerate(value[:FIELDS_MAX]))
-    found: list[tuple[str, Any]] = []
+    pairs: list[tuple[str, Any]] = []
     maps: list[tuple[str, int, Any]] = [("", 1, value)] if type(value) is dict else []
-    for outer, depth, fields in maps:
+    for outer_key, depth, fields in maps:
         for key, inner in fields.items() if len(fields) <= FIELDS_MAX else islice(fields.items(), FIELDS_MAX):
-            name = key if type(key) is str else _key(key)
-            if outer and name.isdigit():
-                name = f"{outer}.{name}"
+            name = key if type(key) is str else _key_text(key)
+            if outer_key and name.isdigit():
+                name = f"{outer_key}.{name}"
             if type(inner) is not dict:
-                found.append((name, inner))
+                pairs.append((name, inner))
             elif depth < DEPTH_MAX and len(maps) < FIELDS_MAX:
                 maps.append((name, depth + 1, inner))
-        if len(found) >= FIELDS_MAX:
+        if len(pairs) >= FIELDS_MAX:
             break
-    return found
+    return pairs
 
 
 def is_numbered(key: str) -> bool:
@@ -192,13 +192,13 @@ def path_to(value: object, key: str) -> str:
         if key in fields:
             return path + key
         if len(maps) < FIELDS_MAX:
-            maps += [(f"{path}{_key(name)}.", inner) for name, inner in fields.items() if isinstance(inner, dict)]
+            maps += [(f"{path}{_key_text(name)}.", inner) for name, inner in fields.items() if isinstance(inner, dict)]
     return key
 
 
 def write_payload(value: object) -> str:
     """Return a value as JSON. What is too long or too deep is replaced by `…`."""
-    return json.dumps(_Shortener().short(value, 0), ensure_ascii=False, separators=(",", ":"))
+    return json.dumps(_Shortener().shorten(value, 0), ensure_ascii=False, separators=(",", ":"))
 
 
 def write_word(raw: bytes) -> str:
@@ -212,14 +212,14 @@ def write_name(raw: bytes) -> str:
 def _write_bytes(raw: bytes) -> str:
     """Return bytes in hexadecimal, but runs of letters as they are: `0xa264 user 0x63 ana`."""
     parts = _LETTERS.split(raw)
-    return " ".join(part.decode() if place % 2 else f"0x{part.hex()}" for place, part in enumerate(parts) if part)
+    return " ".join(part.decode() if index % 2 else f"0x{part.hex()}" for index, part in enumerate(parts) if part)
 
 
-def _key(key: object) -> str:
+def _key_text(key: object) -> str:
     return write_word(key) if isinstance(key, bytes) else str(key)[:WORD_MAX]
 
 
-def _kind(value: object) -> str:
+def _kind_in(value: object) -> str:
     direction = ""
     if type(value) is dict and not _KIND_SET.isdisjoint(value):
         for key in KIND_KEYS:
@@ -232,36 +232,36 @@ def _kind(value: object) -> str:
 
 class _Shortener:
     def __init__(self) -> None:
-        self._left = SHOWN_CHARACTERS
+        self._characters_left = SHOWN_CHARACTERS
 
-    def short(self, value: object, depth: int) -> object:
-        self._left -= 4
+    def shorten(self, value: object, depth: int) -> object:
+        self._characters_left -= 4
         if isinstance(value, dict | list) and depth >= SHOWN_DEPTH:
             return "…"
         if isinstance(value, dict):
             # Plain fields first, so that a long list does not displace the clock that follows it.
             items = list(islice(value.items(), SHOWN_CHARACTERS))
-            plain = sorted(items, key=lambda item: isinstance(item[1], list) + isinstance(item[1], dict | list))
-            shown = {key: (self._text(_key(key)), self.short(inner, depth + 1)) for key, inner in self._some(plain)}
-            more = {"…": "…"} if len(shown) < len(value) else {}
-            return dict(shown[key] for key, _inner in items if key in shown) | more
+            plain_first = sorted(items, key=lambda item: isinstance(item[1], list) + isinstance(item[1], dict | list))
+            shortened = {key: (self._shorten_text(_key_text(key)), self.shorten(inner, depth + 1)) for key, inner in self._while_space_lasts(plain_first)}
+            ellipsis = {"…": "…"} if len(shortened) < len(value) else {}
+            return dict(shortened[key] for key, _inner in items if key in shortened) | ellipsis
         if isinstance(value, list):
-            some = [self.short(inner, depth + 1) for inner in self._some(value)]
-            return some + ["…"] * (len(some) < len(value))
+            elements = [self.shorten(inner, depth + 1) for inner in self._while_space_lasts(value)]
+            return elements + ["…"] * (len(elements) < len(value))
         if isinstance(value, bytes):
-            return self._text(_write_bytes(value[:SHOWN_TEXT]))
+            return self._shorten_text(_write_bytes(value[:SHOWN_TEXT]))
         if value is None or isinstance(value, bool):
             return value
         if (isinstance(value, int) and abs(value) < 1 << 64) or (isinstance(value, float) and math.isfinite(value)):
             return value
-        return self._text(str(value))
+        return self._shorten_text(str(value))
 
-    def _some(self, values: list[Any]) -> Iterator[Any]:
+    def _while_space_lasts(self, values: list[Any]) -> Iterator[Any]:
         for value in values:
-            if self._left <= 0:
+            if self._characters_left <= 0:
                 return
             yield value
 
-    def _text(self, text: str) -> str:
-        self._left -= min(len(text), SHOWN_TEXT)
+    def _shorten_text(self, text: str) -> str:
+        self._characters_left -= min(len(text), SHOWN_TEXT)
         return text if len(text) <= SHOWN_TEXT else text[:SHOWN_TEXT] + "…"

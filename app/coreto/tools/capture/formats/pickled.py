@@ -15,7 +15,7 @@ from functools import cache
 from typing import Any
 from zoneinfo import ZoneInfo, available_timezones
 
-from coreto.tools.capture.formats.base import LIKELY, NO, Format, Path, is_named, like
+from coreto.tools.capture.formats.base import LIKELY, NO, Format, Path, step_matches, with_type_of
 from coreto.wire.codec import UndecodableError
 
 GROWTH_MAX = 64
@@ -50,46 +50,46 @@ class Pickle(Format):
 
     def decode(self, body: bytes) -> Any:  # noqa: ANN401 -- any value may come in
         try:
-            return _Copier(GROWTH_MAX * len(body)).copy(_Machine(len(body)).run(body), 0)
+            return _Copier(GROWTH_MAX * len(body)).copy(_StackMachine(len(body)).run(body), 0)
         except _ERRORS as error:
             raise UndecodableError(str(error)) from None
 
     def _replace(self, body: bytes, path: Path, value: object) -> bytes:
         self.decode(body)
-        node = _Machine(len(body)).run(body)
+        node = _StackMachine(len(body)).run(body)
         for step in path:
             if node.shape is dict:
-                node = node.items[[is_named(key.value, step) for key in node.items[::2]].index(True) * 2 + 1]
+                node = node.items[[step_matches(key.value, step) for key in node.items[::2]].index(True) * 2 + 1]
             else:
                 node = node.items[int(step)]
         if node.start < 0 or not isinstance(value, str | bytes | int | float):
             raise ValueError("only a plain value that is used once can be replaced")
-        new = pickletools.optimize(pickle.dumps(like(node.value, value), 3))[2:-1]
+        new_instruction = pickletools.optimize(pickle.dumps(with_type_of(node.value, value), 3))[2:-1]
         codes = [(code.name, start or 0) for code, _argument, start in pickletools.genops(body)]
         ends = [start for _name, start in codes[1:]] + [len(body)]
         # Frames are optional, and their lengths would be wrong.
-        kept = [(start, end) for (name, start), end in zip(codes, ends, strict=True) if name != "FRAME"]
-        return b"".join(new if start == node.start else body[start:end] for start, end in kept)
+        spans = [(start, end) for (name, start), end in zip(codes, ends, strict=True) if name != "FRAME"]
+        return b"".join(new_instruction if start == node.start else body[start:end] for start, end in spans)
 
 
-class _Machine:
+class _StackMachine:
     def __init__(self, size: int) -> None:
         self._copier = _Copier(GROWTH_MAX * size)
         self._stack: list[_Node] = []
-        self._marked: list[list[_Node]] = []
+        self._outer_stacks: list[list[_Node]] = []
         self._memo: dict[int, _Node] = {}
 
     def run(self, body: bytes) -> _Node:
         start: int | None = 0
         for code, argument, start in pickletools.genops(body):
             if code.name not in ("PROTO", "FRAME", "STOP"):
-                self._step(code, argument, start or 0)
+                self._execute(code, argument, start or 0)
         if start != len(body) - 1:
             raise ValueError("bytes follow the value")
-        (whole,) = self._stack
-        return whole
+        (root,) = self._stack
+        return root
 
-    def _step(self, code: pickletools.OpcodeInfo, argument: Any, start: int) -> None:  # noqa: ANN401
+    def _execute(self, code: pickletools.OpcodeInfo, argument: Any, start: int) -> None:  # noqa: ANN401
         name = code.name
         if name in ("MEMOIZE", "BINPUT", "LONG_BINPUT"):
             self._memo[len(self._memo) if argument is None else argument] = self._stack[-1]
@@ -97,32 +97,32 @@ class _Machine:
             self._memo[argument].start = -1
             self._stack.append(self._memo[argument])
         elif name == "MARK":
-            self._marked.append(self._stack)
+            self._outer_stacks.append(self._stack)
             self._stack = []
         elif name in ("SETITEMS", "APPENDS", "ADDITEMS", "SETITEM", "APPEND"):
-            items = self._since_mark() if name.endswith("S") else self._take(1 + (name == "SETITEM"))
-            self._add(items, are_pairs=name.startswith("SET"))
+            items = self._pop_to_mark() if name.endswith("S") else self._pop(1 + (name == "SETITEM"))
+            self._add_to_top(items, are_pairs=name.startswith("SET"))
         elif name == "BUILD":
-            (state,) = self._take(1)
+            (state,) = self._pop(1)
             self._copier.spend(len(state.items))
-            self._add(_attributes(state), are_pairs=True)
+            self._add_to_top(_attributes(state), are_pairs=True)
         else:
-            made = self._made(code, argument, start)
-            self._stack.append(made)
+            node = self._make_node(code, argument, start)
+            self._stack.append(node)
 
-    def _made(self, code: pickletools.OpcodeInfo, argument: Any, start: int) -> _Node:  # noqa: ANN401
+    def _make_node(self, code: pickletools.OpcodeInfo, argument: Any, start: int) -> _Node:  # noqa: ANN401
         name = code.name
         if name == "EMPTY_DICT":
             return _Node(shape=dict)
         if name in _TUPLES or name in ("TUPLE", "FROZENSET"):
-            return _Node(items=self._take(_TUPLES[name]) if name in _TUPLES else self._since_mark(), shape=list)
+            return _Node(items=self._pop(_TUPLES[name]) if name in _TUPLES else self._pop_to_mark(), shape=list)
         if name in _CALLS:
-            function, arguments = self._take(_CALLS[name])[:2]
-            return _called(function, arguments, self._copier)
+            function, arguments = self._pop(_CALLS[name])[:2]
+            return _node_of_call(function, arguments, self._copier)
         if name == "GLOBAL":
             return _Node(argument.replace(" ", "."))
         if name == "STACK_GLOBAL":
-            return _Node(".".join(part.value[:200] for part in self._take(2)))
+            return _Node(".".join(part.value[:200] for part in self._pop(2)))
         if name in _CONSTANTS:
             return _Node(_CONSTANTS[name], start=start)
         if argument is None or code.stack_before or code.stack_after in ([], [pickletools.anyobject]):
@@ -131,14 +131,14 @@ class _Machine:
             return _Node("…")
         return _Node(bytes(argument) if isinstance(argument, bytearray) else argument, start=start)
 
-    def _take(self, count: int) -> list[_Node]:
+    def _pop(self, count: int) -> list[_Node]:
         return [self._stack.pop() for _item in range(count)][::-1]
 
-    def _since_mark(self) -> list[_Node]:
-        items, self._stack = self._stack, self._marked.pop()
+    def _pop_to_mark(self) -> list[_Node]:
+        items, self._stack = self._stack, self._outer_stacks.pop()
         return items
 
-    def _add(self, items: list[_Node], *, are_pairs: bool) -> None:
+    def _add_to_top(self, items: list[_Node], *, are_pairs: bool) -> None:
         target = self._stack[-1]
         if target.shape is dict and not are_pairs:  # an object that is filled like a list, such as a deque
             items = [_Node("items"), _Node(items=items, shape=list)]
@@ -149,11 +149,11 @@ class _Machine:
 
 class _Copier:
     def __init__(self, size: int) -> None:
-        self._left = size
+        self._budget = size
 
     def spend(self, values: int, characters: int = 0) -> None:
-        self._left -= 8 * values + characters
-        if self._left < 0:
+        self._budget -= 8 * values + characters
+        if self._budget < 0:
             raise ValueError("too large")
 
     def copy(self, node: _Node, depth: int) -> object:
@@ -175,8 +175,8 @@ def _attributes(state: _Node) -> list[_Node]:
     if state.shape is dict:
         return state.items[:]
     match state.items:
-        case [own, slots] if slots.shape is dict and own.shape is not list and own.value is None:
-            return own.items + slots.items
+        case [instance_dict, slots] if slots.shape is dict and instance_dict.shape is not list and instance_dict.value is None:
+            return instance_dict.items + slots.items
     numbered = [node for number, value in enumerate(state.items, 1) for node in (_Node(str(number)), value)]
     return numbered or [_Node("state"), state]
 
@@ -199,7 +199,7 @@ def _write_time(time: datetime, zone: _Node, copier: _Copier) -> str:
     return time.replace(tzinfo=timezone(offset)).isoformat()
 
 
-def _called(function: _Node, arguments: _Node, copier: _Copier) -> _Node:
+def _node_of_call(function: _Node, arguments: _Node, copier: _Copier) -> _Node:
     if function.value == "datetime.datetime" and len(state := arguments.items[0].value or b"") == 10:
         year, micros = int.from_bytes(state[:2]), int.from_bytes(state[7:])
         time = datetime(year, state[2] & 0x7F, state[3], state[4], state[5], state[6], micros, fold=state[2] >> 7)

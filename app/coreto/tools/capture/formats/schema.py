@@ -44,14 +44,14 @@ class Schema:
         self.enums: dict[str, dict[int, str]] = {}
         self.problems: list[str] = []
         """Sentences about files that could not be read."""
-        self._found: dict[tuple[str, str], str] = {}
+        self._full_names: dict[tuple[str, str], str] = {}
 
     def add(self, text: str) -> None:
         """Add a file. Raise `SchemaError` if it is malformed; what came before the error is kept."""
-        self._found.clear()
+        self._full_names.clear()
         file = Schema()
         try:
-            _Parser(file, text).block("", None, 0)
+            _Parser(file, text).read_block("", None, 0)
         finally:
             self._merge(file)
 
@@ -59,22 +59,22 @@ class Schema:
         """Projects keep old copies of a file, and nothing says which one the programs were built with. So what two
         definitions of one type disagree on becomes unknown."""
         for name, fields in file.messages.items():
-            known = self.messages.setdefault(name, {})
+            merged_fields = self.messages.setdefault(name, {})
             for number, field in fields.items():
-                other = known.setdefault(number, field)
+                other = merged_fields.setdefault(number, field)
                 if other[:3] != field[:3]:
-                    known[number] = Field(field.name if field.name == other.name else str(number), "", False)
+                    merged_fields[number] = Field(field.name if field.name == other.name else str(number), "", False)
         for name, values in file.enums.items():
-            words = self.enums.setdefault(name, {})
-            words |= {number: word if words.get(number, word) == word else "" for number, word in values.items()}
+            merged_names = self.enums.setdefault(name, {})
+            merged_names |= {number: value_name if merged_names.get(number, value_name) == value_name else "" for number, value_name in values.items()}
 
     def find(self, name: str, scope: str) -> str:
         """Return the full name of the type that is called `name` inside the message `scope`, or an empty string."""
-        if (name, scope) not in self._found:
+        if (name, scope) not in self._full_names:
             parts = [] if name.startswith(".") else scope.split(".")
             names = (".".join([*parts[:count], name.lstrip(".")]) for count in range(len(parts), -1, -1))
-            self._found[name, scope] = next((full for full in names if full in self.messages or full in self.enums), "")
-        return self._found[name, scope]
+            self._full_names[name, scope] = next((full for full in names if full in self.messages or full in self.enums), "")
+        return self._full_names[name, scope]
 
 
 class _Parser:
@@ -84,79 +84,79 @@ class _Parser:
         self._tokens: Iterator[re.Match[str]] = (
             token for token in _TOKEN.finditer(text) if not token[0].startswith(("//", "/*"))
         )
-        self._at = 0
+        self._position = 0
 
-    def block(self, scope: str, fields: dict[int, Field] | None, depth: int) -> None:
+    def read_block(self, scope: str, fields: dict[int, Field] | None, depth: int) -> None:
         """Read statements up to the closing brace, or to the end of the file if `depth` is 0."""
         while True:
-            words, end = self._statement()
+            tokens, end = self._read_statement()
             if end in ("", "}"):
-                if words or bool(end) != bool(depth):
+                if tokens or bool(end) != bool(depth):
                     raise self._error()
                 return
             if end == "{":
-                self._inner(words, scope, fields, depth + 1)
-            elif len(words) == 2 and words[0] == "package":
-                scope = words[1]
-            elif fields is not None and words and words[0] not in _NO_FIELDS:
-                self._field(words, scope, fields)
+                self._read_nested_block(tokens, scope, fields, depth + 1)
+            elif len(tokens) == 2 and tokens[0] == "package":
+                scope = tokens[1]
+            elif fields is not None and tokens and tokens[0] not in _NO_FIELDS:
+                self._read_field(tokens, scope, fields)
 
-    def _inner(self, words: list[str], scope: str, fields: dict[int, Field] | None, depth: int) -> None:
+    def _read_nested_block(self, tokens: list[str], scope: str, fields: dict[int, Field] | None, depth: int) -> None:
         if depth > NESTING_MAX:
             raise self._error()
-        words = words[1:] if words[:1] in (["export"], ["local"]) else words
-        kind, name = (words[0], f"{scope}.{words[1]}".lstrip(".")) if len(words) == 2 else ("", "")
+        tokens = tokens[1:] if tokens[:1] in (["export"], ["local"]) else tokens
+        kind, name = (tokens[0], f"{scope}.{tokens[1]}".lstrip(".")) if len(tokens) == 2 else ("", "")
         if kind == "message":
-            self.block(name, self._schema.messages.setdefault(name, {}), depth)
+            self.read_block(name, self._schema.messages.setdefault(name, {}), depth)
         elif kind == "oneof":
             members: dict[int, Field] = {}
             try:
-                self.block(scope, members, depth)
+                self.read_block(scope, members, depth)
             finally:
                 if fields is not None:
                     fields |= {number: field._replace(is_member=True) for number, field in members.items()}
         elif kind == "enum":
-            self._enum(self._schema.enums.setdefault(name, {}))
+            self._read_enum(self._schema.enums.setdefault(name, {}))
         else:
             self._skip("{", "}")
 
-    def _enum(self, values: dict[int, str]) -> None:
+    def _read_enum(self, values: dict[int, str]) -> None:
         while True:
-            words, end = self._statement()
+            tokens, end = self._read_statement()
             if end == "}":
                 return
             if not end:
                 raise self._error()
             if end == "{":
                 self._skip("{", "}")
-            elif len(words) == 3 and words[1] == "=":
-                values.setdefault(self._number(words[2]), words[0])
+            elif len(tokens) == 3 and tokens[1] == "=":
+                values.setdefault(self._parse_number(tokens[2]), tokens[0])
 
-    def _field(self, words: list[str], scope: str, fields: dict[int, Field]) -> None:
-        match words:
+    def _read_field(self, tokens: list[str], scope: str, fields: dict[int, Field]) -> None:
+        match tokens:
             case ["map", "<", key, ",", value, ">", name, "=", number]:
                 entry = f"{scope}.{name}{MAP_ENTRY}"
                 self._schema.messages[entry] = {1: Field("key", key, False), 2: Field("value", value, False)}
-                fields[self._number(number)] = Field(name, f".{entry}", True)
+                fields[self._parse_number(number)] = Field(name, f".{entry}", True)
             case [kind, name, "=", number]:
-                fields[self._number(number)] = Field(name, kind, False)
+                fields[self._parse_number(number)] = Field(name, kind, False)
             case [label, kind, name, "=", number] if label in _LABELS:
-                fields[self._number(number)] = Field(name, kind, label == "repeated")
+                fields[self._parse_number(number)] = Field(name, kind, label == "repeated")
             case _:
                 raise self._error()
 
-    def _statement(self) -> tuple[list[str], str]:
+    def _read_statement(self) -> tuple[list[str], str]:
         """Return the words of a statement without its options, and what ends it: an empty string for the file's end."""
-        words: list[str] = []
+        tokens: list[str] = []
         for token in self._tokens:
-            self._at = token.start()
+            self._position = token.start()
             if token[0] in (";", "{", "}"):
-                return words, token[0]
+                return tokens, token[0]
             if token[0] == "[":
                 self._skip("[", "]")
             else:
-                words.append(token[0])
-        return words, ""
+                tokens.append(token[0])
+        return tokens, ""
 
     def _skip(self, opening: str, closing: str) -> None:
         depth = 1
@@ -166,11 +166,11 @@ class _Parser:
                 return
         raise self._error()
 
-    def _number(self, word: str) -> int:
+    def _parse_number(self, token: str) -> int:
         try:
-            return int(word, 8 if re.fullmatch(r"-?0\d+", word) else 0)
+            return int(token, 8 if re.fullmatch(r"-?0\d+", token) else 0)
         except ValueError:
             raise self._error() from None
 
     def _error(self) -> SchemaError:
-        return SchemaError(self._text.count("\n", 0, self._at) + 1)
+        return SchemaError(self._text.count("\n", 0, self._position) + 1)

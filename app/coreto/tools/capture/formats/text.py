@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from coreto.tools.capture.formats.base import LIKELY, NO, Format, Path, like
+from coreto.tools.capture.formats.base import LIKELY, NO, Format, Path, with_type_of
 from coreto.wire.codec import UndecodableError
 
 _CONTROL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]")
@@ -43,35 +43,35 @@ class Text(Format):
             return text
         parts = text.rstrip(_ENDS).split(delimiter)
         pairs = _pairs_of(parts)
-        return {key: _typed(inner) for key, inner in pairs} if pairs else [_typed(part) for part in parts]
+        return {key: _number_or_text(inner) for key, inner in pairs} if pairs else [_number_or_text(part) for part in parts]
 
     def _replace(self, body: bytes, path: Path, value: object) -> bytes:
-        old, whole = self.decode(body), body.decode()
-        text = whole.rstrip(_ENDS)
+        old, full_text = self.decode(body), body.decode()
+        text = full_text.rstrip(_ENDS)
         if not path:
-            return f"{value}{whole[len(text) :]}".encode()
+            return f"{value}{full_text[len(text) :]}".encode()
         (step,), delimiter = path, _delimiter_of(text)
         parts = text.split(delimiter)
         if delimiter in str(value):
             raise ValueError(delimiter)
         if isinstance(old, dict):
-            parts[[key for key, _inner in _pairs_of(parts)].index(str(step))] = f"{step}={like(old[step], value)}"
+            parts[[key for key, _inner in _pairs_of(parts)].index(str(step))] = f"{step}={with_type_of(old[step], value)}"
         else:
-            parts[int(step)] = str(like(old[int(step)], value))
-        return (delimiter.join(parts) + whole[len(text) :]).encode()
+            parts[int(step)] = str(with_type_of(old[int(step)], value))
+        return (delimiter.join(parts) + full_text[len(text) :]).encode()
 
 
 def _delimiter_of(text: str) -> str:
-    found = _DELIMITER.match(text)
-    return (found[1] or found[2] or found[3]) if found else ""
+    match = _DELIMITER.match(text)
+    return (match[1] or match[2] or match[3]) if match else ""
 
 
 def _pairs_of(parts: list[str]) -> list[tuple[str, str]]:
     """Return the keys and values if every part has a key. A delimiter may also end the text."""
-    found = [_PAIR.match(part) for part in (parts if parts[-1] else parts[:-1])] if "=" in parts[0] else []
-    return [(pair[1], pair[2]) for pair in found if pair] if all(found) else []
+    matches = [_PAIR.match(part) for part in (parts if parts[-1] else parts[:-1])] if "=" in parts[0] else []
+    return [(pair[1], pair[2]) for pair in matches if pair] if all(matches) else []
 
 
-def _typed(part: str) -> object:
+def _number_or_text(part: str) -> object:
     number = _NUMBER.fullmatch(part)
     return part if number is None else float(part) if number[1] else int(part)

@@ -47,19 +47,19 @@ class Content:
     """The values of a message. Every hop of a message has the same content."""
 
     def __init__(self, wire: WireMessage) -> None:
-        found: list[Leaf] = []
-        for place, part in enumerate(wire.leading):
-            _collect(fields_of(part), (f"#{place}",), False, found, is_top=True)
-        _collect(fields_of(wire.payload), (), False, found, is_top=True)
-        found.sort(key=lambda leaf: len(leaf.path))
-        self.leaves = found
+        leaves: list[Leaf] = []
+        for index, part in enumerate(wire.leading):
+            _collect_leaves(fields_of(part), (f"#{index}",), False, leaves, is_top=True)
+        _collect_leaves(fields_of(wire.payload), (), False, leaves, is_top=True)
+        leaves.sort(key=lambda leaf: len(leaf.path))
+        self.leaves = leaves
         """The outermost first."""
-        self.fields = {leaf.path: leaf.value for leaf in found if not leaf.is_listed}
-        self.times = [leaf for leaf in found if _is_time(leaf.value, wire.time)]
-        self.texts = [leaf.value for leaf in found if type(leaf.value) is str and leaf.value]
-        self.counters = [leaf for leaf in found if not leaf.is_listed and is_counter(leaf.value)]
+        self.fields = {leaf.path: leaf.value for leaf in leaves if not leaf.is_listed}
+        self.times = [leaf for leaf in leaves if _is_time(leaf.value, wire.time)]
+        self.texts = [leaf.value for leaf in leaves if type(leaf.value) is str and leaf.value]
+        self.counters = [leaf for leaf in leaves if not leaf.is_listed and is_counter(leaf.value)]
         """The values that could be a logical clock."""
-        self.structure = frozenset(leaf.path for leaf in found if not leaf.is_listed and _is_set(leaf))
+        self.structure = frozenset(leaf.path for leaf in leaves if not leaf.is_listed and _is_set(leaf))
         """The fields that are in use."""
         self.reading: tuple[int, object] | None = None
         """What a `Meaning` has concluded, with the number of its inference."""
@@ -220,16 +220,16 @@ def _is_time_text(text: str) -> bool:
     return bool(_TIME_TEXT.search(text)) and sum(map(str.isalpha, text)) <= (9 if text.count(":") > 1 else 3)
 
 
-def _collect(value: object, path: Path, is_listed: bool, found: list[Leaf], *, is_top: bool = False) -> None:
-    if len(found) >= LEAVES_MAX:
+def _collect_leaves(value: object, path: Path, is_listed: bool, leaves: list[Leaf], *, is_top: bool = False) -> None:
+    if len(leaves) >= LEAVES_MAX:
         return
     if not isinstance(value, dict | list | tuple) or not value or len(path) >= DEPTH_MAX:
-        found.append(Leaf(path, value, is_listed))
+        leaves.append(Leaf(path, value, is_listed))
     elif isinstance(value, dict):
         for key, inner in value.items():
             name = key if type(key) is str else key.decode("utf-8", "replace") if type(key) is bytes else str(key)
-            _collect(inner, (*path, name), is_listed, found)
+            _collect_leaves(inner, (*path, name), is_listed, leaves)
     else:
         # A message that is one array has fields by position, as the C# and Rust libraries write them.
-        for place, inner in enumerate(value[:LEAVES_MAX]):
-            _collect(inner, (*path, str(place) if is_top else "[]"), is_listed or not is_top, found)
+        for index, inner in enumerate(value[:LEAVES_MAX]):
+            _collect_leaves(inner, (*path, str(index) if is_top else "[]"), is_listed or not is_top, leaves)

@@ -23,7 +23,7 @@ from coreto.tools.capture.message import VISITOR, Host, WireMessage
 REPEATS_MIN = 3
 ANNOUNCED_SECONDS = 5.0
 """An announcement follows the calls of its election within this time."""
-WAVERING_MIN = 6
+ALTERNATING_MIN = 6
 """Publications that name another server most of this many times are signs of life, and no announcements."""
 SEARCHED_MAX = 20
 """How many of the clients' names are looked for inside a long text."""
@@ -52,47 +52,47 @@ class Announcement(NamedTuple):
         return self.coordinator is self.sender
 
 
-def server_names(hosts: Iterable[Host], upward: Sequence[Exchange]) -> dict[str, Host]:
-    """Return the server for each name that it has in messages. `upward` are the requests to the reference."""
+def server_names(hosts: Iterable[Host], reference_requests: Sequence[Exchange]) -> dict[str, Host]:
+    """Return the server for each name that it has in messages. `reference_requests` are the requests to the reference."""
     servers = [host for host in hosts if host.role == "server"]
     aliases = Counter(host.alias for host in servers)
-    found = _registered_names(upward) | {host.alias: host for host in servers if aliases[host.alias] == 1}
-    found |= {name: host for host in servers for name in (host.address, host.name)}
-    return {name: host for name, host in found.items() if name and host.role == "server"}
+    hosts_by_name = _registered_names(reference_requests) | {host.alias: host for host in servers if aliases[host.alias] == 1}
+    hosts_by_name |= {name: host for host in servers for name in (host.address, host.name)}
+    return {name: host for name, host in hosts_by_name.items() if name and host.role == "server"}
 
 
-def _registered_names(upward: Sequence[Exchange]) -> dict[str, Host]:
+def _registered_names(reference_requests: Sequence[Exchange]) -> dict[str, Host]:
     """Return the texts in a server's first request to the reference that no other server sends."""
-    users: dict[str, Counter[Host]] = defaultdict(Counter)
-    for one in upward:
-        for leaf in one.content.leaves:
-            if type(leaf.value) is str and leaf not in one.content.times and not says("coordinator", leaf.key):
-                users[leaf.value][one.wire.sender] += 1
-    firsts = {one.wire.sender: one for one in reversed(upward)}
+    senders_by_text: dict[str, Counter[Host]] = defaultdict(Counter)
+    for exchange in reference_requests:
+        for leaf in exchange.content.leaves:
+            if type(leaf.value) is str and leaf not in exchange.content.times and not says("coordinator", leaf.key):
+                senders_by_text[leaf.value][exchange.wire.sender] += 1
+    first_requests = {exchange.wire.sender: exchange for exchange in reversed(reference_requests)}
     return {
         text: server
-        for server, first in firsts.items()
-        for text in first.content.texts
-        if len(firsts) > 1 and list(users[text]) == [server] and (users[text][server] > 1 or not is_identifier(text))
+        for server, first_request in first_requests.items()
+        for text in first_request.content.texts
+        if len(first_requests) > 1 and list(senders_by_text[text]) == [server] and (senders_by_text[text][server] > 1 or not is_identifier(text))
     }
 
 
-class Cluster:
+class ServerProtocol:
     """The forms of the servers' messages."""
 
-    def __init__(self, groups: Groups, names: dict[str, Host], data: Collection[str], times: int, key: str) -> None:
-        """`data` are the clients' names and texts, `times` is the number of times in an ordinary reply, and `key` is
+    def __init__(self, groups: Groups, names: dict[str, Host], client_data: Collection[str], usual_time_count: int, coordinator_key: str) -> None:
+        """`client_data` are the clients' names and texts, `usual_time_count` is the number of times in an ordinary reply, and `coordinator_key` is
         the field that the user has named for the coordinator."""
         self.forms: dict[Shape, Form] = {}
         self.names = names
-        self.firsts: set[Exchange] = set()
+        self.first_requests: set[Exchange] = set()
         """The first request of each server to the reference."""
-        self._data = set(data) - set(names)
-        self._searched = [text for text in sorted(self._data) if len(text) > 3][:SEARCHED_MAX]
-        self._groups, self._key = groups, key
-        self._find_upward([shape for shape in groups if shape[0] == "reference"])
+        self._client_data = set(client_data) - set(names)
+        self._searched_texts = [text for text in sorted(self._client_data) if len(text) > 3][:SEARCHED_MAX]
+        self._groups, self._coordinator_key = groups, coordinator_key
+        self._find_reference_requests([shape for shape in groups if shape[0] == "reference"])
         self._find_announcements([shape for shape in groups if shape[0] == "topic"])
-        self._find_sideways([shape for shape in groups if shape[0] == "peer"], times)
+        self._find_peer_requests([shape for shape in groups if shape[0] == "peer"], usual_time_count)
 
     # Single messages.
 
@@ -106,71 +106,71 @@ class Cluster:
 
     def has_data(self, content: Content, kind: str = "") -> bool:
         return any(
-            (text in self._data and text != kind)
-            or (len(text) > WORD_MAX and any(one in text for one in self._searched))
+            (text in self._client_data and text != kind)
+            or (len(text) > WORD_MAX and any(client_text in text for client_text in self._searched_texts))
             for text in content.texts
         )
 
-    def keyed(self, content: Content) -> Leaf | None:
+    def coordinator_field(self, content: Content) -> Leaf | None:
         """Return the field whose key says that it names the coordinator; one with a server's name, if there is any."""
-        plain = [leaf for leaf in content.leaves if not leaf.is_listed and type(leaf.value) in (str, int, type(None))]
-        if self._key:
-            return next((leaf for leaf in plain if self._key in (leaf.key, ".".join(leaf.path))), None)
-        keyed = [leaf for leaf in plain if says("coordinator", leaf.key) and not says("former", leaf.key)]
-        keyed = [leaf for leaf in keyed if leaf not in content.times and not says("logical clock", leaf.key)]
-        return max(keyed, key=lambda leaf: (str(leaf.value) in self.names, type(leaf.value) is str), default=None)
+        plain_leaves = [leaf for leaf in content.leaves if not leaf.is_listed and type(leaf.value) in (str, int, type(None))]
+        if self._coordinator_key:
+            return next((leaf for leaf in plain_leaves if self._coordinator_key in (leaf.key, ".".join(leaf.path))), None)
+        candidates = [leaf for leaf in plain_leaves if says("coordinator", leaf.key) and not says("former", leaf.key)]
+        candidates = [leaf for leaf in candidates if leaf not in content.times and not says("logical clock", leaf.key)]
+        return max(candidates, key=lambda leaf: (str(leaf.value) in self.names, type(leaf.value) is str), default=None)
 
-    def announced(self, wire: WireMessage, content: Content) -> tuple[Host | str, str] | None:
+    def announced_coordinator(self, wire: WireMessage, content: Content) -> tuple[Host | str, str] | None:
         """Return whom an announcement names, and how; None if it names nobody, or is a list of servers."""
-        if (leaf := self.keyed(content)) is not None:
+        if (leaf := self.coordinator_field(content)) is not None:
             if leaf.value in ("", None):
                 return None
             name = str(leaf.value)[:WORD_MAX]
             return (wire.sender if name == wire.sender.alias else self.names.get(name, name)), "named"
-        named = self.servers_in(content)
-        others = named - {wire.sender}
-        if len(others) > 1 or (others and any(leaf.is_listed for leaf in content.leaves) and len(named) > 1):
+        named_servers = self.servers_in(content)
+        others = named_servers - {wire.sender}
+        if len(others) > 1 or (others and any(leaf.is_listed for leaf in content.leaves) and len(named_servers) > 1):
             return None
-        return (next(iter(others or named)), "named") if named else (wire.sender, "sender")
+        return (next(iter(others or named_servers)), "named") if named_servers else (wire.sender, "sender")
 
     # The reference.
 
-    def _find_upward(self, shapes: list[Shape]) -> None:
-        everything = sorted((one for shape in shapes for one in self._groups[shape]), key=lambda one: -one.wire.number)
-        self.firsts = set({one.wire.sender: one for one in everything if one.wire.sender.name != VISITOR}.values())
+    def _find_reference_requests(self, shapes: list[Shape]) -> None:
+        newest_first = sorted((exchange for shape in shapes for exchange in self._groups[shape]), key=lambda exchange: -exchange.wire.number)
+        self.first_requests = set({exchange.wire.sender: exchange for exchange in newest_first if exchange.wire.sender.name != VISITOR}.values())
         for shape in shapes:
             group = self._groups[shape]
-            is_first, lists = not self.firsts.isdisjoint(group), any(map(self._is_listing, group))
+            is_first, lists_servers = not self.first_requests.isdisjoint(group), any(map(self._is_listing, group))
             is_for_list = group[0].is_called("list")
             if (is_first or group[0].is_called("rank")) and not is_for_list:
                 self.forms[shape] = Form("rank", "first" if is_first else "named")
-            elif lists or is_for_list:
-                self.forms[shape] = Form("servers", "lists" if lists else "named")
+            elif lists_servers or is_for_list:
+                self.forms[shape] = Form("servers", "lists" if lists_servers else "named")
             elif group[0].is_called("time request"):
                 self.forms[shape] = Form("time", "named")
         self._find_heartbeats(shapes)
 
     def _find_heartbeats(self, shapes: list[Shape]) -> None:
         """Unless a word says so, it is the request that servers repeat most; if possible, one without another use."""
-        repeats = {shape: max(Counter(one.wire.sender for one in self._groups[shape]).values()) for shape in shapes}
-        named = [shape for shape in shapes if self._groups[shape][0].is_called("heartbeat")]
-        possible = [shape for shape in shapes if self._may_be_heartbeat(shape, repeats[shape])]
-        possible.sort(key=lambda shape: (shape in self.forms, -repeats[shape]))
-        for shape in named or possible[:1]:
+        repeats = {shape: max(Counter(exchange.wire.sender for exchange in self._groups[shape]).values()) for shape in shapes}
+        named_shapes = [shape for shape in shapes if self._groups[shape][0].is_called("heartbeat")]
+        candidates = [shape for shape in shapes if self._may_be_heartbeat(shape, repeats[shape])]
+        candidates.sort(key=lambda shape: (shape in self.forms, -repeats[shape]))
+        for shape in named_shapes or candidates[:1]:
             self.forms[shape] = Form("heartbeat", "repeats" if repeats[shape] >= REPEATS_MIN else "named")
 
     def _may_be_heartbeat(self, shape: Shape, repeats: int) -> bool:
         group = self._groups[shape]
-        has_name = any(one.wire.sender in self.servers_in(one.content) for one in group[:REPEATS_MIN])
+        has_name = any(exchange.wire.sender in self.servers_in(exchange.content) for exchange in group[:REPEATS_MIN])
         if shape in self.forms:
             return has_name and repeats >= REPEATS_MIN and not group[0].is_called("list")
         return has_name or bool(group[0].names)
 
-    def _is_listing(self, one: Exchange) -> bool:
-        answer = one.answer
-        named = self.servers_in(answer) if answer else set()
+    def _is_listing(self, exchange: Exchange) -> bool:
+        answer = exchange.answer
+        named_servers = self.servers_in(answer) if answer else set()
         is_list = answer is not None and any(leaf.is_listed for leaf in answer.leaves)
-        return bool(named - {one.wire.sender}) or (bool(named) and is_list)
+        return bool(named_servers - {exchange.wire.sender}) or (bool(named_servers) and is_list)
 
     # The topic of elections.
 
@@ -178,43 +178,43 @@ class Cluster:
         ranks = {}
         for shape in shapes:
             group = self._groups[shape]
-            if group[0].told == "announcement":
+            if group[0].corrected_act == "announcement":
                 ranks[shape] = 3
-            elif group[0].told is not None:
+            elif group[0].corrected_act is not None:
                 continue
-            elif any(self.has_data(one.content, one.kind) for one in group):
+            elif any(self.has_data(exchange.content, exchange.kind) for exchange in group):
                 self.forms[shape] = Form("copy", "has data")
-            elif self.keyed(group[0].content) is not None:
+            elif self.coordinator_field(group[0].content) is not None:
                 ranks[shape] = 3
-            elif (other := self._other_business(group)) is not None:
-                self.forms[shape] = other
-            elif not self._key and group[0].wire.sender.role not in ("client", "reference"):
+            elif (other_form := self._form_unless_announcement(group)) is not None:
+                self.forms[shape] = other_form
+            elif not self._coordinator_key and group[0].wire.sender.role not in ("client", "reference"):
                 ranks[shape] = 2 if any(says("announcement", word) for word in self._words(group[0])) else 1
         self._choose_announcements(ranks)
 
     def _choose_announcements(self, ranks: dict[Shape, int]) -> None:
         """`ranks`: 3 if a key names the coordinator, 2 if a word announces one, else 1."""
-        best = [shape for shape in ranks if ranks[shape] == max(ranks.values())]
-        if len(best) > 1 and ranks[best[0]] == 1:  # the calls of an election come first, and its result last
-            last = max(best, key=lambda shape: self._groups[shape][-1].wire.number)
-            best = [shape for shape in best if self._groups[shape][0].kind == self._groups[last][0].kind]
+        best_shapes = [shape for shape in ranks if ranks[shape] == max(ranks.values())]
+        if len(best_shapes) > 1 and ranks[best_shapes[0]] == 1:  # the calls of an election come first, and its result last
+            last_shape = max(best_shapes, key=lambda shape: self._groups[shape][-1].wire.number)
+            best_shapes = [shape for shape in best_shapes if self._groups[shape][0].kind == self._groups[last_shape][0].kind]
         for shape, rank in ranks.items():
             reason = "names a server" if rank == 1 else "named"
-            self.forms[shape] = Form("announcement", reason) if shape in best else Form("election", "left")
+            self.forms[shape] = Form("announcement", reason) if shape in best_shapes else Form("election", "left")
 
-    def _words(self, one: Exchange) -> list[str]:
-        texts = [word for leaf in one.content.names for word in words_in(str(leaf.value))]
-        return [one.kind, *(text for text in texts if len(text) <= WORD_MAX and text not in self.names)]
+    def _words(self, exchange: Exchange) -> list[str]:
+        texts = [word for leaf in exchange.content.names for word in words_in(str(leaf.value))]
+        return [exchange.kind, *(text for text in texts if len(text) <= WORD_MAX and text not in self.names)]
 
-    def _other_business(self, group: list[Exchange]) -> Form | None:
+    def _form_unless_announcement(self, group: list[Exchange]) -> Form | None:
         first, words = group[0], self._words(group[0])
         is_announcement = any(says("announcement", word) for word in words)
-        if not any(self.announced(one.wire, one.content) for one in group):
+        if not any(self.announced_coordinator(exchange.wire, exchange.content) for exchange in group):
             return Form("servers", "lists")
-        if not is_announcement and self._wavers(group):
-            is_time, is_call = (any(says(one, word) for word in words) for one in ("time request", "election"))
+        if not is_announcement and self._keeps_alternating(group):
+            is_time, is_call = (any(says(concept, word) for word in words) for concept in ("time request", "election"))
             return Form("time" if is_time else "election" if is_call else "heartbeat", "repeats")
-        for form, concepts in _BY_WORD:
+        for form, concepts in _FORMS_BY_CONCEPT:
             if any(says(concept, word) for concept in concepts for word in words):
                 return form
         if is_announcement:
@@ -226,48 +226,48 @@ class Cluster:
         is_chat = any(first.is_called(concept) for concept in ("publish", "login", "create", "list", "rank"))
         return Form("", "named") if is_chat else None
 
-    def _wavers(self, group: list[Exchange]) -> bool:
+    def _keeps_alternating(self, group: list[Exchange]) -> bool:
         """Whether publications keep naming another server. Announcements do so too, but only when a server starts."""
         starts = self._times_of("rank")
-        steady = [one for one in group if not any(0 <= one.wire.time - time < ANNOUNCED_SECONDS for time in starts)]
-        in_one_run = Counter(one.wire.connection for one in steady)
-        named = [
-            self.announced(one.wire, one.content) for one in steady if in_one_run[one.wire.connection] >= REPEATS_MIN
+        steady_exchanges = [exchange for exchange in group if not any(0 <= exchange.wire.time - time < ANNOUNCED_SECONDS for time in starts)]
+        count_by_connection = Counter(exchange.wire.connection for exchange in steady_exchanges)
+        announced_servers = [
+            self.announced_coordinator(exchange.wire, exchange.content) for exchange in steady_exchanges if count_by_connection[exchange.wire.connection] >= REPEATS_MIN
         ]
         # While the other servers are down, a sign of life keeps naming the same one.
-        return len(named) >= WAVERING_MIN and any(
-            2 * sum(one != other for one, other in pairwise(own)) > len(own)
-            for own in (named, named[: 2 * WAVERING_MIN])
+        return len(announced_servers) >= ALTERNATING_MIN and any(
+            2 * sum(previous != following for previous, following in pairwise(series)) > len(series)
+            for series in (announced_servers, announced_servers[: 2 * ALTERNATING_MIN])
         )
 
     def _times_of(self, act: str) -> list[float]:
-        return [one.wire.time for shape, form in self.forms.items() if form.act == act for one in self._groups[shape]]
+        return [exchange.wire.time for shape, form in self.forms.items() if form.act == act for exchange in self._groups[shape]]
 
     # Between servers.
 
-    def _find_sideways(self, shapes: list[Shape], times: int) -> None:
-        announced, recurring = self._times_of("announcement"), {}
+    def _find_peer_requests(self, shapes: list[Shape], usual_time_count: int) -> None:
+        announcement_times, recurring_counts = self._times_of("announcement"), {}
         for shape in shapes:
             group = self._groups[shape]
-            answers = [answer for one in group if (answer := one.answer) is not None]
-            told = max((sum(not leaf.is_listed for leaf in answer.times) for answer in answers), default=0)
-            followed = sum(any(0 <= time - one.wire.time < ANNOUNCED_SECONDS for time in announced) for one in group)
-            if form := self._by_content(group, answers, tells_time=told > times):
+            answers = [answer for exchange in group if (answer := exchange.answer) is not None]
+            time_count = max((sum(not leaf.is_listed for leaf in answer.times) for answer in answers), default=0)
+            followed_count = sum(any(0 <= time - exchange.wire.time < ANNOUNCED_SECONDS for time in announcement_times) for exchange in group)
+            if form := self._form_by_content(group, answers, tells_time=time_count > usual_time_count):
                 self.forms[shape] = form
-            elif told and group[0].is_called("synchronise"):
+            elif time_count and group[0].is_called("synchronise"):
                 self.forms[shape] = Form("time", "named")
-            elif 3 * followed > 2 * len(group):
+            elif 3 * followed_count > 2 * len(group):
                 self.forms[shape] = Form("election", "is announced")
-            elif told and len(group) > 1:
-                recurring[shape] = len(group)
-        if recurring and all(self.forms[shape].act != "time" for shape in shapes if shape in self.forms):
-            self.forms[max(recurring, key=recurring.__getitem__)] = Form("time", "left")
+            elif time_count and len(group) > 1:
+                recurring_counts[shape] = len(group)
+        if recurring_counts and all(self.forms[shape].act != "time" for shape in shapes if shape in self.forms):
+            self.forms[max(recurring_counts, key=recurring_counts.__getitem__)] = Form("time", "left")
 
-    def _by_content(self, group: list[Exchange], answers: list[Content], *, tells_time: bool) -> Form | None:
+    def _form_by_content(self, group: list[Exchange], answers: list[Content], *, tells_time: bool) -> Form | None:
         first = group[0]
         if first.is_called("time request"):
             return Form("time", "tells a time" if tells_time else "named")
-        if any(self.has_data(content, first.kind) for content in (*(one.content for one in group), *answers)):
+        if any(self.has_data(content, first.kind) for content in (*(exchange.content for exchange in group), *answers)):
             return Form("copy", "has data")
         if first.is_called("election") or first.is_called("announcement"):
             return Form("election", "named")
@@ -278,7 +278,7 @@ class Cluster:
         return Form("heartbeat", "named") if first.is_called("heartbeat") else None
 
 
-_BY_WORD = (
+_FORMS_BY_CONCEPT = (
     (Form("time", "named"), ("time request", "synchronise")),
     (Form("heartbeat", "named"), ("heartbeat",)),
     (Form("copy", "named"), ("copy",)),

@@ -11,55 +11,55 @@ from coreto.tools.capture.meaning.message_kinds import Exchange
 from coreto.tools.capture.meaning.words import says
 from coreto.tools.capture.message import VISITOR, WireMessage
 
-_Place = tuple[str, str, frozenset[Path]]
+_MessageClass = tuple[str, str, frozenset[Path]]
 """The role of a message's author, its pattern, and its structure."""
-_Field = tuple[_Place, Path]
+_Field = tuple[_MessageClass, Path]
 
 
 class Counters:
     """How the whole numbers in a sample of messages behave."""
 
     def __init__(self, sample: Sequence[Exchange]) -> None:
-        self.rising: dict[_Place, set[Path]] = defaultdict(set)
+        self.rising: dict[_MessageClass, set[Path]] = defaultdict(set)
         self._constant: set[_Field] = set()
         self._echoed, self._followed = _echoed_numbers(sample), _followed_numbers(sample)
-        for (place, path), rises in _steps(sample).items():
+        for (message_class, path), rises in _count_rises(sample).items():
             if rises[True] >= 2 and rises[True] > 3 * rises[False]:
-                self.rising[place].add(path)
+                self.rising[message_class].add(path)
             elif rises[False] and not rises[True]:
-                self._constant.add((place, path))
+                self._constant.add((message_class, path))
 
-    def clock(self, wire: WireMessage, known: Leaf | None, kind: Path | None) -> Leaf | None:
-        """`known` is the field with the number that the clock has in other messages, and `kind` that of the kind."""
+    def clock(self, wire: WireMessage, known_leaf: Leaf | None, kind_path: Path | None) -> Leaf | None:
+        """`known_leaf` is the field with the number that the clock has in other messages, and `kind_path` that of the kind."""
         content = content_of(wire)
-        place = _place(wire, content)
-        possible = [leaf for leaf in content.counters if leaf.path != kind and not says("other number", leaf.key)]
-        rising = [leaf for leaf in possible if leaf.path in self.rising.get(place, ())]
-        rising = [leaf for leaf in rising if (place, leaf.path) not in self._echoed] or rising
-        rising = [leaf for leaf in rising if (place, leaf.path) in self._followed] or rising
-        if len(rising) == 1:
-            return rising[0]
-        if known in (rising or possible):
-            return known
-        is_only = len(possible) == 1 and wire.author.role != "reference"
-        return possible[0] if is_only and self._may_rise(place, possible[0]) else None
+        message_class = _class_of(wire, content)
+        candidates = [leaf for leaf in content.counters if leaf.path != kind_path and not says("other number", leaf.key)]
+        rising_leaves = [leaf for leaf in candidates if leaf.path in self.rising.get(message_class, ())]
+        rising_leaves = [leaf for leaf in rising_leaves if (message_class, leaf.path) not in self._echoed] or rising_leaves
+        rising_leaves = [leaf for leaf in rising_leaves if (message_class, leaf.path) in self._followed] or rising_leaves
+        if len(rising_leaves) == 1:
+            return rising_leaves[0]
+        if known_leaf in (rising_leaves or candidates):
+            return known_leaf
+        is_only = len(candidates) == 1 and wire.author.role != "reference"
+        return candidates[0] if is_only and self._may_rise(message_class, candidates[0]) else None
 
-    def _may_rise(self, place: _Place, leaf: Leaf) -> bool:
+    def _may_rise(self, message_class: _MessageClass, leaf: Leaf) -> bool:
         """A server's own number is the same in each of its messages."""
         if any(leaf.path in paths for paths in self.rising.values()):
             return True
-        return bool(self.rising) and leaf.key.isdigit() and (place, leaf.path) not in self._constant
+        return bool(self.rising) and leaf.key.isdigit() and (message_class, leaf.path) not in self._constant
 
 
-def _steps(sample: Sequence[Exchange]) -> dict[_Field, Counter[bool]]:
+def _count_rises(sample: Sequence[Exchange]) -> dict[_Field, Counter[bool]]:
     """Count for each field how often it rose between two messages of a host, and how often it did not. The check's
     own messages are left out: it writes its clock into the field that it takes for one."""
-    wires = [wire for one in sample for wire in (one.wire, one.reply) if wire and wire.author.name != VISITOR]
+    wires = [wire for exchange in sample for wire in (exchange.wire, exchange.reply) if wire and wire.author.name != VISITOR]
     series: dict[tuple[_Field, object], list[object]] = defaultdict(list)
     for wire in sorted(wires, key=lambda wire: wire.number):
         content = content_of(wire)
         for leaf in content.counters:
-            series[(_place(wire, content), leaf.path), wire.author].append(leaf.value)
+            series[(_class_of(wire, content), leaf.path), wire.author].append(leaf.value)
     steps: dict[_Field, Counter[bool]] = defaultdict(Counter)
     for (field, _author), values in series.items():
         steps[field].update(after > before for before, after in pairwise(values))  # type: ignore[operator]
@@ -69,24 +69,24 @@ def _steps(sample: Sequence[Exchange]) -> dict[_Field, Counter[bool]]:
 def _echoed_numbers(sample: Sequence[Exchange]) -> set[_Field]:
     """Return the fields in which a request and its reply nearly always have the same number, at whatever positions."""
     echoes: Counter[_Field] = Counter()
-    for one in sample:
-        for wire, other in permutations((one.wire, one.reply)) if one.reply else ():
+    for exchange in sample:
+        for wire, other in permutations((exchange.wire, exchange.reply)) if exchange.reply else ():
             content, values = content_of(wire), [leaf.value for leaf in content_of(other).counters]
             for leaf in content.counters:
-                echoes[_place(wire, content), leaf.path] += 1 if leaf.value in values else -4
+                echoes[_class_of(wire, content), leaf.path] += 1 if leaf.value in values else -4
     return {field for field, count in echoes.items() if count > 0}
 
 
 def _followed_numbers(sample: Sequence[Exchange]) -> set[_Field]:
     """Return the fields of requests whose number the reply often continues, as Lamport's rule demands."""
     votes: Counter[_Field] = Counter()
-    for one in sample:
-        values = [leaf.value for leaf in one.answer.counters] if one.answer else []
-        for leaf in one.content.counters:
+    for exchange in sample:
+        values = [leaf.value for leaf in exchange.answer.counters] if exchange.answer else []
+        for leaf in exchange.content.counters:
             is_followed = isinstance(leaf.value, int) and (leaf.value + 1 in values or leaf.value + 2 in values)
-            votes[_place(one.wire, one.content), leaf.path] += 2 if is_followed else -1
+            votes[_class_of(exchange.wire, exchange.content), leaf.path] += 2 if is_followed else -1
     return {field for field, count in votes.items() if count > 0}
 
 
-def _place(wire: WireMessage, content: Content) -> _Place:
+def _class_of(wire: WireMessage, content: Content) -> _MessageClass:
     return wire.author.role, wire.pattern, content.structure

@@ -7,7 +7,7 @@ after its request, and on a REQ socket a request comes after the previous reply.
 needs only to rise, so that a program that breaks the rule can be told so.
 
 Without a schema, Protobuf fields have only numbers, and each type of message may have its clock under another number.
-So for numbers the choice is made for each way (`Payload.way`).
+So for numbers the choice is made for each way (`Payload.route`).
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from coreto.tools.capture.corrections import key_of
 from coreto.tools.capture.formats.payloads import WORD_MAX, Payload, is_numbered, path_to
 from coreto.tools.capture.meaning.words import names_logical_clock, says
 
-SAMPLE_MAX, SAMPLE_OF_A_WAY_MAX = 4000, 500
+SAMPLE_MAX, SAMPLE_PER_ROUTE_MAX = 4000, 500
 """Maximum messages from which the field is inferred."""
 CANDIDATES_MAX = 8
 RISING_SHARE = 0.7
@@ -32,33 +32,33 @@ OVERTAKEN_MAX = 5
 STEP_MAX = 200
 """A field that usually rises by more than this from message to message is a time or an amount."""
 
-Choice = dict[str, tuple[str, ...]]
+KeysByRoute = dict[str, tuple[str, ...]]
 """The keys to try for each way. A name holds on all ways, and is listed under the empty string."""
 
 
-class _Row(NamedTuple):
+class _Sample(NamedTuple):
     sender: object
-    way: str
+    route: str
     numbers: dict[str, int]
-    way_before: str
+    route_before: str
     numbers_before: dict[str, int]
 
 
-class Lamport:
+class LamportField:
     """Collects a sample of messages, and reads Lamport values by the latest inference."""
 
-    def __init__(self, told: str | int | None) -> None:
-        self.field: str | None = key_of(told) or None if told is not None else None
+    def __init__(self, corrected_field: str | int | None) -> None:
+        self.field: str | None = key_of(corrected_field) or None if corrected_field is not None else None
         """The key of the field; of the most frequent one if there are several."""
-        self.reason = "none" if told is None else "corrected"
+        self.reason = "none" if corrected_field is None else "corrected"
         self.was_found = False
         """Whether any message had the field."""
         self.skip = 0
         """How many of the next messages are in the sample already."""
         self.offered = 0
-        self._choice: Choice = {"": (self.field,)} if self.field else {}
-        self._rows: list[_Row] = []
-        self._of_way: Counter[str] = Counter()
+        self._choice: KeysByRoute = {"": (self.field,)} if self.field else {}
+        self._samples: list[_Sample] = []
+        self._count_by_route: Counter[str] = Counter()
         self._inferred_from = 0
 
     @property
@@ -67,142 +67,142 @@ class Lamport:
 
     def read(self, payload: Payload) -> tuple[str, int] | None:
         """Return the key and the Lamport value of a message, or None if it has none."""
-        for key in self._choice.get("") or self._choice.get(payload.way, ()):
+        for key in self._choice.get("") or self._choice.get(payload.route, ()):
             if (value := payload.number(key)) is not None:
                 self.was_found = True
                 return key, value
         return None
 
-    def is_above(self, earlier: Payload, later: Payload, found: tuple[str, int]) -> bool:
-        """Whether the Lamport value of `earlier` is greater than the one `found` in `later`.
+    def is_above(self, earlier: Payload, later: Payload, later_stamp: tuple[str, int]) -> bool:
+        """Whether the Lamport value of `earlier` is greater than the one `later_stamp` in `later`.
 
         A value that is nested deeper than the other one belongs to a quoted message, and does not count. The course's
         envelope `data` is no quotation.
         """
-        before = self.read(earlier)
-        if before is None or before[1] <= found[1]:
+        earlier_stamp = self.read(earlier)
+        if earlier_stamp is None or earlier_stamp[1] <= later_stamp[1]:
             return False
         are_lists = type(earlier.value) is type(later.value) is list and self.reason != "corrected"
         # Lists of different lengths may have their clocks at different places, so no choice of numbers may rise.
         if are_lists and len(earlier.value) != len(later.value):
             return min(earlier.numbers.values()) > max(later.numbers.values())
         depths = {
-            path_to(one.value, key).removeprefix("data.").count(".")
-            for one, key in ((earlier, before[0]), (later, found[0]))
+            path_to(payload.value, key).removeprefix("data.").count(".")
+            for payload, key in ((earlier, earlier_stamp[0]), (later, later_stamp[0]))
         }
         return len(depths) == 1
 
-    def add(self, sender: object, payload: Payload, before: Payload | None) -> None:
-        """Offer a message for the sample. `before` is a message that the sender certainly read before it sent this."""
+    def add(self, sender: object, payload: Payload, read_before: Payload | None) -> None:
+        """Offer a message for the sample. `read_before` is a message that the sender certainly read before it sent this."""
         self.offered += 1
-        if self.offered <= self.skip or self.reason == "corrected" or len(self._rows) >= SAMPLE_MAX:
+        if self.offered <= self.skip or self.reason == "corrected" or len(self._samples) >= SAMPLE_MAX:
             return
-        if self._of_way[payload.way] < SAMPLE_OF_A_WAY_MAX and payload.numbers:
-            self._of_way[payload.way] += 1
-            earlier = (before.way, _short(before.numbers)) if before else ("", {})
-            self._rows.append(_Row(sender, payload.way, _short(payload.numbers), *earlier))
-            if len(self._rows) > self._inferred_from * 1.3:
+        if self._count_by_route[payload.route] < SAMPLE_PER_ROUTE_MAX and payload.numbers:
+            self._count_by_route[payload.route] += 1
+            earlier = (read_before.route, _with_short_keys(read_before.numbers)) if read_before else ("", {})
+            self._samples.append(_Sample(sender, payload.route, _with_short_keys(payload.numbers), *earlier))
+            if len(self._samples) > self._inferred_from * 1.3:
                 self.infer()
 
     def infer(self) -> None:
-        if len(self._rows) == self._inferred_from:
+        if len(self._samples) == self._inferred_from:
             return
-        self._inferred_from = len(self._rows)
-        rising = _rising(self._rows)
-        self._choice, self.reason = _by_name(self._rows, rising) or _by_number(self._rows, rising) or ({}, "none")
-        used = Counter(found[0] for row in self._rows if (found := _pick(self._choice, row.way, row.numbers)))
-        self.field = used.most_common(1)[0][0] if used else None
+        self._inferred_from = len(self._samples)
+        rising = _rising_fields(self._samples)
+        self._choice, self.reason = _choose_by_name(self._samples, rising) or _choose_by_number(self._samples, rising) or ({}, "none")
+        key_counts = Counter(stamp[0] for sample in self._samples if (stamp := _stamp_in(self._choice, sample.route, sample.numbers)))
+        self.field = key_counts.most_common(1)[0][0] if key_counts else None
 
 
-def _short(numbers: dict[str, int]) -> dict[str, int]:
+def _with_short_keys(numbers: dict[str, int]) -> dict[str, int]:
     return {key: value for key, value in numbers.items() if len(key) <= WORD_MAX}
 
 
-def _rising(rows: list[_Row]) -> list[tuple[str, str]]:
+def _rising_fields(samples: list[_Sample]) -> list[tuple[str, str]]:
     """Return the ways and keys of the fields that rise, the most frequent first."""
     values: dict[tuple[str, str], dict[object, list[int]]] = defaultdict(lambda: defaultdict(list))
-    for row in rows:
-        for key, value in row.numbers.items():
-            values[row.way if is_numbered(key) else "", key][row.sender].append(value)
-    found = {}
-    for (way, key), senders in values.items():
-        steps = [later - earlier for sent in senders.values() for earlier, later in pairwise(sent)]
+    for sample in samples:
+        for key, value in sample.numbers.items():
+            values[sample.route if is_numbered(key) else "", key][sample.sender].append(value)
+    message_counts = {}
+    for (route, key), values_by_sender in values.items():
+        steps = [later - earlier for series in values_by_sender.values() for earlier, later in pairwise(series)]
         rises, falls = sorted(step for step in steps if step > 0), sum(step < 0 for step in steps)
         if names_logical_clock(key):
-            fits = len(rises) > falls or not steps
+            is_rising = len(rises) > falls or not steps
         else:
-            fits = bool(rises) and len(rises) >= RISING_SHARE * len(steps) and not says("timestamp", key)
-            fits = fits and rises[len(rises) // 2] <= STEP_MAX
-        if fits:
-            found[way, key] = sum(map(len, senders.values()))
-    return sorted(found, key=lambda field: -found[field])
+            is_rising = bool(rises) and len(rises) >= RISING_SHARE * len(steps) and not says("timestamp", key)
+            is_rising = is_rising and rises[len(rises) // 2] <= STEP_MAX
+        if is_rising:
+            message_counts[route, key] = sum(map(len, values_by_sender.values()))
+    return sorted(message_counts, key=lambda field: -message_counts[field])
 
 
-def _pick(choice: Choice, way: str, numbers: dict[str, int]) -> tuple[str, int] | None:
-    return next(((key, numbers[key]) for key in choice.get("") or choice.get(way, ()) if key in numbers), None)
+def _stamp_in(choice: KeysByRoute, route: str, numbers: dict[str, int]) -> tuple[str, int] | None:
+    return next(((key, numbers[key]) for key in choice.get("") or choice.get(route, ()) if key in numbers), None)
 
 
-def _tested(rows: list[_Row], choice: Choice) -> tuple[Counter[tuple[str, str]], Counter[tuple[str, str]]]:
+def _test_receive_rule(samples: list[_Sample], choice: KeysByRoute) -> tuple[Counter[tuple[str, str]], Counter[tuple[str, str]]]:
     """Count for each way and key how often rule IR2 was followed, and how often it was broken."""
     followed: Counter[tuple[str, str]] = Counter()
     broken: Counter[tuple[str, str]] = Counter()
-    last: dict[object, int] = {}
-    for row in rows:
-        own, before = _pick(choice, row.way, row.numbers), _pick(choice, row.way_before, row.numbers_before)
-        if own is None:
+    last_values: dict[object, int] = {}
+    for sample in samples:
+        own_stamp, read_stamp = _stamp_in(choice, sample.route, sample.numbers), _stamp_in(choice, sample.route_before, sample.numbers_before)
+        if own_stamp is None:
             continue
-        if before is not None and before[1] > last.get(row.sender, 0):
-            (followed if own[1] > before[1] else broken)[row.way, own[0]] += 1
-        last[row.sender] = own[1]
+        if read_stamp is not None and read_stamp[1] > last_values.get(sample.sender, 0):
+            (followed if own_stamp[1] > read_stamp[1] else broken)[sample.route, own_stamp[0]] += 1
+        last_values[sample.sender] = own_stamp[1]
     return followed, broken
 
 
-def _support(rows: list[_Row], choice: Choice) -> int:
+def _support(samples: list[_Sample], choice: KeysByRoute) -> int:
     """Return how much speaks for a choice; it is enough from `FOLLOWED_MIN` on."""
-    followed, broken = _tested(rows, choice)
+    followed, broken = _test_receive_rule(samples, choice)
     return followed.total() - 2 * broken.total()
 
 
-def _by_name(rows: list[_Row], rising: list[tuple[str, str]]) -> tuple[Choice, str] | None:
-    keys = sorted((key for way, key in rising if not way), key=lambda key: not names_logical_clock(key))[
+def _choose_by_name(samples: list[_Sample], rising: list[tuple[str, str]]) -> tuple[KeysByRoute, str] | None:
+    keys = sorted((key for route, key in rising if not route), key=lambda key: not names_logical_clock(key))[
         :CANDIDATES_MAX
     ]
     for key in keys:
-        if _support(rows, {"": (key,)}) >= FOLLOWED_MIN:
+        if _support(samples, {"": (key,)}) >= FOLLOWED_MIN:
             return {"": (key,)}, "follows"
     return ({"": (keys[0],)}, "named") if keys and names_logical_clock(keys[0]) else None
 
 
-def _by_number(rows: list[_Row], rising: list[tuple[str, str]]) -> tuple[Choice, str] | None:
-    choice: Choice = {}
-    for way, key in rising:
-        if way and (way in choice or len(choice) < CANDIDATES_MAX * 2):
-            choice[way] = (*choice.get(way, ()), key)[:CANDIDATES_MAX]
-    keys = list(dict.fromkeys(key for way, key in rising if way))[:CANDIDATES_MAX]
+def _choose_by_number(samples: list[_Sample], rising: list[tuple[str, str]]) -> tuple[KeysByRoute, str] | None:
+    choice: KeysByRoute = {}
+    for route, key in rising:
+        if route and (route in choice or len(choice) < CANDIDATES_MAX * 2):
+            choice[route] = (*choice.get(route, ()), key)[:CANDIDATES_MAX]
+    keys = list(dict.fromkeys(key for route, key in rising if route))[:CANDIDATES_MAX]
     if not keys:
         return None
     # First the same number on all ways; then another number on one way at a time.
-    choices = [{way: _first(key, its) for way, its in choice.items()} for key in keys]
-    choice = max(choices, key=lambda tried: _support(rows, tried))
-    for way, its in list(choice.items()):
-        if len(its) > 1:
-            choice = max(({**choice, way: _first(key, its)} for key in its), key=lambda tried: _support(rows, tried))
-    if _support(rows, choice) < FOLLOWED_MIN:
+    choices = [{route: _with_key_first(key, candidates) for route, candidates in choice.items()} for key in keys]
+    choice = max(choices, key=lambda trial: _support(samples, trial))
+    for route, candidates in list(choice.items()):
+        if len(candidates) > 1:
+            choice = max(({**choice, route: _with_key_first(key, candidates)} for key in candidates), key=lambda trial: _support(samples, trial))
+    if _support(samples, choice) < FOLLOWED_MIN:
         return None
-    return {way: kept for way, its in choice.items() if (kept := _in_step(rows, choice, way, its))}, "follows"
+    return {route: fields for route, candidates in choice.items() if (fields := _fields_that_rise_together(samples, choice, route, candidates))}, "follows"
 
 
-def _first(key: str, keys: tuple[str, ...]) -> tuple[str, ...]:
+def _with_key_first(key: str, keys: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(sorted(keys, key=lambda other: other != key))
 
 
-def _in_step(rows: list[_Row], choice: Choice, way: str, keys: tuple[str, ...]) -> tuple[str, ...]:
+def _fields_that_rise_together(samples: list[_Sample], choice: KeysByRoute, route: str, keys: tuple[str, ...]) -> tuple[str, ...]:
     """Return the keys whose values rise together with those that their senders send on the other ways."""
-    fits: Counter[str] = Counter()
-    last: dict[object, int] = {}
-    for row in rows:
-        if (own := _pick(choice, row.way, row.numbers)) is not None:
-            if row.way == way:
-                fits[own[0]] += 1 if own[1] >= last.get(row.sender, 0) - OVERTAKEN_MAX else -2
-            last[row.sender] = own[1]
-    return tuple(key for key in keys if fits[key] > 0)
+    scores: Counter[str] = Counter()
+    last_values: dict[object, int] = {}
+    for sample in samples:
+        if (stamp := _stamp_in(choice, sample.route, sample.numbers)) is not None:
+            if sample.route == route:
+                scores[stamp[0]] += 1 if stamp[1] >= last_values.get(sample.sender, 0) - OVERTAKEN_MAX else -2
+            last_values[sample.sender] = stamp[1]
+    return tuple(key for key in keys if scores[key] > 0)

@@ -42,7 +42,7 @@ class Exchange:
     kind: str = ""
     names: list[Leaf] = field(default_factory=list)
     """Its texts, other than its kind."""
-    told: Act | None = None
+    corrected_act: Act | None = None
     """What the user says that its kind is for."""
 
     @property
@@ -50,8 +50,8 @@ class Exchange:
         return content_of(self.reply) if self.reply else None
 
     def is_called(self, concept: str) -> bool:
-        if self.told is not None:
-            return concept == self.told
+        if self.corrected_act is not None:
+            return concept == self.corrected_act
         return says(concept, self.kind) or says(concept, self.wire.payload.kind)
 
 
@@ -72,46 +72,46 @@ Groups = dict[Shape, list[Exchange]]
 
 def kind_field(sample: Sequence[Exchange], names: Collection[str]) -> Path | None:
     """Return the field that holds the kind, or None. `names` are texts that are known to be something else."""
-    sample = [one for one in sample if one.wire.sender.name != VISITOR] or sample  # it speaks for several clients
+    sample = [exchange for exchange in sample if exchange.wire.sender.name != VISITOR] or sample  # it speaks for several clients
     values: dict[Path, list[tuple[Exchange, object]]] = defaultdict(list)
-    for one in sample:
-        for leaf in (*one.content.names, *one.content.counters):
-            values[leaf.path].append((one, leaf.value))
+    for exchange in sample:
+        for leaf in (*exchange.content.names, *exchange.content.counters):
+            values[leaf.path].append((exchange, leaf.value))
     # A kind stays the same if one program forgets its timestamp.
-    times = {leaf.path for one in sample for leaf in one.content.times}
-    structures = {one.content.structure - times for one in sample}
+    time_paths = {leaf.path for exchange in sample for leaf in exchange.content.times}
+    structures = {exchange.content.structure - time_paths for exchange in sample}
     scores = {}
     for path, rows in values.items():
-        distinct, covered = {value for _one, value in rows}, {one.content.structure - times for one, _value in rows}
+        distinct_values, covered_structures = {value for _exchange, value in rows}, {exchange.content.structure - time_paths for exchange, _value in rows}
         is_named = bool(path) and says("kind", path[-1])
         may_lack = rows[0][0].wire.format == "protobuf"
         # Protobuf leaves out the first value of an enum.
-        if len(distinct) > KINDS_MAX or len(covered) < max(len(structures) - may_lack, min(len(structures), 2)):
+        if len(distinct_values) > KINDS_MAX or len(covered_structures) < max(len(structures) - may_lack, min(len(structures), 2)):
             continue
         if _is_constant_for_each_sender(rows):
             continue  # its name or its rank
-        if is_named or (_could_be_kinds(path, distinct, len(rows), names) and not _is_count(rows)):
-            pairs = {(one.content.structure - times, value) for one, value in rows}
-            scores[path] = len(covered), is_named, len(distinct) - len(pairs), -len(distinct)
+        if is_named or (_could_be_kinds(path, distinct_values, len(rows), names) and not _is_count(rows)):
+            pairs = {(exchange.content.structure - time_paths, value) for exchange, value in rows}
+            scores[path] = len(covered_structures), is_named, len(distinct_values) - len(pairs), -len(distinct_values)
     return max(scores, key=scores.__getitem__, default=None)
 
 
 def _is_constant_for_each_sender(rows: Sequence[tuple[Exchange, object]]) -> bool:
-    return len({(one.wire.sender, value) for one, value in rows}) == len({one.wire.sender for one, _value in rows})
+    return len({(exchange.wire.sender, value) for exchange, value in rows}) == len({exchange.wire.sender for exchange, _value in rows})
 
 
 def is_epoch(sample: Sequence[Exchange], path: Path) -> bool:
     """Whether a field is a number that never returns to an earlier value, as a kind would."""
-    values = [value for one in sample if isinstance(value := one.content.fields.get(path), int)]
+    values = [value for exchange in sample if isinstance(value := exchange.content.fields.get(path), int)]
     return bool(values) and values == sorted(values) and not says("kind", "".join(path[-1:]))
 
 
 def has_kinds(sample: Sequence[Exchange], path: Path, names: Collection[str]) -> bool:
     """Whether a field that holds the kind elsewhere can do so here, where each sender has used only one kind so far."""
     rows = {
-        (one.wire.sender, leaf.value)
-        for one in sample
-        for leaf in (*one.content.names, *one.content.counters)
+        (exchange.wire.sender, leaf.value)
+        for exchange in sample
+        for leaf in (*exchange.content.names, *exchange.content.counters)
         if leaf.path == path
     }
     return (
@@ -129,17 +129,17 @@ def _could_be_kinds(path: Path, values: set[object], count: int, names: Collecti
 
 
 def _is_count(rows: Sequence[tuple[Exchange, object]]) -> bool:
-    sent: dict[object, list[int]] = defaultdict(list)
-    for one, value in rows:
+    values_by_sender: dict[object, list[int]] = defaultdict(list)
+    for exchange, value in rows:
         if isinstance(value, int):
-            sent[one.wire.sender].append(value)
-    rises = all(before < after for values in sent.values() for before, after in pairwise(values))
-    return rises and any(len(values) >= COUNTED_MIN for values in sent.values())
+            values_by_sender[exchange.wire.sender].append(value)
+    rises = all(before < after for values in values_by_sender.values() for before, after in pairwise(values))
+    return rises and any(len(values) >= COUNTED_MIN for values in values_by_sender.values())
 
 
 def field_called(sample: Sequence[Exchange], name: str | int) -> Path | None:
     """Return the field that the user wrote as `data.op`, `op` or `3`."""
-    paths = (path for one in sample for path in one.content.fields)
+    paths = (path for exchange in sample for path in exchange.content.fields)
     return next((path for path in paths if str(name) in (".".join(path), *path[-1:])), None) if name != "" else None
 
 

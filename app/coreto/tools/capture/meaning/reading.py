@@ -17,11 +17,11 @@ from typing import NamedTuple
 
 from coreto.tools.capture.corrections import Act, Corrections, key_of
 from coreto.tools.capture.hosts import Hosts
-from coreto.tools.capture.meaning.chat import Chat
+from coreto.tools.capture.meaning.chat import ClientProtocol
 from coreto.tools.capture.meaning.content import Leaf, Path, content_of, first_hop, seconds_of
-from coreto.tools.capture.meaning.coordinator import Announcement, Cluster, server_names
+from coreto.tools.capture.meaning.coordinator import Announcement, ServerProtocol, server_names
 from coreto.tools.capture.meaning.counters import Counters
-from coreto.tools.capture.meaning.lamport import Lamport
+from coreto.tools.capture.meaning.lamport import LamportField
 from coreto.tools.capture.meaning.message_kinds import (
     Exchange,
     Form,
@@ -42,7 +42,7 @@ from coreto.tools.capture.message import WireMessage
 OF_A_KIND_MAX, OF_A_RARE_KIND_MAX = 16, 150
 """Messages in the sample for each host and kind. What servers ask and announce is rare, and changes late in a run."""
 SAMPLE_MAX, KINDS_MAX, SAMPLED_BYTES_MAX = 6_000, 2_000, 16 << 10
-NEW_KIND, GROWTH = 3, 1.4
+NEW_KIND_MAX, GROWTH_FACTOR = 3, 1.4
 """The sample is read again if a kind has this many messages or fewer, or else if it has grown by this factor."""
 EAGER_MAX = 30_000
 """After inferences from this many messages in all, only growth counts."""
@@ -52,7 +52,7 @@ RANK_MAX = 1000
 _UNKNOWN = Form()
 
 
-class _Read(NamedTuple):
+class _Classification(NamedTuple):
     kind: str
     shape: Shape
     form: Form
@@ -61,7 +61,7 @@ class _Read(NamedTuple):
 class Meaning:
     """Learns from the messages of one system, and says what each of them is. A reply has the act of its request."""
 
-    def __init__(self, hosts: Hosts, lamport: Lamport, corrections: Corrections) -> None:
+    def __init__(self, hosts: Hosts, lamport: LamportField, corrections: Corrections) -> None:
         self.is_stale = True
         """Whether the sample has something new, or the roles of the hosts have changed."""
         self.inferences = 0
@@ -70,13 +70,13 @@ class Meaning:
         self._hosts, self._lamport, self._corrections = hosts, lamport, corrections
         self._sample: dict[int, Exchange] = {}
         self._counts: dict[Hashable, int] = {}
-        self._last = self._inferred_from = self._work = 0
-        self._has_more = False
+        self._last_number = self._inferred_from = self._messages_inferred_from = 0
+        self._has_new_samples = False
         self._roles: list[tuple[str, str, str]] = []
-        self._kinds: dict[Lane, Path | None] = {}
-        self._usual_kind: Path | None = None
-        self._chat = Chat({}, ())
-        self._cluster = Cluster({}, {}, (), 1, "")
+        self._kind_paths: dict[Lane, Path | None] = {}
+        self._usual_kind_path: Path | None = None
+        self._client_protocol = ClientProtocol({}, ())
+        self._server_protocol = ServerProtocol({}, {}, (), 1, "")
         self._forms: dict[Shape, Form] = {}
         self._counters = Counters(())
         self._client_kinds: set[str] = set()
@@ -86,24 +86,24 @@ class Meaning:
 
     def add(self, wire: WireMessage) -> None:
         """Offer a message. One that was offered before, when the same capture is read twice, is left out."""
-        if wire.number <= self._last:
+        if wire.number <= self._last_number:
             return
-        self._last = wire.number
+        self._last_number = wire.number
         if wire.request is not None:
-            asked = self._sample.get(wire.request.number)
-            if asked is not None and asked.reply is None and wire.size <= SAMPLED_BYTES_MAX:
-                asked.reply, self._has_more = wire, True
-                self.is_stale = self.is_stale or (wire.request.number > self._last - 50 and self._is_rare(wire.request))
+            exchange = self._sample.get(wire.request.number)
+            if exchange is not None and exchange.reply is None and wire.size <= SAMPLED_BYTES_MAX:
+                exchange.reply, self._has_new_samples = wire, True
+                self.is_stale = self.is_stale or (wire.request.number > self._last_number - 50 and self._is_rare(wire.request))
         elif wire.origin is None and wire.pattern != "reply":
-            key = self._key_of(wire)
+            key = self._sampling_key(wire)
             count = self._counts.get(key, 0)
             if count < OF_A_KIND_MAX or (count < OF_A_RARE_KIND_MAX and self.lane(wire) in ("peer", "topic")):
                 is_full = len(self._sample) >= SAMPLE_MAX or len(self._counts) >= KINDS_MAX
                 if not is_full and wire.size <= SAMPLED_BYTES_MAX:
-                    self._counts[key], self._has_more = count + 1, True
+                    self._counts[key], self._has_new_samples = count + 1, True
                     self._sample[wire.number] = Exchange(wire, content_of(wire))
                     self.is_stale = (
-                        self.is_stale or count < NEW_KIND or len(self._sample) > GROWTH * self._inferred_from
+                        self.is_stale or count < NEW_KIND_MAX or len(self._sample) > GROWTH_FACTOR * self._inferred_from
                     )
 
     @property
@@ -117,27 +117,27 @@ class Meaning:
 
     def infer(self, *, is_last: bool = False) -> None:
         """Bring the conclusions up to date. `is_last`: take everything into account, however little is new."""
-        has_grown = len(self._sample) > GROWTH * self._inferred_from
+        has_grown = len(self._sample) > GROWTH_FACTOR * self._inferred_from
         if not (
-            (self.is_stale and (has_grown or self._work < EAGER_MAX)) or (is_last and (self._has_more or self.is_stale))
+            (self.is_stale and (has_grown or self._messages_inferred_from < EAGER_MAX)) or (is_last and (self._has_new_samples or self.is_stale))
         ):
             return
-        self.is_stale = self._has_more = False
+        self.is_stale = self._has_new_samples = False
         self.inferences += 1
         self._inferred_from = len(self._sample)
-        self._work += len(self._sample) + len(self._hosts.all)
+        self._messages_inferred_from += len(self._sample) + len(self._hosts.all)
         lanes: dict[Lane, list[Exchange]] = defaultdict(list)
-        for one in self._sample.values():
-            lanes[self.lane(one.wire)].append(one)
+        for exchange in self._sample.values():
+            lanes[self.lane(exchange.wire)].append(exchange)
         names = server_names(self._hosts.all, lanes["reference"])
-        groups = self._sort(lanes, {*names, *(one.wire.topic for one in lanes["post"])})
-        chat = self._chat = Chat({shape: own for shape, own in groups.items() if shape[0] == "client"}, lanes["post"])
-        times = [sum(not leaf.is_listed for leaf in answer.times) for one in lanes["client"] if (answer := one.answer)]
+        groups = self._find_kinds_and_group(lanes, {*names, *(exchange.wire.topic for exchange in lanes["post"])})
+        chat = self._client_protocol = ClientProtocol({shape: group for shape, group in groups.items() if shape[0] == "client"}, lanes["post"])
+        time_counts = [sum(not leaf.is_listed for leaf in answer.times) for exchange in lanes["client"] if (answer := exchange.answer)]
         # A bot may chat a word of the protocol, such as "ok".
-        data = (chat.channels | chat.users | {text for text in chat.texts if not text.isalpha()}) - {self.topic}
-        key = key_of(self._corrections.coordinator_field)
-        self._cluster = Cluster(groups, names, data, max(median_low(times or [1]), 1), key)
-        self._forms = chat.forms | self._cluster.forms
+        client_data = (chat.channels | chat.users | {text for text in chat.texts if not text.isalpha()}) - {self.topic}
+        coordinator_key = key_of(self._corrections.coordinator_field)
+        self._server_protocol = ServerProtocol(groups, names, client_data, max(median_low(time_counts or [1]), 1), coordinator_key)
+        self._forms = chat.forms | self._server_protocol.forms
         self._correct(groups)
         self._counters = Counters(list(self._sample.values()))
 
@@ -145,61 +145,61 @@ class Meaning:
         """Return the present conclusions. They can be read in another thread while this object goes on learning."""
         self.infer()
         frozen = copy(self)
-        frozen.is_stale = frozen._has_more = False
+        frozen.is_stale = frozen._has_new_samples = False
         return frozen
 
-    def _key_of(self, wire: WireMessage) -> Hashable:
+    def _sampling_key(self, wire: WireMessage) -> Hashable:
         payload = wire.payload
         value = payload.value
         hint: object = payload.kind
-        if (path := self._usual_kind) is not None:
+        if (path := self._usual_kind_path) is not None:
             inner = value.get(path[0]) if len(path) == 1 and type(value) is dict else content_of(wire).fields.get(path)
             hint = inner if type(inner) in (str, int) else hint
         keys = 0 if hint else tuple(value)[:8] if type(value) is dict else len(value) if type(value) is list else 0
-        return wire.sender, payload.way, wire.topic == self.topic, hint, keys
+        return wire.sender, payload.route, wire.topic == self.topic, hint, keys
 
     def _is_rare(self, wire: WireMessage) -> bool:
-        return self._counts.get(self._key_of(wire), 0) <= NEW_KIND
+        return self._counts.get(self._sampling_key(wire), 0) <= NEW_KIND_MAX
 
-    def _sort(self, lanes: dict[Lane, list[Exchange]], names: set[str]) -> Groups:
+    def _find_kinds_and_group(self, lanes: dict[Lane, list[Exchange]], names: set[str]) -> Groups:
         order: tuple[Lane, ...] = ("client", "reference", "peer", "topic")
-        self._kinds = {
+        self._kind_paths = {
             lane: field_called(lanes[lane], self._corrections.kind_field) or kind_field(lanes[lane], names)
             for lane in order
         }
-        usual = next((path for path in self._kinds.values() if path is not None), None)
+        usual_path = next((path for path in self._kind_paths.values() if path is not None), None)
         is_worded = any(
-            one.wire.payload.kind == str(one.content.fields.get(usual or ())) for one in lanes["client"][:1]
+            exchange.wire.payload.kind == str(exchange.content.fields.get(usual_path or ())) for exchange in lanes["client"][:1]
         )
-        self._usual_kind = None if is_worded else usual
+        self._usual_kind_path = None if is_worded else usual_path
         for lane in order:
-            path = self._kinds[lane]
-            if lane in ("peer", "topic") and path and path != self._kinds["client"] and is_epoch(lanes[lane], path):
-                self._kinds[lane] = None
-            if self._kinds[lane] is None and usual and usual != path and has_kinds(lanes[lane], usual, names):
-                self._kinds[lane] = usual
+            path = self._kind_paths[lane]
+            if lane in ("peer", "topic") and path and path != self._kind_paths["client"] and is_epoch(lanes[lane], path):
+                self._kind_paths[lane] = None
+            if self._kind_paths[lane] is None and usual_path and usual_path != path and has_kinds(lanes[lane], usual_path, names):
+                self._kind_paths[lane] = usual_path
         return self._group({lane: lanes[lane] for lane in order})
 
     def _group(self, lanes: dict[Lane, list[Exchange]]) -> Groups:
-        self._client_kinds = {one.wire.payload.kind for one in lanes["client"] if one.wire.format != "protobuf"}
+        self._client_kinds = {exchange.wire.payload.kind for exchange in lanes["client"] if exchange.wire.format != "protobuf"}
         ports: dict[tuple[Shape, str], set[int]] = defaultdict(set)
-        for one in lanes["peer"]:
-            shape = shape_of("peer", kind_of(one.wire, self._kinds["peer"]), one.content)
-            ports[shape, one.wire.receiver.name].add(one.wire.port)
-        self._at_several_ports = {shape for (shape, _server), own in ports.items() if len(own) > 1}
+        for exchange in lanes["peer"]:
+            shape = shape_of("peer", kind_of(exchange.wire, self._kind_paths["peer"]), exchange.content)
+            ports[shape, exchange.wire.receiver.name].add(exchange.wire.port)
+        self._at_several_ports = {shape for (shape, _server), server_ports in ports.items() if len(server_ports) > 1}
         groups: Groups = defaultdict(list)
         for lane, sample in lanes.items():
-            for one in sample:
-                one.kind = self._kind_of(lane, one.wire)
-                shape = self._shape_of(lane, one.kind, one.wire)
-                one.told = self._corrections.kinds.get(shape[1], self._corrections.kinds.get(one.kind))
-                one.names = [leaf for leaf in one.content.names if leaf.value != one.kind]
-                groups[shape].append(one)
+            for exchange in sample:
+                exchange.kind = self._kind_of(lane, exchange.wire)
+                shape = self._shape_of(lane, exchange.kind, exchange.wire)
+                exchange.corrected_act = self._corrections.kinds.get(shape[1], self._corrections.kinds.get(exchange.kind))
+                exchange.names = [leaf for leaf in exchange.content.names if leaf.value != exchange.kind]
+                groups[shape].append(exchange)
         return groups
 
     def _kind_of(self, lane: Lane, wire: WireMessage) -> str:
         """A client may write the kind of some requests under another key."""
-        kind = kind_of(wire, self._kinds.get(lane))
+        kind = kind_of(wire, self._kind_paths.get(lane))
         if kind or lane != "client":
             return kind
         return next((str(leaf.value) for leaf in content_of(wire).names if leaf.value in self._client_kinds), "")
@@ -212,7 +212,7 @@ class Meaning:
     def _correct(self, groups: Groups) -> None:
         for shape, group in groups.items():
             form = self._forms.get(shape, _UNKNOWN)
-            if (act := group[0].told) is not None:
+            if (act := group[0].corrected_act) is not None:
                 form = replace(form, act=act, reason="corrected")
             if form.act in ("publish", "direct"):
                 form = replace(form, text=field_called(group, self._corrections.text_field) or form.text)
@@ -231,34 +231,34 @@ class Meaning:
             return "reference"
         if sender == "client" or (sender == "unknown" and receiver == "broker" and wire.pattern == "request"):
             return "client"
-        return "peer" if receiver == "server" or (receiver == "broker" and wire.passed) else ""
+        return "peer" if receiver == "server" or (receiver == "broker" and wire.was_forwarded) else ""
 
     def act(self, wire: WireMessage) -> Act:
         """Return what a message is for, or an empty string if that is not known."""
-        read = self._read(wire)
-        if read.shape[0] == "post" and (wire.topic in self._chat.channels or wire.topic in self._chat.users):
+        classification = self._classify(wire)
+        if classification.shape[0] == "post" and (wire.topic in self._client_protocol.channels or wire.topic in self._client_protocol.users):
             return "post"
         if (
-            read.form.reason != "corrected"
-            and read.shape[0] in ("post", "topic")
-            and self._cluster.has_data(content_of(wire), read.kind)
+            classification.form.reason != "corrected"
+            and classification.shape[0] in ("post", "topic")
+            and self._server_protocol.has_data(content_of(wire), classification.kind)
         ):
             return "copy"
-        return read.form.act
+        return classification.form.act
 
     def reason(self, wire: WireMessage) -> str:
-        return self._read(wire).form.reason
+        return self._classify(wire).form.reason
 
     def kind(self, wire: WireMessage) -> str:
-        return self._read(wire).kind
+        return self._classify(wire).kind
 
     def shape(self, wire: WireMessage) -> Shape:
-        return self._read(wire).shape
+        return self._classify(wire).shape
 
     def form(self, wire: WireMessage) -> Form:
-        return self._read(wire).form
+        return self._classify(wire).form
 
-    def _read(self, wire: WireMessage) -> _Read:
+    def _classify(self, wire: WireMessage) -> _Classification:
         if self.is_stale:
             self.infer()
         wire = first_hop(wire.request or wire)
@@ -268,10 +268,10 @@ class Meaning:
             kind = self._kind_of(lane, wire)
             shape = self._shape_of(lane, kind, wire)
             form = self._form_on_topic(wire, kind, shape) if lane == "post" else self._forms.get(shape, _UNKNOWN)
-            read = _Read(kind, shape, form)
+            classification = _Classification(kind, shape, form)
             if not lane:  # it may yet turn out to be a request
-                return read
-            content.reading = self.inferences, read
+                return classification
+            content.reading = self.inferences, classification
         return content.reading[1]  # type: ignore[return-value]
 
     def _form_on_topic(self, wire: WireMessage, kind: str, shape: Shape) -> Form:
@@ -297,40 +297,40 @@ class Meaning:
     def listed(self, reply: WireMessage) -> set[str]:
         """Return the channels in the reply to a request for their list."""
         self.infer()
-        return self._chat.listed(content_of(reply))
+        return self._client_protocol.listed(content_of(reply))
 
     def servers_in(self, wire: WireMessage) -> set[str]:
         """Return the servers that a message names, other than as the coordinator."""
         self.infer()
-        return {host.name for host in self._cluster.servers_in(content_of(wire))}
+        return {host.name for host in self._server_protocol.servers_in(content_of(wire))}
 
     def server_names(self) -> dict[str, str]:
         """Return the server for each name that it has in messages."""
         self.infer()
-        return {name: host.name for name, host in self._cluster.names.items()}
+        return {name: host.name for name, host in self._server_protocol.names.items()}
 
     def announcement(self, wire: WireMessage) -> Announcement | None:
-        named = self._cluster.announced(wire, content_of(wire)) if self.act(wire) == "announcement" else None
-        if named is None:
+        announced = self._server_protocol.announced_coordinator(wire, content_of(wire)) if self.act(wire) == "announcement" else None
+        if announced is None:
             return None
-        host = self._hosts.find(named[0], wire.sender) if isinstance(named[0], str) else None
-        return Announcement(wire.time, wire.id, wire.sender, host or named[0], named[1])
+        host = self._hosts.find(announced[0], wire.sender) if isinstance(announced[0], str) else None
+        return Announcement(wire.time, wire.id, wire.sender, host or announced[0], announced[1])
 
     def coordinator(self, wire: WireMessage) -> str:
         """Return the server that a message of any kind names as the coordinator, or an empty string."""
         if (announcement := self.announcement(first_hop(wire))) is not None:
             return announcement.name
-        leaf = self._cluster.keyed(content_of(wire))
-        host = self._cluster.names.get(str(leaf.value)) if leaf else None
+        leaf = self._server_protocol.coordinator_field(content_of(wire))
+        host = self._server_protocol.names.get(str(leaf.value)) if leaf else None
         return host.name if host else ""
 
     def time(self, wire: WireMessage) -> float | None:
         """Return the time that a message tells, in Unix seconds: its timestamp, unless it has a second time."""
         times = [leaf for leaf in content_of(wire).times if not leaf.is_listed]
         if wire.request is not None and self.act(wire) == "time":
-            asked = content_of(wire.request).fields
-            own = [leaf for leaf in times if leaf.value not in asked.values()] or times
-            times = [leaf for leaf in own if leaf.path not in asked] or own
+            request_fields = content_of(wire.request).fields
+            new_times = [leaf for leaf in times if leaf.value not in request_fields.values()] or times
+            times = [leaf for leaf in new_times if leaf.path not in request_fields] or new_times
         return next((seconds for leaf in times if (seconds := seconds_of(leaf.value, wire.time)) is not None), None)
 
     def rank(self, reply: WireMessage) -> int | None:
@@ -340,21 +340,21 @@ class Meaning:
         """
         if reply.request is None or self.lane(reply) != "reference":
             return None
-        content, asked = content_of(reply), content_of(reply.request).fields
-        if named := [leaf for leaf in content.counters if says("rank", leaf.key) and not says("coordinator", leaf.key)]:
-            return int(named[0].value)  # type: ignore[call-overload,no-any-return]
+        content, request_fields = content_of(reply), content_of(reply.request).fields
+        if rank_leaves := [leaf for leaf in content.counters if says("rank", leaf.key) and not says("coordinator", leaf.key)]:
+            return int(rank_leaves[0].value)  # type: ignore[call-overload,no-any-return]
         clock = self.clock(reply)
-        small = [
+        candidates = [
             int(leaf.value)  # type: ignore[call-overload]
             for leaf in content.counters
             if leaf != clock
-            and asked.get(leaf.path) != leaf.value
-            and leaf.path != self._kinds.get("reference")
-            and not any(leaf.path in paths for place, paths in self._counters.rising.items() if place[0] == "reference")
+            and request_fields.get(leaf.path) != leaf.value
+            and leaf.path != self._kind_paths.get("reference")
+            and not any(leaf.path in paths for message_class, paths in self._counters.rising.items() if message_class[0] == "reference")
         ]
-        is_first = self._sample.get(reply.request.number) in self._cluster.firsts
+        is_first = self._sample.get(reply.request.number) in self._server_protocol.first_requests
         return (
-            small[0] if len(small) == 1 and small[0] <= RANK_MAX and (is_first or self.act(reply) == "rank") else None
+            candidates[0] if len(candidates) == 1 and candidates[0] <= RANK_MAX and (is_first or self.act(reply) == "rank") else None
         )
 
     def is_refusal(self, reply: WireMessage) -> bool:
@@ -364,8 +364,8 @@ class Meaning:
 
     def revises_clock(self, wire: WireMessage) -> bool:
         """Whether `clock` finds another number than the quick choice on which the tap's findings rest."""
-        quick, leaf = self._lamport.read(wire.payload), self.clock(wire)
-        return quick is not None and leaf is not None and leaf.key.isdigit() and leaf.value != quick[1]
+        quick_stamp, leaf = self._lamport.read(wire.payload), self.clock(wire)
+        return quick_stamp is not None and leaf is not None and leaf.key.isdigit() and leaf.value != quick_stamp[1]
 
     def clock(self, wire: WireMessage) -> Leaf | None:
         """Return the logical clock in a message, or None if it has none that is certain.
@@ -374,13 +374,13 @@ class Meaning:
         words of its own, still has a clock if only one of its numbers rises.
         """
         content = content_of(wire)
-        found = self._lamport.read(wire.payload)
-        known = [leaf for leaf in content.counters if found and found[0] in (leaf.key, ".".join(leaf.path))]
-        if self._lamport.reason == "corrected" or (known and not known[0].key.isdigit()):
-            return known[0] if known else None
-        if named := [leaf for leaf in content.counters if names_logical_clock(leaf.key)]:
-            return named[0]
-        return self._counters.clock(wire, next(iter(known), None), self._kinds.get(self._read(wire).shape[0]))
+        stamp = self._lamport.read(wire.payload)
+        stamp_leaves = [leaf for leaf in content.counters if stamp and stamp[0] in (leaf.key, ".".join(leaf.path))]
+        if self._lamport.reason == "corrected" or (stamp_leaves and not stamp_leaves[0].key.isdigit()):
+            return stamp_leaves[0] if stamp_leaves else None
+        if named_leaves := [leaf for leaf in content.counters if names_logical_clock(leaf.key)]:
+            return named_leaves[0]
+        return self._counters.clock(wire, next(iter(stamp_leaves), None), self._kind_paths.get(self._classify(wire).shape[0]))
 
 
 def _text_at(wire: WireMessage, path: Path | None) -> str:

@@ -23,11 +23,11 @@ def status_of(fields: Iterable[tuple[str, object]]) -> Status | None:
     """Return the status among the keys and values of a reply. A word that is known counts first, and a field for the
     status counts before one for an error, which many programs send in every reply."""
     fields = list(fields)
-    found = [status for read in (_status, _error, _kind) for key, value in fields if (status := read(key, value))]
-    return min(found, key=lambda status: status.is_success is None, default=None)
+    statuses = [status for read in (_from_status_field, _from_error_field, _from_kind_field) for key, value in fields if (status := read(key, value))]
+    return min(statuses, key=lambda status: status.is_success is None, default=None)
 
 
-def _status(key: str, value: object) -> Status | None:
+def _from_status_field(key: str, value: object) -> Status | None:
     if isinstance(value, bool):
         return Status(f"{key}={str(value).lower()}", value) if says("succeeded", key) else None
     if not isinstance(value, str | int) or value == "" or not says("status", key) or says("error", key):
@@ -38,11 +38,11 @@ def _status(key: str, value: object) -> Status | None:
     return Status(word, says("success", word) or None)
 
 
-def _error(key: str, value: object) -> Status | None:
+def _from_error_field(key: str, value: object) -> Status | None:
     return Status(key, False) if value and says("error", key) and not says("no error", str(value)) else None
 
 
-def _kind(key: str, value: object) -> Status | None:
+def _from_kind_field(key: str, value: object) -> Status | None:
     """The kind of a reply, or a field without a name, may report the result too."""
     if not isinstance(value, str) or not (says("kind", key) or not key or key.isdigit()):
         return None

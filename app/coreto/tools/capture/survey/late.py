@@ -16,8 +16,8 @@ from typing import NamedTuple
 
 from coreto.tools.capture.formats.payloads import split_topic
 from coreto.tools.capture.formats.text import as_printable
-from coreto.tools.capture.wire.network import Way, read_segments
-from coreto.tools.capture.wire.tcp import Connections, Resumed, Stream
+from coreto.tools.capture.wire.network import Flow, read_segments
+from coreto.tools.capture.wire.tcp import Connections, LateSocket, Stream
 from coreto.tools.capture.wire.zmtp import UNKNOWN_SOCKET
 
 CONNECTIONS_MAX = 5000
@@ -28,15 +28,15 @@ RECENT_MAX = 512
 DATA_MIN = 3
 """Messages of one frame that prove a connection to be ZeroMQ."""
 
-Port = tuple[bytes, int]
-_ANYTHING = Resumed(UNKNOWN_SOCKET, None)
+Endpoint = tuple[bytes, int]
+_ANYTHING = LateSocket(UNKNOWN_SOCKET, None)
 _MAPS = frozenset([*range(0x81, 0x90), 0xDE, *b"{["])
 """First bytes of a map in MessagePack, and of JSON."""
 
 
-class _Sample(NamedTuple):
+class _MessageSample(NamedTuple):
     time: float
-    sender: Port
+    sender: Endpoint
     frames: int
     envelope: int
     """Number of frames up to and with the first empty one."""
@@ -46,126 +46,126 @@ class _Sample(NamedTuple):
 
 
 @dataclass(slots=True)
-class _Late:
+class _LateConnection:
     stream: Stream
-    samples: list[_Sample] = field(default_factory=list)
+    samples: list[_MessageSample] = field(default_factory=list)
     is_broken: bool = False
 
 
-def find_late(pieces: Iterable[tuple[bytes, int]]) -> dict[Way, Resumed]:
+def find_late(pieces: Iterable[tuple[bytes, int]]) -> dict[Flow, LateSocket]:
     """Read a whole capture; return the socket that sends in each direction of each late connection."""
-    survey = _Survey()
-    read_segments(pieces, survey.connections.take)
+    survey = _LateSurvey()
+    read_segments(pieces, survey.connections.on_segment)
     return survey.sockets()
 
 
-class _Survey:
+class _LateSurvey:
     def __init__(self) -> None:
-        self.connections = Connections(self, lambda _way: _ANYTHING)
-        self._late: dict[int, _Late] = {}
-        self._listening: dict[Port, str] = {}
+        self.connections = Connections(self, lambda _flow: _ANYTHING)
+        self._late_connections: dict[int, _LateConnection] = {}
+        self._listening: dict[Endpoint, str] = {}
         """The types of the sockets that listen, from the handshakes of later connections."""
-        self._recent: deque[tuple[int, Port]] = deque(maxlen=RECENT_MAX)
-        self._passes: set[tuple[Port, Port]] = set()
+        self._recent: deque[tuple[int, Endpoint]] = deque(maxlen=RECENT_MAX)
+        self._forwarding_pairs: set[tuple[Endpoint, Endpoint]] = set()
         """The port that received a message, and the one that sent it on."""
 
     def on_socket(self, stream: Stream) -> None:
         if stream.connects is False and not stream.is_late and len(self._listening) < CONNECTIONS_MAX:
-            self._listening[stream.way[:2]] = stream.zmtp.socket
+            self._listening[stream.flow[:2]] = stream.zmtp.socket
 
     def on_message(self, stream: Stream, frames: list[bytes], size: int) -> None:
-        late = self._late.get(stream.number)
-        if late is None and stream.is_late and len(self._late) < CONNECTIONS_MAX:
-            late = self._late[stream.number] = _Late(stream)
-        sender, body = stream.way[:2], hash(frames[-1])
-        if late is not None and len(late.samples) < SAMPLE_MAX:
-            late.samples.append(_sample(self.connections.now, sender, frames))
-            self._passes |= {(port, sender) for known, port in self._recent if known == body and port[0] == sender[0]}
-        self._recent.append((body, stream.way[2:]))
+        connection = self._late_connections.get(stream.number)
+        if connection is None and stream.is_late and len(self._late_connections) < CONNECTIONS_MAX:
+            connection = self._late_connections[stream.number] = _LateConnection(stream)
+        sender, body_hash = stream.flow[:2], hash(frames[-1])
+        if connection is not None and len(connection.samples) < SAMPLE_MAX:
+            connection.samples.append(_make_sample(self.connections.now, sender, frames))
+            self._forwarding_pairs |= {(port, sender) for recent_hash, port in self._recent if recent_hash == body_hash and port[0] == sender[0]}
+        self._recent.append((body_hash, stream.flow[2:]))
 
-    def on_refused(self, way: Way) -> None:
+    def on_refused(self, flow: Flow) -> None:
         pass
 
     def on_end(self, stream: Stream) -> None:
         pass
 
-    def on_forgotten(self, stream: Stream, trouble: str) -> None:
-        if late := self._late.get(stream.number):
-            late.is_broken = trouble == "malformed"
+    def on_forgotten(self, stream: Stream, error: str) -> None:
+        if connection := self._late_connections.get(stream.number):
+            connection.is_broken = error == "malformed"
 
-    def sockets(self) -> dict[Way, Resumed]:
-        found = [late for late in self._late.values() if _is_zeromq(late)]
-        uses = Counter(port for late in found for port in (late.stream.way[:2], late.stream.way[2:]))
-        ways = [self._from_listener(late.stream.way, uses) for late in found]
-        listeners = {way[:2] for way in ways} | self._listening.keys()
-        passing = {port for both in self._passes if both[0] != both[1] and listeners.issuperset(both) for port in both}
+    def sockets(self) -> dict[Flow, LateSocket]:
+        zeromq_connections = [connection for connection in self._late_connections.values() if _is_zeromq(connection)]
+        uses = Counter(port for connection in zeromq_connections for port in (connection.stream.flow[:2], connection.stream.flow[2:]))
+        flows = [self._from_listener(connection.stream.flow, uses) for connection in zeromq_connections]
+        listeners = {flow[:2] for flow in flows} | self._listening.keys()
+        forwarding_ports = {port for pair in self._forwarding_pairs if pair[0] != pair[1] and listeners.issuperset(pair) for port in pair}
         guesses = [
-            _guess(late.samples, way[:2], passes=way[:2] in passing) for late, way in zip(found, ways, strict=True)
+            _guess_socket_types(connection.samples, flow[:2], forwards=flow[:2] in forwarding_ports) for connection, flow in zip(zeromq_connections, flows, strict=True)
         ]
         types = dict(self._listening)
         # All connections to a port reach the same socket, and a ROUTER can do whatever a REP does.
-        for way, (own, _other) in sorted(zip(ways, guesses, strict=True), key=lambda both: both[1][0] != "ROUTER"):
-            if own != UNKNOWN_SOCKET:
-                types.setdefault(way[:2], own)
+        for flow, (listener_type, _client_type) in sorted(zip(flows, guesses, strict=True), key=lambda pair: pair[1][0] != "ROUTER"):
+            if listener_type != UNKNOWN_SOCKET:
+                types.setdefault(flow[:2], listener_type)
         sockets = {}
-        for way, (_own, other) in zip(ways, guesses, strict=True):
-            own = types.get(way[:2], UNKNOWN_SOCKET)
-            peer = _ONLY_PEERS.get(own, other) if other == UNKNOWN_SOCKET else other
-            sockets[way] = Resumed(own, connects=False)
-            sockets[way[2], way[3], way[0], way[1]] = Resumed(peer, connects=True)
+        for flow, (_listener_type, client_type) in zip(flows, guesses, strict=True):
+            listener_type = types.get(flow[:2], UNKNOWN_SOCKET)
+            peer = _USUAL_PEERS.get(listener_type, client_type) if client_type == UNKNOWN_SOCKET else client_type
+            sockets[flow] = LateSocket(listener_type, connects=False)
+            sockets[flow[2], flow[3], flow[0], flow[1]] = LateSocket(peer, connects=True)
         return sockets
 
-    def _from_listener(self, way: Way, uses: Counter[Port]) -> Way:
+    def _from_listener(self, flow: Flow, uses: Counter[Endpoint]) -> Flow:
         """Systems take the ports of outgoing connections from the top of the range, and each for one connection."""
-        back = way[2], way[3], way[0], way[1]
-        return max(way, back, key=lambda one: (one[:2] in self._listening, uses[one[:2]] > 1, -one[1]))
+        back = flow[2], flow[3], flow[0], flow[1]
+        return max(flow, back, key=lambda sample: (sample[:2] in self._listening, uses[sample[:2]] > 1, -sample[1]))
 
 
-_ONLY_PEERS = {"ROUTER": "DEALER", "PULL": "PUSH", "PUSH": "PULL", "PAIR": "PAIR", "PUB": "SUB", "XPUB": "SUB",
+_USUAL_PEERS = {"ROUTER": "DEALER", "PULL": "PUSH", "PUSH": "PULL", "PAIR": "PAIR", "PUB": "SUB", "XPUB": "SUB",
                "SUB": "PUB", "XSUB": "PUB"}  # fmt: skip
 """The usual peer of a socket, for messages without an empty frame."""
 
 
-def _sample(time: float, sender: Port, frames: list[bytes]) -> _Sample:
+def _make_sample(time: float, sender: Endpoint, frames: list[bytes]) -> _MessageSample:
     first, body = frames[0], frames[-1]
     envelope = frames.index(b"") + 1 if b"" in frames[:-1] else 0
     topic, rest = (first, body) if len(frames) > 1 else split_topic(first)
     has_topic = bool(topic and rest and as_printable(topic[:256])) and (len(frames) > 1 or first[len(topic)] == 32)
     is_data = bool(body) and (len(frames) > 1 or body[0] in _MAPS or has_topic or bool(as_printable(body[:256])))
     is_subscription = len(frames) == 1 and first[:1] == b"\x01" and as_printable(first[1:]) is not None
-    return _Sample(time, sender, len(frames), envelope, has_topic, is_data, is_subscription)
+    return _MessageSample(time, sender, len(frames), envelope, has_topic, is_data, is_subscription)
 
 
-def _is_zeromq(late: _Late) -> bool:
-    if late.is_broken or "malformed" in (late.stream.zmtp.trouble, late.stream.back.zmtp.trouble):
+def _is_zeromq(connection: _LateConnection) -> bool:
+    if connection.is_broken or "malformed" in (connection.stream.zmtp.error, connection.stream.reverse.zmtp.error):
         return False
-    data = [one for one in late.samples if one.is_data]
-    return any(one.frames > 1 for one in data) or len(data) >= max(DATA_MIN, len(late.samples) * 0.6)
+    data_samples = [sample for sample in connection.samples if sample.is_data]
+    return any(sample.frames > 1 for sample in data_samples) or len(data_samples) >= max(DATA_MIN, len(connection.samples) * 0.6)
 
 
-def _guess(samples: list[_Sample], listener: Port, *, passes: bool) -> tuple[str, str]:
+def _guess_socket_types(samples: list[_MessageSample], listener: Endpoint, *, forwards: bool) -> tuple[str, str]:
     """Return the type of the socket that listens, and of the one that connects."""
-    messages = [one for one in samples if not one.is_subscription]
-    senders = {one.sender for one in messages}
-    if messages and all(one.envelope for one in messages):
-        is_addressed = any(one.envelope > 1 for one in messages)
-        if is_addressed and _asker(messages) == listener:
+    messages = [sample for sample in samples if not sample.is_subscription]
+    senders = {sample.sender for sample in messages}
+    if messages and all(sample.envelope for sample in messages):
+        is_addressed = any(sample.envelope > 1 for sample in messages)
+        if is_addressed and _requesting_end(messages) == listener:
             return "DEALER", "REP"
-        is_strict = not is_addressed and all(one.sender != other.sender for one, other in pairwise(messages))
-        return "REP" if is_strict and not passes else "ROUTER", "REQ" if is_strict else "DEALER"
+        is_strict = not is_addressed and all(sample.sender != following.sender for sample, following in pairwise(messages))
+        return "REP" if is_strict and not forwards else "ROUTER", "REQ" if is_strict else "DEALER"
     if len(senders) > 1:
-        return ("DEALER", "ROUTER") if passes and _asker(messages) == listener else ("ROUTER", "DEALER")
-    if len(messages) == len(samples) and not all(one.has_topic for one in messages):
+        return ("DEALER", "ROUTER") if forwards and _requesting_end(messages) == listener else ("ROUTER", "DEALER")
+    if len(messages) == len(samples) and not all(sample.has_topic for sample in messages):
         return UNKNOWN_SOCKET, UNKNOWN_SOCKET
     if listener in senders:
-        return "XPUB" if passes else "PUB", "SUB"
-    return "XSUB" if passes else "SUB", "PUB"
+        return "XPUB" if forwards else "PUB", "SUB"
+    return "XSUB" if forwards else "SUB", "PUB"
 
 
-def _asker(messages: list[_Sample]) -> Port:
+def _requesting_end(messages: list[_MessageSample]) -> Endpoint:
     """A reply follows its request sooner than the next request follows the reply."""
-    waits: dict[Port, list[float]] = {}
-    for one, following in pairwise(messages):
-        if one.sender != following.sender:
-            waits.setdefault(one.sender, []).append(following.time - one.time)
+    waits: dict[Endpoint, list[float]] = {}
+    for sample, following in pairwise(messages):
+        if sample.sender != following.sender:
+            waits.setdefault(sample.sender, []).append(following.time - sample.time)
     return min(waits, key=lambda port: sum(waits[port]) / len(waits[port]), default=messages[0].sender)

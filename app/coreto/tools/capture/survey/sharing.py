@@ -10,78 +10,78 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 
-from coreto.tools.capture.conversations import Side
+from coreto.tools.capture.conversations import Direction
 from coreto.tools.capture.corrections import Corrections
 from coreto.tools.capture.formats.protobuf import Protobuf
 from coreto.tools.capture.hosts import HOSTS_MAX, LINKS_MAX, LOOPBACK
 from coreto.tools.capture.layout import Layout
 from coreto.tools.capture.survey.programs import join_sockets
-from coreto.tools.capture.survey.sockets import Sockets
-from coreto.tools.capture.wire.network import Way, write_address
+from coreto.tools.capture.survey.sockets import SocketSurvey
+from coreto.tools.capture.wire.network import Flow, write_address
 
 
-class Sharing:
+class SharedAddresses:
     """Watches the connections in the beginning of a capture."""
 
     def __init__(self) -> None:
         self._targets: dict[str, set[tuple[str, int, str]]] = defaultdict(set)
         """For each address, the addresses, ports and sockets that it connects to."""
-        self._open: Counter[tuple[bytes, bytes, int]] = Counter()
-        self._doubled: set[str] = set()
+        self._open_counts: Counter[tuple[bytes, bytes, int]] = Counter()
+        self._with_parallel_connections: set[str] = set()
 
-    def on_connection(self, side: Side) -> None:
-        asker = side.back if side.listens else side
-        source, _port, target, port = way = asker.stream.way
-        self.on_attempt(way, asker.back.socket)
-        if not asker.stream.is_ended and len(self._open) < HOSTS_MAX * LINKS_MAX:
-            self._open[source, target, port] += 1
-            if self._open[source, target, port] > 1 and len(self._doubled) < HOSTS_MAX:
-                self._doubled.add(write_address(source))
+    def on_connection(self, direction: Direction) -> None:
+        client_direction = direction.reverse if direction.listens else direction
+        source, _port, target, port = flow = client_direction.stream.flow
+        self.on_attempt(flow, client_direction.reverse.socket)
+        if not client_direction.stream.is_ended and len(self._open_counts) < HOSTS_MAX * LINKS_MAX:
+            self._open_counts[source, target, port] += 1
+            if self._open_counts[source, target, port] > 1 and len(self._with_parallel_connections) < HOSTS_MAX:
+                self._with_parallel_connections.add(write_address(source))
 
-    def on_closed(self, side: Side) -> None:
-        source, _port, target, port = (side.back if side.listens else side).stream.way
-        if self._open[source, target, port]:
-            self._open[source, target, port] -= 1
+    def on_closed(self, direction: Direction) -> None:
+        source, _port, target, port = (direction.reverse if direction.listens else direction).stream.flow
+        if self._open_counts[source, target, port]:
+            self._open_counts[source, target, port] -= 1
 
-    def on_attempt(self, way: Way, socket: str = "") -> None:
-        source = write_address(way[0])
+    def on_attempt(self, flow: Flow, socket: str = "") -> None:
+        source = write_address(flow[0])
         if (source in self._targets or len(self._targets) < HOSTS_MAX) and len(self._targets[source]) < LINKS_MAX:
-            self._targets[source].add((write_address(way[2]), way[3], socket))
+            self._targets[source].add((write_address(flow[2]), flow[3], socket))
 
     def survey(
         self,
         pieces: Iterable[tuple[bytes, int]],
         layout: Layout,
         protobuf: Protobuf,
-        told: Corrections,
+        corrections: Corrections,
         names: Mapping[str, str],
     ) -> bool:
         """If an address may be shared, read the whole capture. Return whether programs were added to the layout."""
-        named = {*names, *told.names} - set(LOOPBACK)
-        certain = {address: machine for address, machine in self._certain().items() if address not in named}
-        machines = {address: address for address in self._doubled - named} | certain
+        named_addresses = {*names, *corrections.names} - set(LOOPBACK)
+        surely_shared = {address: machine for address, machine in self._surely_shared().items() if address not in named_addresses}
+        machines = {address: address for address in self._with_parallel_connections - named_addresses} | surely_shared
         if not machines:
             return False
-        sockets = Sockets(layout, machines, protobuf, told)
+        sockets = SocketSurvey(layout, machines, protobuf, corrections)
         sockets.read(pieces)
-        programs = join_sockets(sockets.of, told.election_topic)
-        named_on = Counter(
-            machine for machine, _name in {(place[0], one.name) for place, one in programs.items() if one.name}
+        programs = join_sockets(sockets.by_host, corrections.election_topic)
+        name_counts = Counter(
+            machine for machine, _name in {(socket_id[0], program.name) for socket_id, program in programs.items() if program.name}
         )
-        layout.machines = certain | {
-            machine: machine for machine, count in named_on.items() if count > 1 and machine not in certain
+        layout.machines = surely_shared | {
+            machine: machine for machine, count in name_counts.items() if count > 1 and machine not in surely_shared
         }
-        layout.programs = {place: one for place, one in programs.items() if place[0] in layout.machines}
+        layout.programs = {socket_id: program for socket_id, program in programs.items() if socket_id[0] in layout.machines}
         return bool(layout.machines)
 
-    def _certain(self) -> dict[str, str]:
-        local = {target for source in LOOPBACK for target, _port, _socket in self._targets.get(source, ())}
-        own = []
+    def _surely_shared(self) -> dict[str, str]:
+        loopback_targets = {target for source in LOOPBACK for target, _port, _socket in self._targets.get(source, ())}
+        self_connected = []
         for source, targets in self._targets.items():
-            inner = [socket for target, _port, socket in targets if target == source]
-            if source not in LOOPBACK and (len(inner) * 2 > len(targets) or {"XSUB", "XPUB", "DEALER"} & set(inner)):
-                own.append(source)
-        if not local:
-            return {address: address for address in own}
+            inner_sockets = [socket for target, _port, socket in targets if target == source]
+            if source not in LOOPBACK and (len(inner_sockets) * 2 > len(targets) or {"XSUB", "XPUB", "DEALER"} & set(inner_sockets)):
+                self_connected.append(source)
+        if not loopback_targets:
+            return {address: address for address in self_connected}
         # A capture with loopback traffic was made on one machine, so what talks to itself is that machine too.
-        return dict.fromkeys([*LOOPBACK, *local, *own], LOOPBACK[0])
+        return dict.fromkeys([*LOOPBACK, *loopback_targets, *self_connected], LOOPBACK[0])

@@ -12,19 +12,19 @@ from collections import Counter, deque
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
-from coreto.tools.capture.conversations import Conversations, Side
+from coreto.tools.capture.conversations import Conversations, Direction
 from coreto.tools.capture.corrections import Corrections
 from coreto.tools.capture.formats.payloads import WORD_MAX, leaves
 from coreto.tools.capture.formats.protobuf import Protobuf
-from coreto.tools.capture.layout import Layout, Place
-from coreto.tools.capture.meaning.lamport import SAMPLE_MAX, Lamport
+from coreto.tools.capture.layout import Layout, SocketId
+from coreto.tools.capture.meaning.lamport import SAMPLE_MAX, LamportField
 from coreto.tools.capture.message import Host, Link, WireMessage
-from coreto.tools.capture.wire.network import Way, read_segments, write_address
+from coreto.tools.capture.wire.network import Flow, read_segments, write_address
 from coreto.tools.capture.wire.tcp import Connections, Stream
 from coreto.tools.capture.wire.zmtp import UNKNOWN_SOCKET
 
 SOCKETS_MAX = 20_000
-LOOKED_MAX = 80
+EXAMINED_MAX = 80
 """Maximum messages of one socket that are looked at."""
 ACTIVE_MAX = 64
 """Only this many sockets, those that were used last, can get a vote."""
@@ -38,10 +38,10 @@ RETRY_SECONDS = 0.5
 
 
 @dataclass(eq=False, repr=False, slots=True)
-class Socket:
+class ObservedSocket:
     """A socket that listens, or one connection of a socket that connects."""
 
-    place: Place
+    id: SocketId
     address: str
     kind: str = UNKNOWN_SOCKET
     peer: Host | None = None
@@ -52,187 +52,187 @@ class Socket:
     closes: bool = False
     sent: int = 0
     """Its own messages, without those that it passes on."""
-    words: dict[str, str | None] = field(default_factory=dict)
+    field_values: dict[str, str | None] = field(default_factory=dict)
     """The value of each field, or None if it has varied."""
     kinds: set[str] = field(default_factory=set)
     topics: set[str] = field(default_factory=set)
-    tries: int = 0
-    votes: Counter[Socket] = field(default_factory=Counter)
-    conflicts: Counter[Socket] = field(default_factory=Counter)
+    ballots: int = 0
+    votes: Counter[ObservedSocket] = field(default_factory=Counter)
+    conflicts: Counter[ObservedSocket] = field(default_factory=Counter)
     """How often another socket had already sent the Lamport value of one of its messages."""
-    strangers: set[Socket] = field(default_factory=set)
-    relays: set[Socket] = field(default_factory=set)
+    in_other_programs: set[ObservedSocket] = field(default_factory=set)
+    relays: set[ObservedSocket] = field(default_factory=set)
     """The sockets whose messages it passes on, or that pass on its messages."""
     stamp_sent: int = -1
     stamp_known: int = -1
     last_time: float = 0.0
     last_body: bytes = b""
-    owes: bool = False
+    owes_reply: bool = False
     """Whether it has received a request since its last reply."""
-    answers: bool = False
+    has_replied: bool = False
 
     @property
     def listens(self) -> bool:
         return self.peer is None
 
 
-class Sockets:
+class SocketSurvey:
     """Stands in for the hosts and for the tap during the survey."""
 
-    def __init__(self, layout: Layout, machines: Mapping[str, str], protobuf: Protobuf, told: Corrections) -> None:
-        self.of: dict[Host, Socket] = {}
+    def __init__(self, layout: Layout, machines: Mapping[str, str], protobuf: Protobuf, corrections: Corrections) -> None:
+        self.by_host: dict[Host, ObservedSocket] = {}
         self._machines = machines
-        self._hosts: dict[Place, Host] = {}
-        self._lamport = Lamport(told.lamport)
+        self._hosts: dict[SocketId, Host] = {}
+        self._lamport = LamportField(corrections.lamport)
         self._held: list[WireMessage] | None = []
         """The first messages, which wait until the Lamport field is known."""
         self._held_bytes = 0
-        self._active: dict[Socket, None] = {}
-        self._arrived: deque[tuple[Socket, bytes]] = deque(maxlen=8)
-        self._refused: dict[int, float] = {}
-        self._conversations = Conversations(self, protobuf, told.format, self, lambda: self._connections.now)
+        self._active: dict[ObservedSocket, None] = {}
+        self._arrived: deque[tuple[ObservedSocket, bytes]] = deque(maxlen=8)
+        self._refused_at: dict[int, float] = {}
+        self._conversations = Conversations(self, protobuf, corrections.format, self, lambda: self._connections.now)
         self._connections: Connections = Connections(self._conversations, layout.late.get)
 
     def read(self, pieces: Iterable[tuple[bytes, int]]) -> None:
-        read_segments(pieces, self._connections.take)
+        read_segments(pieces, self._connections.on_segment)
         self._conversations.finish()
-        self._release()
+        self._process_held_messages()
 
     # What the conversations ask and report.
 
     def at(self, address: str, port: int = 0, connection: int = 0) -> Host:
-        machine = self._machines.get(address) if len(self.of) < SOCKETS_MAX else None
-        place = (machine, port, connection) if machine else (address if len(self._hosts) < SOCKETS_MAX else "", 0, 0)
-        if (host := self._hosts.get(place)) is None:
-            host = self._hosts[place] = Host(address, address, is_socket=bool(machine))
+        machine = self._machines.get(address) if len(self.by_host) < SOCKETS_MAX else None
+        socket_id = (machine, port, connection) if machine else (address if len(self._hosts) < SOCKETS_MAX else "", 0, 0)
+        if (host := self._hosts.get(socket_id)) is None:
+            host = self._hosts[socket_id] = Host(address, address, is_socket=bool(machine))
             if machine:
-                self.of[host] = Socket(place, address, began=self._connections.now)
+                self.by_host[host] = ObservedSocket(socket_id, address, began=self._connections.now)
         return host
 
     def link(self, host: Host, link: Link) -> None:
-        if socket := self.of.get(host):
+        if socket := self.by_host.get(host):
             socket.kind = link.socket
             socket.peer = None if link.listens else link.peer
 
-    def on_connection(self, side: Side) -> None:
-        asker = side.back if side.listens else side
-        if socket := self.of.get(asker.sender):
-            socket.peer, socket.began = asker.receiver, asker.stream.began
-            is_retry = socket.began - self._refused.get(side.port, 0.0) < RETRY_SECONDS
-            socket.shows_start = not (is_retry or asker.stream.is_late)
-            self._estrange(socket, self.of.get(asker.receiver))
+    def on_connection(self, direction: Direction) -> None:
+        client_direction = direction.reverse if direction.listens else direction
+        if socket := self.by_host.get(client_direction.sender):
+            socket.peer, socket.began = client_direction.receiver, client_direction.stream.began
+            is_retry = socket.began - self._refused_at.get(direction.port, 0.0) < RETRY_SECONDS
+            socket.shows_start = not (is_retry or client_direction.stream.is_late)
+            self._mark_as_different_programs(socket, self.by_host.get(client_direction.receiver))
 
-    def on_closed(self, side: Side) -> None:
-        for one in (side, side.back):
-            if not one.listens and (socket := self.of.get(one.sender)):
-                socket.ended, socket.closes = self._connections.now, one.stream.closes
+    def on_closed(self, direction: Direction) -> None:
+        for either_direction in (direction, direction.reverse):
+            if not either_direction.listens and (socket := self.by_host.get(either_direction.sender)):
+                socket.ended, socket.closes = self._connections.now, either_direction.stream.closes
 
-    def on_refused(self, way: Way) -> None:
-        if write_address(way[2]) in self._machines:
-            self._refused[way[3]] = self._connections.now
+    def on_refused(self, flow: Flow) -> None:
+        if write_address(flow[2]) in self._machines:
+            self._refused_at[flow[3]] = self._connections.now
 
-    def on_broken_off(self, asking: Stream) -> None:
-        address = write_address(asking.way[2])
-        if asking.back.zmtp.socket and (socket := self.of.get(self.at(address, asking.way[3]))):
-            socket.kind = asking.back.zmtp.socket
+    def on_broken_off(self, client_stream: Stream) -> None:
+        address = write_address(client_stream.flow[2])
+        if client_stream.reverse.zmtp.socket and (socket := self.by_host.get(self.at(address, client_stream.flow[3]))):
+            socket.kind = client_stream.reverse.zmtp.socket
 
-    def on_message(self, message: WireMessage, side: Side) -> None:
+    def on_message(self, message: WireMessage, direction: Direction) -> None:
         if self._held is None:
-            self._look_at(message)
+            self._collect_evidence(message)
             return
         if message.origin is None and message.pattern != "subscription":
             self._lamport.add(
-                message.sender, message.payload, message.request.payload if message.request else side.last_reply
+                message.sender, message.payload, message.request.payload if message.request else direction.last_reply
             )
         self._held.append(message)
         self._held_bytes += message.size
         if len(self._held) >= SAMPLE_MAX or self._held_bytes > 16 << 20:
-            self._release()
+            self._process_held_messages()
 
     # Evidence.
 
-    def _release(self) -> None:
-        held, self._held = self._held or [], None
+    def _process_held_messages(self) -> None:
+        held_messages, self._held = self._held or [], None
         self._lamport.infer()
-        for message in held:
-            self._look_at(message)
+        for message in held_messages:
+            self._collect_evidence(message)
 
-    def _look_at(self, message: WireMessage) -> None:
-        sender, receiver = self.of.get(message.sender), self.of.get(message.receiver)
+    def _collect_evidence(self, message: WireMessage) -> None:
+        sender, receiver = self.by_host.get(message.sender), self.by_host.get(message.receiver)
         if message.pattern == "subscription":
             if sender is not None and sender.kind == "SUB":
                 self._on_subscription(message, sender)
             return
-        found = self._lamport.read(message.payload)
-        stamp = found[1] if found and found[1] else -1
+        clock_field = self._lamport.read(message.payload)
+        stamp = clock_field[1] if clock_field and clock_field[1] else -1
         if sender is not None:
             self._on_sent(message, sender, stamp)
         if receiver is not None:
-            self._use(receiver, message)
+            self._mark_active(receiver, message)
             receiver.stamp_known = max(receiver.stamp_known, stamp)
-            receiver.owes |= message.pattern == "request"
+            receiver.owes_reply |= message.pattern == "request"
             if receiver.listens:
                 self._arrived.append((receiver, message.body))
             if message.pattern != "publication":
-                self._estrange(receiver, self.of.get(message.author))
+                self._mark_as_different_programs(receiver, self.by_host.get(message.author))
             elif len(receiver.topics) < TOPICS_MAX and not receiver.shows_start:
                 receiver.topics.add(message.topic)
 
-    def _on_sent(self, message: WireMessage, sender: Socket, stamp: int) -> None:
+    def _on_sent(self, message: WireMessage, sender: ObservedSocket, stamp: int) -> None:
         if message.origin is not None and sender.listens:
-            if (inlet := self.of.get(message.origin.receiver)) and inlet.listens and inlet is not sender:
+            if (inlet := self.by_host.get(message.origin.receiver)) and inlet.listens and inlet is not sender:
                 sender.relays.add(inlet)
                 inlet.relays.add(sender)
         else:
             sender.sent += 1
-            if sender.sent <= LOOKED_MAX:
-                _note_words(message, sender)
+            if sender.sent <= EXAMINED_MAX:
+                _record_field_values(message, sender)
                 self._vote(message, sender, stamp)
                 if sender.listens and len(body := message.body) > 16:  # a broker may wrap what it passes on
                     sender.relays |= {
-                        inlet for inlet, got in self._arrived if inlet is not sender and body in got and body != got
+                        inlet for inlet, arrived_body in self._arrived if inlet is not sender and body in arrived_body and body != arrived_body
                     }
             if stamp >= 0:
                 sender.stamp_sent = sender.stamp_known = stamp
         if message.pattern == "reply":
-            sender.owes, sender.answers = False, True
-        self._use(sender, message)
+            sender.owes_reply, sender.has_replied = False, True
+        self._mark_active(sender, message)
 
-    def _vote(self, message: WireMessage, sender: Socket, stamp: int) -> None:
-        others = [one for one in self._active if one is not sender and not one.relays and one.ended >= message.time - 1]
+    def _vote(self, message: WireMessage, sender: ObservedSocket, stamp: int) -> None:
+        others = [other for other in self._active if other is not sender and not other.relays and other.ended >= message.time - 1]
         if stamp >= 0:
-            sender.conflicts.update(one for one in others if one.stamp_sent >= stamp and one.ended > message.time)
+            sender.conflicts.update(other for other in others if other.stamp_sent >= stamp and other.ended > message.time)
             if stamp - max(sender.stamp_known, 0) <= 1 or (
                 message.pattern == "reply" and stamp - sender.stamp_known <= CLOCK_STEP
             ):
                 return
-            near = [one for one in others if 0 < stamp - one.stamp_known <= CLOCK_STEP and one.kind != "SUB"]
-            latest = max((one.stamp_known for one in near), default=0)
-            chosen = [one for one in near if one.stamp_known == latest]
-            chosen = [one for one in chosen if message.time - one.last_time <= WORK_SECONDS] or chosen
+            near_sockets = [other for other in others if 0 < stamp - other.stamp_known <= CLOCK_STEP and other.kind != "SUB"]
+            highest_stamp = max((other.stamp_known for other in near_sockets), default=0)
+            winners = [other for other in near_sockets if other.stamp_known == highest_stamp]
+            winners = [other for other in winners if message.time - other.last_time <= WORK_SECONDS] or winners
         elif message.pattern == "reply":
             return
         else:
             # A client may ask at the very moment at which some port answers another client.
-            others = [one for one in others if message.pattern == "publication" or not one.listens]
-            idle = {one: 0.0 if one.owes else message.time - one.last_time for one in others if one.owes or one.answers}
-            least = min(idle.values(), default=0.0)
-            chosen = [one for one, seconds in idle.items() if seconds == least <= WORK_SECONDS]
-        sender.tries += 1
-        sender.votes.update(chosen)
+            others = [other for other in others if message.pattern == "publication" or not other.listens]
+            idle_seconds = {other: 0.0 if other.owes_reply else message.time - other.last_time for other in others if other.owes_reply or other.has_replied}
+            shortest_idle = min(idle_seconds.values(), default=0.0)
+            winners = [other for other, seconds in idle_seconds.items() if seconds == shortest_idle <= WORK_SECONDS]
+        sender.ballots += 1
+        sender.votes.update(winners)
 
-    def _on_subscription(self, message: WireMessage, sender: Socket) -> None:
+    def _on_subscription(self, message: WireMessage, sender: ObservedSocket) -> None:
         if len(sender.topics) < TOPICS_MAX and message.kind == "subscribe":
             sender.topics.add(message.topic)
             topic = message.frames[0][1:]
             for other in reversed(self._active) if topic else ():
-                is_asker = other.kind in ("REQ", "DEALER") and not other.listens
-                if is_asker and message.time - other.last_time <= TOPIC_SECONDS and topic in other.last_body:
-                    sender.tries += 1
+                is_requester = other.kind in ("REQ", "DEALER") and not other.listens
+                if is_requester and message.time - other.last_time <= TOPIC_SECONDS and topic in other.last_body:
+                    sender.ballots += 1
                     sender.votes[other] += 1
                     break
 
-    def _use(self, socket: Socket, message: WireMessage) -> None:
+    def _mark_active(self, socket: ObservedSocket, message: WireMessage) -> None:
         socket.last_time, socket.last_body = message.time, message.body
         self._active.pop(socket, None)
         self._active[socket] = None
@@ -241,17 +241,17 @@ class Sockets:
             oldest.last_body = b""
             del self._active[oldest]
 
-    def _estrange(self, one: Socket, other: Socket | None) -> None:
-        if other is not None and other is not one:
-            one.strangers.add(other)
-            other.strangers.add(one)
+    def _mark_as_different_programs(self, socket: ObservedSocket, other: ObservedSocket | None) -> None:
+        if other is not None and other is not socket:
+            socket.in_other_programs.add(other)
+            other.in_other_programs.add(socket)
 
 
-def _note_words(message: WireMessage, sender: Socket) -> None:
+def _record_field_values(message: WireMessage, sender: ObservedSocket) -> None:
     sender.kinds.add(message.kind)
     for key, value in leaves(message.value):
         is_short = type(value) is int or (type(value) is str and 0 < len(value) <= WORD_MAX)
-        if is_short and value != message.kind and (key in sender.words or len(sender.words) < WORD_MAX):
+        if is_short and value != message.kind and (key in sender.field_values or len(sender.field_values) < WORD_MAX):
             word = str(value)
-            if sender.words.setdefault(key, word) != word:
-                sender.words[key] = None
+            if sender.field_values.setdefault(key, word) != word:
+                sender.field_values[key] = None

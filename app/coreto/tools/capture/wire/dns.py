@@ -26,17 +26,17 @@ def read_lookup(data: bytes) -> Lookup | None:
     """Return None for any other DNS message, and for a damaged one."""
     try:
         flags, questions, records = unpack_from("!2xHHH", data)
-        labels, at = read_name(data, 12)
-        if questions != 1 or not labels or unpack_from("!H", data, at)[0] not in _ADDRESS_BYTES:
+        labels, offset = read_name(data, 12)
+        if questions != 1 or not labels or unpack_from("!H", data, offset)[0] not in _ADDRESS_BYTES:
             return None
-        at += 4
+        offset += 4
         addresses = []
         for _record in range(records):
-            at = read_name(data, at)[1]
-            kind, length = unpack_from("!H6xH", data, at)
-            at += 10 + length
-            if _ADDRESS_BYTES.get(kind) == length and at <= len(data):
-                addresses.append(data[at - length : at])
+            offset = read_name(data, offset)[1]
+            record_type, length = unpack_from("!H6xH", data, offset)
+            offset += 10 + length
+            if _ADDRESS_BYTES.get(record_type) == length and offset <= len(data):
+                addresses.append(data[offset - length : offset])
     except (StructError, IndexError):
         return None
     name = b".".join(labels).decode("ascii", "replace")
@@ -45,10 +45,10 @@ def read_lookup(data: bytes) -> Lookup | None:
     return Lookup(name, [], failed=False, is_question=True)
 
 
-def read_name(data: bytes, at: int) -> tuple[list[bytes], int]:
+def read_name(data: bytes, offset: int) -> tuple[list[bytes], int]:
     """Return the labels of a name and its end. A pointer ends a name, and is not followed."""
     labels = []
-    while 0 < data[at] < 0xC0:
-        labels.append(data[at + 1 : at + 1 + data[at]])
-        at += 1 + data[at]
-    return labels, at + (2 if data[at] else 1)
+    while 0 < data[offset] < 0xC0:
+        labels.append(data[offset + 1 : offset + 1 + data[offset]])
+        offset += 1 + data[offset]
+    return labels, offset + (2 if data[offset] else 1)

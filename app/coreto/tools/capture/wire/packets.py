@@ -32,13 +32,13 @@ _RESOLUTION, _OFFSET = 9, 14
 _FAMILIES = {1: (socket.AF_INET, 4), 2: (socket.AF_INET6, 16)}
 
 
-def begins_capture(begin: bytes) -> bool:
+def begins_capture(first_bytes: bytes) -> bool:
     """Whether a file that starts with these bytes is a pcap or pcapng file."""
-    return begin[:4] in _PCAP or begin[:4] == _PCAPNG
+    return first_bytes[:4] in _PCAP or first_bytes[:4] == _PCAPNG
 
 
 class _Interface(NamedTuple):
-    link: int
+    link_type: int
     per_second: int
     offset: int
 
@@ -47,119 +47,119 @@ class _DamagedError(Exception):
     pass
 
 
-class Packets:
+class PacketReader:
     """Reads one stream. After damage it reads no more, because neither format marks where a packet begins."""
 
     def __init__(self, on_packet: Callable[[float, int, bytes], None], on_name: Callable[[str, str], None]) -> None:
         """`on_packet` gets the time, the link type and the bytes; `on_name` an address and its host name."""
         self.count = 0
-        self.trouble = ""
+        self.error = ""
         """no_capture, damaged or cut_off; or an empty string."""
-        self.place = 0
+        self.bytes_read = 0
         """Number of bytes that were understood."""
         self._on_packet = on_packet
         self._on_name = on_name
         self._buffer = bytearray()
-        self._needed = 4
+        self._bytes_needed = 4
         self._read: Callable[[bytes], int] = self._read_magic
-        self._order = "<"
-        self._unit = 1e-6
-        self._link = 0
+        self._byte_order = "<"
+        self._time_unit = 1e-6
+        self._link_type = 0
         self._interfaces: list[_Interface] = []
         self._time = 0.0
 
     def feed(self, data: bytes) -> None:
-        if self.trouble:
+        if self.error:
             return
         self._buffer += data
-        while len(self._buffer) >= self._needed and not self.trouble:
+        while len(self._buffer) >= self._bytes_needed and not self.error:
             used = self._read(bytes(self._buffer))
             del self._buffer[:used]
-            self.place += used
+            self.bytes_read += used
 
     def finish(self) -> None:
         """End the stream."""
-        if not self.trouble and self._read == self._read_magic:
-            self.trouble = "no_capture"
-        elif not self.trouble and self._buffer:
-            self.trouble = "cut_off"
+        if not self.error and self._read == self._read_magic:
+            self.error = "no_capture"
+        elif not self.error and self._buffer:
+            self.error = "cut_off"
 
-    # Each of these methods returns the number of bytes that it used, and sets `_needed`.
+    # Each of these methods returns the number of bytes that it used, and sets `_bytes_needed`.
 
     def _read_magic(self, data: bytes) -> int:
         if data[:4] == _PCAPNG:
-            self._read, self._needed = self._read_blocks, 12
+            self._read, self._bytes_needed = self._read_blocks, 12
         elif data[:4] in _PCAP:
-            self._order, self._unit = _PCAP[data[:4]]
-            self._read, self._needed = self._read_header, 24
+            self._byte_order, self._time_unit = _PCAP[data[:4]]
+            self._read, self._bytes_needed = self._read_header, 24
         else:
-            self.trouble = "no_capture"
+            self.error = "no_capture"
         return 0
 
     def _read_header(self, data: bytes) -> int:
-        self._link = unpack_from(self._order + "I", data, 20)[0] & 0xFFFF
-        self._read, self._needed = self._read_records, 16
+        self._link_type = unpack_from(self._byte_order + "I", data, 20)[0] & 0xFFFF
+        self._read, self._bytes_needed = self._read_records, 16
         return 24
 
     def _read_records(self, data: bytes) -> int:
-        unpack, at, size = Struct(self._order + "IIII").unpack_from, 0, len(data)
-        self._needed, unit, link, on_packet = 16, self._unit, self._link, self._on_packet
-        while at + 16 <= size:
-            seconds, fraction, length, on_wire = unpack(data, at)
+        unpack, position, size = Struct(self._byte_order + "IIII").unpack_from, 0, len(data)
+        self._bytes_needed, unit, link_type, on_packet = 16, self._time_unit, self._link_type, self._on_packet
+        while position + 16 <= size:
+            seconds, fraction, length, on_wire = unpack(data, position)
             if not 0 < length <= PACKET_BYTES_MAX or not on_wire:
-                self.trouble = "damaged"
+                self.error = "damaged"
                 break
-            end = at + 16 + length
+            end = position + 16 + length
             if end > size:
-                self._needed = end - at
+                self._bytes_needed = end - position
                 break
             time = seconds + fraction * unit
             if time >= self._time:  # the usual case of `_deliver`
                 self._time = time
                 self.count += 1
-                on_packet(time, link, data[at + 16 : end])
+                on_packet(time, link_type, data[position + 16 : end])
             else:
-                self._deliver(time, link, data[at + 16 : end])
-            at = end
-        return at
+                self._deliver(time, link_type, data[position + 16 : end])
+            position = end
+        return position
 
     def _read_blocks(self, data: bytes) -> int:
-        at, self._needed = 0, 12
+        position, self._bytes_needed = 0, 12
         try:
-            while at + 12 <= len(data):
-                if data.startswith(_PCAPNG, at):
-                    self._order, self._interfaces = _ORDERS[data[at + 8 : at + 12]], []
-                kind, length = unpack_from(self._order + "II", data, at)
+            while position + 12 <= len(data):
+                if data.startswith(_PCAPNG, position):
+                    self._byte_order, self._interfaces = _ORDERS[data[position + 8 : position + 12]], []
+                kind, length = unpack_from(self._byte_order + "II", data, position)
                 if not 12 <= length <= BLOCK_BYTES_MAX or length % 4:
                     raise _DamagedError
-                if at + length > len(data):
-                    self._needed = length
+                if position + length > len(data):
+                    self._bytes_needed = length
                     break
-                if data[at + 4 : at + 8] != data[at + length - 4 : at + length]:
+                if data[position + 4 : position + 8] != data[position + length - 4 : position + length]:
                     raise _DamagedError
-                packet = self._read_block(kind, data[at + 8 : at + length - 4])
+                packet = self._read_block(kind, data[position + 8 : position + length - 4])
                 if packet is not None:
                     self._deliver(*packet)
-                at += length
+                position += length
         except (_DamagedError, StructError, KeyError, IndexError):
-            self.trouble = "damaged"
-        return at
+            self.error = "damaged"
+        return position
 
     def _read_block(self, kind: int, body: bytes) -> tuple[float, int, bytes] | None:
         if kind in (_PACKET, _OLD_PACKET):
-            number, high, low, length = unpack_from(self._order + ("IIII" if kind == _PACKET else "H2xIII"), body)
+            number, high, low, length = unpack_from(self._byte_order + ("IIII" if kind == _PACKET else "H2xIII"), body)
             if 20 + length > len(body):
                 raise _DamagedError
-            link, per_second, offset = self._interfaces[number]
-            return (high << 32 | low) / per_second + offset, link, body[20 : 20 + length]
+            link_type, per_second, offset = self._interfaces[number]
+            return (high << 32 | low) / per_second + offset, link_type, body[20 : 20 + length]
         if kind == _SIMPLE_PACKET:
-            return self._time, self._interfaces[0].link, body[4 : 4 + unpack_from(self._order + "I", body)[0]]
+            return self._time, self._interfaces[0].link_type, body[4 : 4 + unpack_from(self._byte_order + "I", body)[0]]
         if kind == _INTERFACE and len(self._interfaces) < INTERFACES_MAX:
             options = dict(self._options(body, 8))
             power = options.get(_RESOLUTION, b"\x06")[0]
-            offset = unpack_from(self._order + "q", options.get(_OFFSET, bytes(8)))[0]
+            offset = unpack_from(self._byte_order + "q", options.get(_OFFSET, bytes(8)))[0]
             per_second = 2 ** (power & 0x7F) if power & 0x80 else 10**power
-            self._interfaces.append(_Interface(unpack_from(self._order + "H", body)[0], per_second, offset))
+            self._interfaces.append(_Interface(unpack_from(self._byte_order + "H", body)[0], per_second, offset))
         elif kind == _NAMES:
             for code, record in self._options(body, 0):
                 if code in _FAMILIES and len(record) > (size := _FAMILIES[code][1]):
@@ -167,18 +167,18 @@ class Packets:
                     self._on_name(socket.inet_ntop(_FAMILIES[code][0], record[:size]), name)
         return None
 
-    def _options(self, body: bytes, at: int) -> list[tuple[int, bytes]]:
-        found = []
-        while at + 4 <= len(body):
-            code, length = unpack_from(self._order + "HH", body, at)
+    def _options(self, body: bytes, position: int) -> list[tuple[int, bytes]]:
+        options = []
+        while position + 4 <= len(body):
+            code, length = unpack_from(self._byte_order + "HH", body, position)
             if not code:
                 break
-            found.append((code, body[at + 4 : at + 4 + length]))
-            at += 4 + length + -length % 4
-        return found
+            options.append((code, body[position + 4 : position + 4 + length]))
+            position += 4 + length + -length % 4
+        return options
 
-    def _deliver(self, time: float, link: int, packet: bytes) -> None:
+    def _deliver(self, time: float, link_type: int, packet: bytes) -> None:
         if 0 <= time < TIME_MAX and not 0 < self._time - time < JITTER_SECONDS:
             self._time = time
         self.count += 1
-        self._on_packet(self._time, link, packet)
+        self._on_packet(self._time, link_type, packet)

@@ -14,8 +14,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import NamedTuple, Protocol
 
-from coreto.tools.capture.wire.network import ACK, FIN, RST, STALLED, SYN, Way
-from coreto.tools.capture.wire.zmtp import Zmtp, begins_greeting, is_whole_frames
+from coreto.tools.capture.wire.network import ACK, FIN, RST, STALLED, SYN, Flow
+from coreto.tools.capture.wire.zmtp import ZmtpReader, begins_greeting, is_whole_frames
 
 CONNECTIONS_MAX = 10_000
 """Maximum connections in the table."""
@@ -25,7 +25,7 @@ HELD_BYTES_MAX = 8 << 20
 """If one direction holds more than this behind missing bytes, they are taken as lost: no sender is that far ahead."""
 UNPLACED_BYTES_MAX = 256 << 10
 """The same for a direction whose beginning has not been seen."""
-KEPT_BYTES_MAX = 48 << 20
+BUFFERED_BYTES_MAX = 48 << 20
 """Maximum bytes of all connections that wait for more bytes."""
 SEGMENT_BYTES = 120
 """What a held segment costs in memory besides its data."""
@@ -34,37 +34,37 @@ _ACK_OR_RST, _ENDS = ACK | RST, FIN | RST
 _WRAP, _HALF = 0xFFFF_FFFF, 0x8000_0000
 
 
-class Resumed(NamedTuple):
+class LateSocket(NamedTuple):
     """What the handshake would have told about the sender of one direction."""
 
     socket: str
     connects: bool | None
 
 
-class Listener(Protocol):
+class ConnectionListener(Protocol):
     """Gets what happens on connections."""
 
     def on_socket(self, stream: Stream) -> None: ...
 
     def on_message(self, stream: Stream, frames: list[bytes], size: int) -> None: ...
 
-    def on_refused(self, way: Way) -> None: ...
+    def on_refused(self, flow: Flow) -> None: ...
 
     def on_end(self, stream: Stream) -> None: ...
 
-    def on_forgotten(self, stream: Stream, trouble: str) -> None: ...
+    def on_forgotten(self, stream: Stream, error: str) -> None: ...
 
 
 class Stream:
     """One direction of a connection."""
 
-    __slots__ = ("_held", "_held_bytes", "_next", "acknowledged", "back", "began", "closes", "connects", "ended",
-                 "first", "is_ended", "is_late", "kept", "number", "stalls", "way", "zmtp")  # fmt: skip
-    back: Stream
+    __slots__ = ("_held", "_held_bytes", "_delivered_bytes", "acknowledged", "reverse", "began", "closes", "connects", "ended",
+                 "first_sequence", "is_ended", "is_late", "buffered_bytes", "number", "stalls", "flow", "zmtp")  # fmt: skip
+    reverse: Stream
     """The other direction."""
 
-    def __init__(self, way: Way, number: int, listener: Listener) -> None:
-        self.way = way
+    def __init__(self, flow: Flow, number: int, listener: ConnectionListener) -> None:
+        self.flow = flow
         self.number = number
         """The number of the connection; the same in both directions."""
         self.connects: bool | None = None
@@ -75,90 +75,90 @@ class Stream:
         self.began = self.ended = 0.0
         self.is_late = False
         """Whether the connection is older than the capture, and is read all the same."""
-        self.first: int | None = None
+        self.first_sequence: int | None = None
         """The sequence number of the first byte."""
         self.acknowledged: int | None = None
         """The sequence number that the receiver last asked for."""
         self.stalls = 0
         """How often the receiver has reported that it can take no more bytes."""
-        self.kept = 0
-        self.zmtp = Zmtp(partial(listener.on_socket, self), partial(listener.on_message, self))
-        self._next = 0
+        self.buffered_bytes = 0
+        self.zmtp = ZmtpReader(partial(listener.on_socket, self), partial(listener.on_message, self))
+        self._delivered_bytes = 0
         """Number of bytes passed on."""
         self._held: list[tuple[int, bytes]] = []
-        """A heap by position; by sequence number as long as `first` is unknown."""
+        """A heap by position; by sequence number as long as `first_sequence` is unknown."""
         self._held_bytes = 0
 
     @property
-    def trouble(self) -> str:
+    def error(self) -> str:
         """Why bytes of this direction have not been read, or an empty string."""
-        if self.zmtp.trouble:
-            return self.zmtp.trouble
-        if self.first is None:
+        if self.zmtp.error:
+            return self.zmtp.error
+        if self.first_sequence is None:
             return "midstream" if self._held else ""
         # A FIN counts as one byte.
-        is_behind = self.acknowledged is not None and 1 < (self.acknowledged - self.first - self._next) & _WRAP < _HALF
+        is_behind = self.acknowledged is not None and 1 < (self.acknowledged - self.first_sequence - self._delivered_bytes) & _WRAP < _HALF
         return "gap" if self._held or is_behind else ""
 
-    def may_begin_at(self, first: int) -> bool:
+    def may_begin_at(self, first_sequence: int) -> bool:
         """Whether a SYN can belong to this direction: as a copy, or because it was captured late."""
-        if self.first is not None:
-            return self.first == first
-        return not self.zmtp.trouble and all((sequence - first) & _WRAP < HELD_BYTES_MAX for sequence, _ in self._held)
+        if self.first_sequence is not None:
+            return self.first_sequence == first_sequence
+        return not self.zmtp.error and all((sequence - first_sequence) & _WRAP < HELD_BYTES_MAX for sequence, _ in self._held)
 
-    def begin(self, first: int) -> None:
-        if self.first is None:
-            self.first = first & _WRAP
-            held, self._held, self._held_bytes = self._held, [], 0
-            for sequence, data in held:
+    def begin(self, first_sequence: int) -> None:
+        if self.first_sequence is None:
+            self.first_sequence = first_sequence & _WRAP
+            held_segments, self._held, self._held_bytes = self._held, [], 0
+            for sequence, data in held_segments:
                 self.add(sequence, data)
 
-    def resume(self, first: int) -> None:
+    def resume(self, first_sequence: int) -> None:
         """Begin in the middle, and drop the rest of a message that came before."""
-        self.first, self._held, self._held_bytes = first, [], 0
+        self.first_sequence, self._held, self._held_bytes = first_sequence, [], 0
 
     def add(self, sequence: int, data: bytes) -> bool:
         """Take a segment; return whether bytes may wait in memory now."""
-        if self.first is not None and sequence == (self.first + self._next) & _WRAP and not self._held:
-            self._next += len(data)
+        if self.first_sequence is not None and sequence == (self.first_sequence + self._delivered_bytes) & _WRAP and not self._held:
+            self._delivered_bytes += len(data)
             return self.zmtp.feed(data)
-        self._place(sequence, data)
+        self._add_out_of_order(sequence, data)
         return True
 
-    def _place(self, sequence: int, data: bytes) -> None:
-        if self.zmtp.trouble:
+    def _add_out_of_order(self, sequence: int, data: bytes) -> None:
+        if self.zmtp.error:
             return
-        if self.first is None:
+        if self.first_sequence is None:
             self._hold(sequence, data, UNPLACED_BYTES_MAX)
             if begins_greeting(data) and not self.is_late:
                 self.begin(sequence)
             return
-        ahead = (sequence - self.first - self._next + _HALF & _WRAP) - _HALF
+        ahead = (sequence - self.first_sequence - self._delivered_bytes + _HALF & _WRAP) - _HALF
         if ahead > 0:
-            self._hold(self._next + ahead, data, HELD_BYTES_MAX)
+            self._hold(self._delivered_bytes + ahead, data, HELD_BYTES_MAX)
             return
-        self._pass_on(data[-ahead:])
-        while self._held and self._held[0][0] <= self._next:
-            place, data = heapq.heappop(self._held)
+        self._deliver(data[-ahead:])
+        while self._held and self._held[0][0] <= self._delivered_bytes:
+            position, data = heapq.heappop(self._held)
             self._held_bytes -= len(data) + SEGMENT_BYTES
-            self._pass_on(data[self._next - place :])
+            self._deliver(data[self._delivered_bytes - position :])
 
-    def measure(self) -> int:
-        """Update `kept`; return by how much it grew."""
-        before, self.kept = self.kept, self._held_bytes + self.zmtp.kept
-        return self.kept - before
+    def update_buffered_bytes(self) -> int:
+        """Update `buffered_bytes`; return by how much it grew."""
+        before, self.buffered_bytes = self.buffered_bytes, self._held_bytes + self.zmtp.buffered_bytes
+        return self.buffered_bytes - before
 
-    def give_up(self, trouble: str) -> None:
-        self.zmtp.stop(self.trouble or trouble)
+    def give_up(self, error: str) -> None:
+        self.zmtp.stop(self.error or error)
         self._held, self._held_bytes = [], 0
 
-    def _pass_on(self, data: bytes) -> None:
+    def _deliver(self, data: bytes) -> None:
         if data:
-            self._next += len(data)
+            self._delivered_bytes += len(data)
             self.zmtp.feed(data)
 
-    def _hold(self, place: int, data: bytes, bytes_max: int) -> None:
-        heapq.heappush(self._held, (place, data))
+    def _hold(self, position: int, data: bytes, bytes_max: int) -> None:
+        heapq.heappush(self._held, (position, data))
         self._held_bytes += len(data) + SEGMENT_BYTES
         if self._held_bytes > bytes_max:
             self.give_up("gap")
@@ -167,46 +167,46 @@ class Stream:
 class Connections:
     """The table of connections."""
 
-    def __init__(self, listener: Listener, late: Callable[[Way], Resumed | None] = lambda _way: None) -> None:
+    def __init__(self, listener: ConnectionListener, late_socket_of: Callable[[Flow], LateSocket | None] = lambda _flow: None) -> None:
         self.now = 0.0
         """The time of the latest segment."""
         self.may_resume = False
         """Whether a connection that is older than the capture looks like ZeroMQ, and is not read."""
-        self.calling: dict[int, Stream] = {}
+        self.unanswered: dict[int, Stream] = {}
         """The connections whose SYN has had no answer."""
-        self._late = late
+        self._late_socket_of = late_socket_of
         self._listener = listener
-        self._streams: dict[Way, Stream] = {}
+        self._streams: dict[Flow, Stream] = {}
         self._open: OrderedDict[int, Stream] = OrderedDict()
         self._ended: OrderedDict[int, Stream] = OrderedDict()
-        self._count = 0
-        self._kept = 0
+        self._connection_count = 0
+        self._buffered_bytes = 0
         self._forgotten: Counter[str] = Counter()
 
-    def take(self, time: float, way: Way, sequence: int, acknowledged: int, flags: int, data: bytes) -> None:
+    def on_segment(self, time: float, flow: Flow, sequence: int, acknowledged: int, flags: int, data: bytes) -> None:
         self.now = time
-        stream = self._streams.get(way)
+        stream = self._streams.get(flow)
         if flags & SYN:
             sequence += 1
-            stream = self._synchronize(stream, way, sequence & _WRAP, connects=not flags & ACK)
+            stream = self._on_syn(stream, flow, sequence & _WRAP, connects=not flags & ACK)
         elif stream is None:
             if not data:
                 return
-            stream = self._new(way)
-        if stream.first is None and data:
+            stream = self._add_connection(flow)
+        if stream.first_sequence is None and data:
             self._try_to_resume(stream, sequence, data)
         if flags & _ACK_OR_RST == ACK:
-            stream.back.acknowledged = acknowledged
+            stream.reverse.acknowledged = acknowledged
             if flags >= STALLED:
-                stream.back.stalls += 1
-        if data and not flags & RST and (stream.add(sequence, data) or stream.kept):
-            self._kept += stream.measure()
-            if self._kept > KEPT_BYTES_MAX:
+                stream.reverse.stalls += 1
+        if data and not flags & RST and (stream.add(sequence, data) or stream.buffered_bytes):
+            self._buffered_bytes += stream.update_buffered_bytes()
+            if self._buffered_bytes > BUFFERED_BYTES_MAX:
                 stream.give_up("crowded")
-                self._kept += stream.measure()
+                self._buffered_bytes += stream.update_buffered_bytes()
         if flags & _ENDS and not stream.is_ended:
-            if flags & RST and stream.first is None and stream.back.connects:
-                self._listener.on_refused(stream.back.way)
+            if flags & RST and stream.first_sequence is None and stream.reverse.connects:
+                self._listener.on_refused(stream.reverse.flow)
             stream.closes = True
             self._end(stream)
 
@@ -216,47 +216,47 @@ class Connections:
 
     def unread(self, *, is_over: bool) -> Counter[str]:
         """Count the connections that could not be read to their end, by the reason."""
-        found = self._forgotten + Counter(trouble_of(stream, is_over=is_over) for stream in self.streams())
-        del found[""]
-        return found
+        counts = self._forgotten + Counter(connection_error(stream, is_over=is_over) for stream in self.streams())
+        del counts[""]
+        return counts
 
     def _try_to_resume(self, stream: Stream, sequence: int, data: bytes) -> None:
-        is_old = stream.is_late or (stream.connects is None and stream.back.first is None)
-        if not is_old or stream.zmtp.trouble or not is_whole_frames(data):
+        is_old = stream.is_late or (stream.connects is None and stream.reverse.first_sequence is None)
+        if not is_old or stream.zmtp.error or not is_whole_frames(data):
             return
         if not stream.is_late:
-            sender, receiver = self._late(stream.way), self._late(stream.back.way)
+            sender, receiver = self._late_socket_of(stream.flow), self._late_socket_of(stream.reverse.flow)
             if sender is None or receiver is None:
                 self.may_resume = True
                 return
-            for one, (socket, connects) in ((stream, sender), (stream.back, receiver)):
-                one.zmtp.resume(socket)
-                one.connects, one.is_late = connects, True
+            for either_stream, (socket, connects) in ((stream, sender), (stream.reverse, receiver)):
+                either_stream.zmtp.resume(socket)
+                either_stream.connects, either_stream.is_late = connects, True
             self._listener.on_socket(stream)
         stream.resume(sequence)
 
-    def _synchronize(self, stream: Stream | None, way: Way, first: int, *, connects: bool) -> Stream:
-        if stream is not None and (stream.is_late or not stream.may_begin_at(first)):
+    def _on_syn(self, stream: Stream | None, flow: Flow, first_sequence: int, *, connects: bool) -> Stream:
+        if stream is not None and (stream.is_late or not stream.may_begin_at(first_sequence)):
             self._forget(stream)  # a new connection between the same ports
             stream = None
-        stream = stream or self._new(way)
-        stream.connects, stream.back.connects = connects, not connects
-        stream.begin(first)
-        if connects and stream.back.first is None and not stream.is_ended:
-            self.calling[stream.number] = stream
+        stream = stream or self._add_connection(flow)
+        stream.connects, stream.reverse.connects = connects, not connects
+        stream.begin(first_sequence)
+        if connects and stream.reverse.first_sequence is None and not stream.is_ended:
+            self.unanswered[stream.number] = stream
         else:
-            self.calling.pop(stream.number, None)
+            self.unanswered.pop(stream.number, None)
         return stream
 
-    def _new(self, way: Way) -> Stream:
+    def _add_connection(self, flow: Flow) -> Stream:
         if len(self._open) >= CONNECTIONS_MAX:
             self._make_room()
-        self._count += 1
-        stream = Stream(way, self._count, self._listener)
-        back = Stream((way[2], way[3], way[0], way[1]), self._count, self._listener)
-        stream.back, back.back = back, stream
+        self._connection_count += 1
+        stream = Stream(flow, self._connection_count, self._listener)
+        back = Stream((flow[2], flow[3], flow[0], flow[1]), self._connection_count, self._listener)
+        stream.reverse, back.reverse = back, stream
         stream.began = back.began = self.now
-        self._streams[back.way], self._streams[way] = back, stream
+        self._streams[back.flow], self._streams[flow] = back, stream
         self._open[stream.number] = stream
         return stream
 
@@ -271,27 +271,27 @@ class Connections:
             self._forget(oldest)
 
     def _end(self, stream: Stream) -> None:
-        stream.is_ended = stream.back.is_ended = True
-        stream.ended = stream.back.ended = self.now
-        self.calling.pop(stream.number, None)
+        stream.is_ended = stream.reverse.is_ended = True
+        stream.ended = stream.reverse.ended = self.now
+        self.unanswered.pop(stream.number, None)
         self._ended[stream.number] = self._open.pop(stream.number)
         self._listener.on_end(stream)
         if len(self._ended) > ENDED_MAX:
             self._forget(next(iter(self._ended.values())))
 
     def _forget(self, stream: Stream) -> None:
-        trouble = trouble_of(stream, is_over=True)
-        self._forgotten[trouble] += 1
-        self.calling.pop(stream.number, None)
-        self._listener.on_forgotten(stream, trouble)
+        error = connection_error(stream, is_over=True)
+        self._forgotten[error] += 1
+        self.unanswered.pop(stream.number, None)
+        self._listener.on_forgotten(stream, error)
         (self._ended if stream.is_ended else self._open).pop(stream.number)
-        for one in (stream, stream.back):
-            self._streams.pop(one.way, None)
-            self._kept -= one.kept
-            one.give_up("")
+        for either_stream in (stream, stream.reverse):
+            self._streams.pop(either_stream.flow, None)
+            self._buffered_bytes -= either_stream.buffered_bytes
+            either_stream.give_up("")
 
 
-def trouble_of(stream: Stream, *, is_over: bool = False) -> str:
+def connection_error(stream: Stream, *, is_over: bool = False) -> str:
     """Return why a connection has not been read completely, or an empty string."""
-    is_inside = is_over and (stream.zmtp.is_inside_message or stream.back.zmtp.is_inside_message)
-    return stream.trouble or stream.back.trouble or ("unfinished" if is_inside else "")
+    is_inside = is_over and (stream.zmtp.is_inside_message or stream.reverse.zmtp.is_inside_message)
+    return stream.error or stream.reverse.error or ("unfinished" if is_inside else "")

@@ -23,7 +23,7 @@ SOCKETS = frozenset({"REQ", "REP", "DEALER", "ROUTER", "PUB", "XPUB", "SUB", "XS
                      "CLIENT", "SERVER", "RADIO", "DISH", "SCATTER", "GATHER", "PEER", "CHANNEL"})  # fmt: skip
 UNKNOWN_SOCKET = "?"
 """The type of a socket whose handshake was not captured, and whose messages do not tell."""
-FITTING = {
+COMPATIBLE_TYPES = {
     "REQ": ("REP", "ROUTER"), "REP": ("REQ", "DEALER"), "DEALER": ("REP", "DEALER", "ROUTER"),
     "ROUTER": ("REQ", "DEALER", "ROUTER"), "PUB": ("SUB", "XSUB"), "XPUB": ("SUB", "XSUB"), "SUB": ("PUB", "XPUB"),
     "XSUB": ("PUB", "XPUB"), "PUSH": ("PULL",), "PULL": ("PUSH",), "PAIR": ("PAIR",),
@@ -39,56 +39,56 @@ def begins_greeting(data: bytes) -> bool:
     return len(data) >= 10 and data[0] == 0xFF and data[9] == 0x7F
 
 
-def fit(socket: str, other: str) -> bool:
+def are_compatible(socket: str, other: str) -> bool:
     """Whether two sockets may be connected. A type that is unknown or a draft fits all."""
-    return socket not in FITTING or other not in FITTING or other in FITTING[socket]
+    return socket not in COMPATIBLE_TYPES or other not in COMPATIBLE_TYPES or other in COMPATIBLE_TYPES[socket]
 
 
 def is_whole_frames(data: bytes) -> bool:
     """Whether the bytes are frames, and end with the end of a message."""
-    at, flags = 0, _MORE
-    while at + 2 <= len(data):
-        flags = data[at]
+    position, flags = 0, _MORE
+    while position + 2 <= len(data):
+        flags = data[position]
         if flags > 6 or flags == _MORE | _COMMAND:
             return False
-        at += 9 + int.from_bytes(data[at + 1 : at + 9]) if flags & _LONG else 2 + data[at + 1]
-    return at == len(data) and not flags & _MORE
+        position += 9 + int.from_bytes(data[position + 1 : position + 9]) if flags & _LONG else 2 + data[position + 1]
+    return position == len(data) and not flags & _MORE
 
 
-class Zmtp:
+class ZmtpReader:
     """Turns the bytes of one direction into messages."""
 
-    __slots__ = ("_beginning", "_buffer", "_frames", "_frames_bytes", "_needed", "_on_message", "_on_socket", "_size",
-                 "_skip", "is_greeted", "routing_id", "socket", "trouble")  # fmt: skip
+    __slots__ = ("_beginning", "_buffer", "_frames", "_frames_bytes", "_bytes_needed", "_on_message", "_on_socket", "_size",
+                 "_bytes_to_skip", "is_greeted", "routing_id", "socket", "error")  # fmt: skip
 
     def __init__(self, on_socket: Callable[[], None], on_message: Callable[[list[bytes], int], None]) -> None:
         """`on_message` gets the frames and their true size in bytes."""
         self.socket = ""
         """The type of the socket that sends, once the handshake has named it."""
         self.routing_id = b""
-        self.trouble = ""
+        self.error = ""
         """Why the rest cannot be read: other (no ZeroMQ), old (ZMTP 2), encrypted, oversized or malformed."""
         self._on_socket = on_socket
         self._on_message = on_message
         self.is_greeted = False
         self._buffer = bytearray()
-        self._needed = 0
+        self._bytes_needed = 0
         self._frames: list[bytes] = []
         self._frames_bytes = 0
         self._size = 0
-        self._skip = 0
+        self._bytes_to_skip = 0
         """Bytes of a long frame that have yet to pass."""
         self._beginning = (0, b"")
         """The flags and the first bytes of that frame."""
 
     @property
-    def kept(self) -> int:
+    def buffered_bytes(self) -> int:
         """Bytes in memory."""
         return len(self._buffer) + self._frames_bytes
 
     @property
     def is_inside_message(self) -> bool:
-        return self.is_greeted and bool(self._buffer or self._frames or self._skip)
+        return self.is_greeted and bool(self._buffer or self._frames or self._bytes_to_skip)
 
     @property
     def has_begun(self) -> bool:
@@ -99,31 +99,31 @@ class Zmtp:
         """Go on as if greeting and handshake had been read."""
         self.is_greeted, self.socket = True, socket
 
-    def stop(self, trouble: str) -> None:
-        self.trouble = trouble
+    def stop(self, error: str) -> None:
+        self.error = error
         self._buffer, self._frames, self._frames_bytes = bytearray(), [], 0
 
     def feed(self, data: bytes) -> bool:
         """Read the next bytes; return whether some wait in memory now."""
-        if self.trouble:
+        if self.error:
             return False
         if self._buffer:
             self._buffer += data
-            if len(self._buffer) < self._needed:
+            if len(self._buffer) < self._bytes_needed:
                 return True
             data, self._buffer = bytes(self._buffer), bytearray()
-        at = 0 if self.is_greeted else self._greeting(data)
-        if self.socket and not self._frames and not self._skip:
-            at = self._read_short_messages(data, at)
-            if at == len(data):
+        position = 0 if self.is_greeted else self._read_greeting(data)
+        if self.socket and not self._frames and not self._bytes_to_skip:
+            position = self._read_short_messages(data, position)
+            if position == len(data):
                 return False
         if self.is_greeted:
-            at = self._read_frames(data, at)
-        if at < len(data) and not self.trouble:
-            self._buffer += data[at:]
-        return at < len(data) or bool(self._frames)
+            position = self._read_frames(data, position)
+        if position < len(data) and not self.error:
+            self._buffer += data[position:]
+        return position < len(data) or bool(self._frames)
 
-    def _greeting(self, data: bytes) -> int:
+    def _read_greeting(self, data: bytes) -> int:
         if data[0] != 0xFF or (len(data) > 9 and not data[9] & 1):
             self.stop("other")
         elif len(data) > 10 and data[10] < 3:
@@ -136,57 +136,57 @@ class Zmtp:
             self.stop("encrypted" if mechanism in (b"CURVE", b"GSSAPI") else "other")
         return 0
 
-    def _read_frames(self, data: bytes, at: int) -> int:
-        size, self._needed = len(data), 0
-        while at < size and not self.trouble:
-            if self._skip:
-                at = self._pass(at, size)
+    def _read_frames(self, data: bytes, position: int) -> int:
+        size, self._bytes_needed = len(data), 0
+        while position < size and not self.error:
+            if self._bytes_to_skip:
+                position = self._skip_rest_of_frame(position, size)
                 continue
-            flags = data[at]
-            begin = at + (9 if flags & _LONG else 2)
-            if begin > size:
+            flags = data[position]
+            start = position + (9 if flags & _LONG else 2)
+            if start > size:
                 break
-            length = int.from_bytes(data[at + 1 : begin]) if flags & _LONG else data[at + 1]
+            length = int.from_bytes(data[position + 1 : start]) if flags & _LONG else data[position + 1]
             if flags > 6 or flags == _MORE | _COMMAND or length > CLAIM_BYTES_MAX:
                 self.stop("oversized" if flags <= 6 and length > CLAIM_BYTES_MAX else "malformed")
                 break
-            kept = length if length + self._frames_bytes <= FRAME_BYTES_MAX else min(length, BEGINNING_BYTES)
-            if begin + kept > size:
-                self._needed = begin + kept - at
+            kept_length = length if length + self._frames_bytes <= FRAME_BYTES_MAX else min(length, BEGINNING_BYTES)
+            if start + kept_length > size:
+                self._bytes_needed = start + kept_length - position
                 break
-            at = begin + kept
+            position = start + kept_length
             self._size += 0 if flags & _COMMAND else length
-            if kept < length:
-                self._skip, self._beginning = length - kept, (flags, data[begin:at])
+            if kept_length < length:
+                self._bytes_to_skip, self._beginning = length - kept_length, (flags, data[start:position])
             else:
-                self._frame(flags, data[begin:at])
-        return at
+                self._on_frame(flags, data[start:position])
+        return position
 
-    def _read_short_messages(self, data: bytes, at: int) -> int:
+    def _read_short_messages(self, data: bytes, position: int) -> int:
         """Read whole messages of short frames, which is the usual case, with few steps."""
-        size, begin = len(data), at
+        size, start = len(data), position
         frames: list[bytes] = []
-        while at + 2 <= size and (flags := data[at]) <= _MORE and len(frames) < FRAMES_MAX - 1:
-            end = at + 2 + data[at + 1]
+        while position + 2 <= size and (flags := data[position]) <= _MORE and len(frames) < FRAMES_MAX - 1:
+            end = position + 2 + data[position + 1]
             if end > size:
                 break
-            frames.append(data[at + 2 : end])
-            at = end
+            frames.append(data[position + 2 : end])
+            position = end
             if not flags:
-                self._on_message(frames, at - begin - 2 * len(frames))
-                begin, frames = at, []
-        return begin
+                self._on_message(frames, position - start - 2 * len(frames))
+                start, frames = position, []
+        return start
 
-    def _pass(self, at: int, size: int) -> int:
-        passed = min(self._skip, size - at)
-        self._skip -= passed
-        if not self._skip:
-            self._frame(*self._beginning)
-        return at + passed
+    def _skip_rest_of_frame(self, position: int, size: int) -> int:
+        passed = min(self._bytes_to_skip, size - position)
+        self._bytes_to_skip -= passed
+        if not self._bytes_to_skip:
+            self._on_frame(*self._beginning)
+        return position + passed
 
-    def _frame(self, flags: int, frame: bytes) -> None:
+    def _on_frame(self, flags: int, frame: bytes) -> None:
         if flags & _COMMAND:
-            self._command(frame)
+            self._on_command(frame)
         elif not self.socket:
             self.stop("malformed")
         elif not flags & _MORE:
@@ -198,14 +198,14 @@ class Zmtp:
             self._frames.append(frame)
             self._frames_bytes += len(frame)
 
-    def _command(self, frame: bytes) -> None:
+    def _on_command(self, frame: bytes) -> None:
         """PING, PONG, ERROR and the password of PLAIN are left out."""
         end = 1 + frame[0] if frame else 0
         name, rest = frame[1:end], frame[end:]
         if name in (b"READY", b"INITIATE") and not self.socket:
-            socket = _property(rest, b"socket-type").decode("ascii", "replace")
+            socket = _read_property(rest, b"socket-type").decode("ascii", "replace")
             if socket in SOCKETS:
-                self.socket, self.routing_id = socket, _property(rest, b"identity")[:BEGINNING_BYTES]
+                self.socket, self.routing_id = socket, _read_property(rest, b"identity")[:BEGINNING_BYTES]
                 self._on_socket()
             else:
                 self.stop("malformed")
@@ -213,12 +213,12 @@ class Zmtp:
             self._on_message([_SUBSCRIPTIONS[name] + rest], 1 + len(rest))
 
 
-def _property(properties: bytes, name: bytes) -> bytes:
-    at = 0
-    while at < len(properties):
-        begin = at + 1 + properties[at] + 4
-        end = begin + int.from_bytes(properties[begin - 4 : begin])
-        if properties[at + 1 : begin - 4].lower() == name:
-            return properties[begin:end]
-        at = end
+def _read_property(properties: bytes, name: bytes) -> bytes:
+    position = 0
+    while position < len(properties):
+        start = position + 1 + properties[position] + 4
+        end = start + int.from_bytes(properties[start - 4 : start])
+        if properties[position + 1 : start - 4].lower() == name:
+            return properties[start:end]
+        position = end
     return b""

@@ -301,7 +301,7 @@ class Timeline:
             if request.author == VISITOR and self.is_fault_free(request.time, CAUSE_SECONDS)
         ]
         return min(
-            (request for request in checker_requests if not request.wire.passed),
+            (request for request in checker_requests if not request.wire.was_forwarded),
             key=lambda request: request.number,
             default=None,
         )
