@@ -92,7 +92,7 @@ class ModelTap(Tap):
         self.feed(pcap([]))
 
     def on_connection(self, side):
-        self.sides += [side, side.back]
+        self.sides += [side, side.reverse]
         super().on_connection(side)
 
 

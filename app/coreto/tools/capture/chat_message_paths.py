@@ -18,10 +18,14 @@ from coreto.tools.capture.meaning.content import fields_of, first_hop
 from coreto.tools.capture.message import Host, WireMessage
 from coreto.wire.codec import UndecodableError
 
-POSTS_MAX, SAME_TEXT_MAX = 5000, 300
-"""The latest posts that are followed: in all, and with one text."""
-TEXT_MAX, DEPTH_MAX = 200, 10
-"""Texts are compared by this many letters, and looked for down to this depth."""
+POSTS_MAX = 5000
+"""How many of the latest posts are followed."""
+SAME_TEXT_MAX = 300
+"""How many of them may have the same text."""
+TEXT_MAX = 200
+"""Texts are compared by this many letters."""
+DEPTH_MAX = 10
+"""Texts are looked for down to this depth of nesting."""
 SEARCHED_MAX = 8
 """The latest posts whose text is also looked for inside a longer one, as in `ana: oi`."""
 
@@ -55,8 +59,10 @@ class Posts:
         route = f"{hop.pattern} {hop.kind} {hop.port}"
         if own_post := self._by_id.get(first_hop(hop).id):  # the client's own request, perhaps through a broker
             carried_posts = [own_post]
-        else:  # any other request of a client brings no post, even if it has the same text
-            carried_posts = [] if is_request else list(self._posts_carried_by(hop, route))
+        elif is_request:  # any other request of a client brings no post, even if it has the same text
+            carried_posts = []
+        else:
+            carried_posts = list(self._posts_carried_by(hop, route))
         new_post_ids = tuple(post.id for post in carried_posts if hop.receiver not in post.routes_by_server)
         for post in carried_posts:
             post.routes_by_server.setdefault(hop.receiver, set()).add(route)
@@ -68,9 +74,15 @@ class Posts:
         counts = _text_counts(hop)
         for text, count in self._posted_texts(counts).items():
             same_text = list(self._by_text[text]) if text else []
-            in_named_channel = [post for post in same_text if post.channel in counts or post.channel == hop.topic] or same_text
-            known_to_author = [post for post in in_named_channel if hop.author in post.routes_by_server] or in_named_channel
-            not_yet_received = [post for post in known_to_author if route not in post.routes_by_server.get(hop.receiver, ())]
+            in_named_channel = [
+                post for post in same_text if post.channel in counts or post.channel == hop.topic
+            ] or same_text
+            known_to_author = [
+                post for post in in_named_channel if hop.author in post.routes_by_server
+            ] or in_named_channel
+            not_yet_received = [
+                post for post in known_to_author if route not in post.routes_by_server.get(hop.receiver, ())
+            ]
             yield from not_yet_received[-count:]
 
     def _posted_texts(self, counts: dict[str, int]) -> dict[str, int]:

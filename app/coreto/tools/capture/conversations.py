@@ -1,10 +1,10 @@
 """Turns the frames on connections into messages with a sender, a receiver and a place in a conversation.
 
 Theory of operation. The two socket types say whether a message is a publication, a request or a reply (ZeroMQ RFC 28
-and RFC 29). A reply answers the oldest open request on its connection that has the same envelope. A host *passes a
-message on* if it sends the very bytes that it has just received on another connection, as brokers and proxies do.
+and RFC 29). A reply answers the oldest open request on its connection that has the same envelope. A host *forwards* a
+message if it sends the very bytes that it has just received on another connection, as brokers and proxies do.
 
-Between DEALER and ROUTER either end may speak first. What a broker passes on to a worker is a request, whatever the
+Between DEALER and ROUTER either end may speak first. What a broker forwards to a worker is a request, whatever the
 worker said before. A request may get several replies. Without an empty frame, messages are requests and replies only
 where they alternate (`TurnCounts`).
 """
@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections import OrderedDict, deque
 from collections.abc import Callable
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from coreto.tools.capture.delivery import UNKNOWN, SocketModels
 from coreto.tools.capture.formats.payloads import Payload, is_word, read_payload, split_topic, write_word
@@ -23,10 +23,12 @@ from coreto.tools.capture.wire.network import Flow, write_address
 from coreto.tools.capture.wire.tcp import Stream, connection_error
 from coreto.tools.capture.wire.zmtp import are_compatible
 
-OPEN_REQUESTS_MAX, OPEN_BYTES_MAX = 10_000, 8 << 20
+OPEN_REQUESTS_MAX = 10_000
+OPEN_BYTES_MAX = 8 << 20
 """Maximum requests that wait for a reply; beyond this, the oldest are forgotten."""
-RECENT_MAX, RECENT_BYTES_MAX = 4096, 2 << 20
-"""At least this many of the latest messages are recognised when they are passed on."""
+RECENT_MAX = 4096
+RECENT_BYTES_MAX = 2 << 20
+"""At least this many of the latest messages are recognised when they are forwarded."""
 FORWARDED_SECONDS = 60.0
 HOPS_MAX = 4
 LEADING_FRAMES_MAX = 16
@@ -35,10 +37,14 @@ FURTHER_REPLY_SECONDS = 5.0
 """A further reply to the same request follows the previous one within this time."""
 POSSIBLE_REQUESTS_MAX = 64
 """Maximum messages of one connection that wait to turn out requests."""
-EARLY_MESSAGES_MAX, EARLY_BYTES_MAX = 1000, 4 << 20
+EARLY_MESSAGES_MAX = 1000
+EARLY_BYTES_MAX = 4 << 20
 """Maximum messages that wait for the handshake of the other direction, if it was captured late or not at all."""
+MESSAGE_OVERHEAD_BYTES = 200
+"""What a waiting message costs in memory besides its frames."""
 
-_PUBLISHING, _SUBSCRIBING = ("PUB", "XPUB"), ("SUB", "XSUB")
+_PUBLISHING = ("PUB", "XPUB")
+_SUBSCRIBING = ("SUB", "XSUB")
 _ROUTED = ("REQ", "REP", "DEALER", "ROUTER")
 _DELIMITER = (b"",)
 _STRICT = ("REQ", "REP")
@@ -70,11 +76,15 @@ class HostDirectory(Protocol):
     def link(self, host: Host, link: Link) -> None: ...
 
 
+class _Answer(NamedTuple):
+    time: float
+    request: WireMessage
+
+
 class Direction:
     """One direction of a connection between two hosts."""
 
     __slots__ = (
-        "reverse",
         "is_lost",
         "last_answer",
         "last_reply",
@@ -83,13 +93,14 @@ class Direction:
         "model",
         "open_requests",
         "port",
+        "possible_requests",
         "receiver",
+        "reverse",
+        "route",
         "sender",
         "socket",
         "stream",
-        "possible_requests",
-        "route",
-    )  # fmt: skip
+    )
     reverse: Direction
 
     def __init__(self, stream: Stream, hosts: HostDirectory, models: SocketModels) -> None:
@@ -107,7 +118,7 @@ class Direction:
         """The requests in this direction that have no reply yet, by envelope."""
         self.possible_requests: deque[WireMessage] | None = None
         """The messages without an empty frame that may turn out to be requests."""
-        self.last_answer: tuple[float, WireMessage] | None = None
+        self.last_answer: _Answer | None = None
         """When the sender, a DEALER or a ROUTER, last replied, and to which request."""
         self.last_reply: Payload | None = None
         """The reply that the sender received last, if its socket is REQ."""
@@ -165,7 +176,7 @@ class Conversations:
             return
         early_messages = self._early_messages.setdefault(stream, [])
         early_messages.append((self._now(), frames, size))
-        self._early_bytes += size + 200
+        self._early_bytes += size + MESSAGE_OVERHEAD_BYTES
         if len(early_messages) > EARLY_MESSAGES_MAX or self._early_bytes > EARLY_BYTES_MAX:
             self._open_connection(stream)
 
@@ -178,7 +189,9 @@ class Conversations:
                 either_direction.sender.connections -= 1
                 either_direction.sender.ended = self._now()
                 either_direction.model.close()
-                either_direction.reverse.model.discard_unread(request for requests in either_direction.open_requests.values() for request in requests)
+                either_direction.reverse.model.discard_unread(
+                    request for requests in either_direction.open_requests.values() for request in requests
+                )
             self._observer.on_closed(direction)
         elif stream.is_ended and not (stream.zmtp.socket and stream.reverse.zmtp.socket):
             client_stream = stream.reverse if _listens(stream) else stream
@@ -199,22 +212,33 @@ class Conversations:
             self._open_connection(next(iter(self._early_messages)))
 
     def _open_connection(self, stream: Stream) -> None:
-        forward, backward = Direction(stream, self._hosts, self._models), Direction(stream.reverse, self._hosts, self._models)
-        forward.reverse, backward.reverse = backward, forward
-        forward.model.peer, backward.model.peer = backward.model, forward.model
-        self._directions[stream], self._directions[stream.reverse] = forward, backward
+        forward = Direction(stream, self._hosts, self._models)
+        backward = Direction(stream.reverse, self._hosts, self._models)
+        forward.reverse = backward
+        backward.reverse = forward
+        forward.model.peer = backward.model
+        backward.model.peer = forward.model
+        self._directions[stream] = forward
+        self._directions[stream.reverse] = backward
         for direction in (forward, backward):
             if direction.sender.ended and not direction.sender.connections:
                 direction.sender.last_outage = direction.sender.ended, self._now()
             direction.sender.connections += not stream.is_ended
             direction.sender.first_time = direction.sender.first_time or self._now()
             if direction.socket:
-                link = Link(direction.socket, direction.listens, direction.port, direction.receiver, direction.reverse.socket, stream.is_late)
+                link = Link(
+                    direction.socket,
+                    direction.listens,
+                    direction.port,
+                    direction.receiver,
+                    direction.reverse.socket,
+                    stream.is_late,
+                )
                 self._hosts.link(direction.sender, link)
         self._observer.on_connection(forward)
         for direction in (forward, backward):
             for time, frames, size in self._early_messages.pop(direction.stream, ()):
-                self._early_bytes -= size + 200
+                self._early_bytes -= size + MESSAGE_OVERHEAD_BYTES
                 self._handle_message(direction, time, frames, size)
 
     # Messages.
@@ -222,20 +246,34 @@ class Conversations:
     def _handle_message(self, direction: Direction, time: float, frames: list[bytes], size: int) -> None:
         self._message_count += 1
         message = WireMessage(
-            self._message_count, time, direction.sender, direction.receiver, direction.socket, direction.reverse.socket, direction.port,
-            direction.stream.number, frames, size, "message", frames[-1], _NO_PAYLOAD,
-        )  # fmt: skip
+            number=self._message_count,
+            time=time,
+            sender=direction.sender,
+            receiver=direction.receiver,
+            sender_socket=direction.socket,
+            receiver_socket=direction.reverse.socket,
+            port=direction.port,
+            connection=direction.stream.number,
+            frames=frames,
+            size=size,
+            pattern="message",
+            body=frames[-1],
+            payload=_NO_PAYLOAD,
+        )
         if direction.socket in _ROUTED:
             self._classify_request_or_reply(message, direction)
         elif direction.socket in _PUBLISHING:
             self._classify_publication(message, direction)
         elif direction.socket in _SUBSCRIBING and len(frames) == 1 and frames[0][:1] in _SUBSCRIPTIONS:
-            message.pattern, message.body, message.topic = "subscription", b"", write_word(frames[0][1:])
+            message.pattern = "subscription"
+            message.body = b""
+            message.topic = write_word(frames[0][1:])
             message.payload = _SUBSCRIPTIONS[frames[0][:1]]
         if message.origin is not None:
             origin = message.origin
-            message.payload, origin.was_forwarded = origin.payload, True
-            if origin.leading or len(frames) > len(message.envelope) + 1 + (message.pattern == "publication"):
+            message.payload = origin.payload
+            origin.was_forwarded = True
+            if origin.leading or _has_leading_frames(message):
                 self._decode_leading(message)
         elif message.pattern != "subscription":
             self._decode(message, direction)
@@ -250,23 +288,28 @@ class Conversations:
     def _decode(self, message: WireMessage, direction: Direction) -> None:
         payload = message.payload = read_payload(message.body, self._protobuf, self._only_format, message.pattern)
         payload.route = direction.route
-        if len(message.frames) > len(message.envelope) + 1 + (message.pattern == "publication"):
+        if _has_leading_frames(message):
             self._decode_leading(message)
         if not payload.kind and message.pattern == "request":
             frames = message.frames[len(message.envelope) :]
             # The first of several frames, or the first field of a message without names, usually says what it is for.
             has_numbers = payload.format in ("protobuf", "pickle") and type(payload.value) is dict
-            first_field = write_word(frames[0]) if len(frames) > 1 else has_numbers and payload.value.get("1")
+            if len(frames) > 1:
+                first_field = write_word(frames[0])
+            else:
+                first_field = payload.value.get("1") if has_numbers else ""
             payload.kind = str(first_field) if is_word(first_field) else ""
 
     def _decode_leading(self, message: WireMessage) -> None:
-        frames = message.frames[1 if message.pattern == "publication" else len(message.envelope) : -1][:LEADING_FRAMES_MAX]
+        start = 1 if message.pattern == "publication" else len(message.envelope)
+        frames = message.frames[start:-1][:LEADING_FRAMES_MAX]
         message.leading = tuple(read_payload(frame, self._protobuf, "", message.pattern) for frame in frames)
 
     def _classify_publication(self, message: WireMessage, direction: Direction) -> None:
         frames = message.frames
         topic, message.body = (frames[0], frames[-1]) if len(frames) > 1 else split_topic(frames[0])
-        message.pattern, message.topic = "publication", write_word(topic)
+        message.pattern = "publication"
+        message.topic = write_word(topic)
         content = topic + message.body
         if direction.listens or direction.socket == "XPUB" or direction.sender.only_relays:
             message.origin = self._find_origin(message, content)
@@ -274,7 +317,9 @@ class Conversations:
             self._remember_as_origin(message, content)
 
     def _classify_request_or_reply(self, message: WireMessage, direction: Direction) -> None:
-        frames, socket, peer_socket = message.frames, direction.socket, message.receiver_socket
+        frames = message.frames
+        socket = direction.socket
+        peer_socket = message.receiver_socket
         origin = self._find_origin(message, message.body)
         if len(frames) == 2:
             message.envelope = () if frames[0] else _DELIMITER
@@ -283,7 +328,9 @@ class Conversations:
         if origin is not None and socket != "REP" and _forwards_request(message, origin, direction):
             self._classify_forwarded_request(message, origin, direction)
         elif socket in _STRICT or peer_socket in _STRICT:
-            message.request = self._pop_open_request(direction.reverse, message.envelope) if direction.reverse.open_requests else None
+            message.request = (
+                self._pop_open_request(direction.reverse, message.envelope) if direction.reverse.open_requests else None
+            )
             is_reply = message.request is not None or socket == "REP" or peer_socket == "REQ"
             message.pattern = "reply" if is_reply else "request"
         else:
@@ -295,7 +342,9 @@ class Conversations:
         self._remember_as_origin(message, message.body)
 
     def _classify_forwarded_request(self, message: WireMessage, origin: WireMessage, direction: Direction) -> None:
-        message.pattern, message.origin, origin.pattern = "request", origin, "request"
+        message.pattern = "request"
+        message.origin = origin
+        origin.pattern = "request"
         if not message.envelope:
             message.envelope = tuple(message.frames[: -len(origin.parts)])
         if message.receiver_socket != "REP" and direction.socket == "ROUTER":
@@ -304,7 +353,7 @@ class Conversations:
                 self._pop_open_request(direction.reverse, next(iter(direction.reverse.open_requests)))
 
     def _classify_between_dealer_and_router(self, message: WireMessage, direction: Direction) -> None:
-        """Find the place of a message between DEALER and ROUTER sockets."""
+        """Decide whether a message between DEALER and ROUTER sockets is a request, a reply or neither."""
         request = self._pop_request_answered_by(message, direction.reverse)
         is_worker_line = (direction.receiver, direction.port) in direction.sender.brokers
         is_worker_line = is_worker_line or (direction.sender, direction.port) in direction.receiver.brokers
@@ -312,26 +361,40 @@ class Conversations:
             request = self._count_turn(message, direction, request)
         last_answer = direction.last_answer
         if request is not None:
-            message.pattern, message.request, message.envelope = "reply", request, request.envelope
-            direction.last_answer = message.time, request
+            message.pattern = "reply"
+            message.request = request
+            message.envelope = request.envelope
+            direction.last_answer = _Answer(message.time, request)
         elif is_worker_line or not message.envelope:
             return
-        elif last_answer is None or direction.socket != "ROUTER" or last_answer[1].envelope != message.envelope:
+        elif last_answer is None or direction.socket != "ROUTER" or last_answer.request.envelope != message.envelope:
             message.pattern = "request"
-        elif message.time - last_answer[0] <= FURTHER_REPLY_SECONDS:
-            message.pattern, message.request, direction.last_answer = "reply", last_answer[1], (message.time, last_answer[1])
+        elif message.time - last_answer.time <= FURTHER_REPLY_SECONDS:
+            message.pattern = "reply"
+            message.request = last_answer.request
+            direction.last_answer = _Answer(message.time, last_answer.request)
 
     def _pop_request_answered_by(self, message: WireMessage, request_direction: Direction) -> WireMessage | None:
-        """Settle and return the open request that a message answers."""
+        """Remove and return the open request that a message answers."""
         frames = message.frames
-        for envelope in [message.envelope] if message.envelope else (tuple(frames[:-1][:length]) for length in (2, 1, 0)):
+        if message.envelope:
+            possible_envelopes = [message.envelope]
+        else:
+            possible_envelopes = [tuple(frames[:-1][:length]) for length in (2, 1, 0)]
+        for envelope in possible_envelopes:
             if (requests := request_direction.open_requests.get(envelope)) is not None:
                 # A worker's heartbeat lacks the client's address, which a second empty frame sets apart.
                 is_addressed = requests[0].origin is not None and requests[0].frames[:-1].count(b"") > 1
-                return None if is_addressed and frames.count(b"") < 2 else self._pop_open_request(request_direction, envelope)
+                return (
+                    None
+                    if is_addressed and frames.count(b"") < 2
+                    else self._pop_open_request(request_direction, envelope)
+                )
         return None
 
-    def _count_turn(self, message: WireMessage, direction: Direction, request: WireMessage | None) -> WireMessage | None:
+    def _count_turn(
+        self, message: WireMessage, direction: Direction, request: WireMessage | None
+    ) -> WireMessage | None:
         """Count a message without an empty frame; return the one that it answers. `request` is known to be open."""
         router = direction if direction.socket == "ROUTER" else direction.reverse
         if router.socket != "ROUTER" or router.reverse.socket != "DEALER" or (request and direction is not router):
@@ -353,7 +416,8 @@ class Conversations:
         if candidate.pattern != "request" and not turns.alternate(host.connections):
             direction.reverse.possible_requests.clear()
             return None
-        candidate.pattern, candidate.answered = "request", True
+        candidate.pattern = "request"
+        candidate.answered = True
         return candidate
 
     def _add_open_request(self, request: WireMessage, direction: Direction) -> None:
@@ -363,7 +427,8 @@ class Conversations:
         while len(self.open_requests) > OPEN_REQUESTS_MAX or self._waiting_bytes > OPEN_BYTES_MAX:
             oldest, oldest_direction = next(iter(self.open_requests.values()))
             self._pop_open_request(oldest_direction, oldest.envelope)
-            oldest.answered, oldest_direction.is_lost = False, True
+            oldest.answered = False
+            oldest_direction.is_lost = True
 
     def _pop_open_request(self, direction: Direction, envelope: tuple[bytes, ...]) -> WireMessage | None:
         """Remove the oldest open request with this envelope, and return it."""
@@ -394,17 +459,30 @@ class Conversations:
         if receiver.is_socket and message.receiver_socket in _STRICT:
             return
         key = (None if receiver.is_socket else receiver, content)
-        if message.pattern == "publication" and (equal_message := self._recent_messages.get(key) or self._older_messages.get(key)):
+        if message.pattern == "publication" and (
+            equal_message := self._recent_messages.get(key) or self._older_messages.get(key)
+        ):
             equal_message.was_forwarded = True  # which of two equal messages is passed on cannot be seen
         self._recent_messages[key] = message
-        self._recent_bytes += len(content) + (message.size if message.size < RECENT_BYTES_MAX else RECENT_BYTES_MAX)
+        self._recent_bytes += len(content) + min(message.size, RECENT_BYTES_MAX)
         if len(self._recent_messages) > RECENT_MAX or self._recent_bytes > RECENT_BYTES_MAX * 2:
-            self._older_messages, self._recent_messages, self._recent_bytes = self._recent_messages, {}, 0
+            self._older_messages = self._recent_messages
+            self._recent_messages = {}
+            self._recent_bytes = 0
+
+
+def _has_leading_frames(message: WireMessage) -> bool:
+    """Whether there are frames between the envelope or the topic and the body."""
+    topic_frames = 1 if message.pattern == "publication" else 0
+    return len(message.frames) > len(message.envelope) + topic_frames + 1
 
 
 def _listens(stream: Stream) -> bool:
-    """Without the SYN: systems take the ports of outgoing connections from the top of the range."""
-    return stream.flow[1] < stream.flow[3] if stream.connects is None else not stream.connects
+    """Whether the sender is the end that listens."""
+    if stream.connects is None:
+        # The SYN was not captured. Systems take the ports of outgoing connections from the top of the range.
+        return stream.flow.source_port < stream.flow.target_port
+    return not stream.connects
 
 
 def _forwards_request(message: WireMessage, origin: WireMessage, direction: Direction) -> bool:

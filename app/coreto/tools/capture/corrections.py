@@ -9,9 +9,22 @@ import msgspec
 
 Role = Literal["client", "broker", "proxy", "reference", "server", "unknown"]
 Act = Literal[
-    "login", "users", "list", "create", "publish", "direct", "rank", "servers", "heartbeat", "time", "election", "copy",
-    "post", "announcement", "",
-]  # fmt: skip
+    "login",
+    "users",
+    "list",
+    "create",
+    "publish",
+    "direct",
+    "rank",
+    "servers",
+    "heartbeat",
+    "time",
+    "election",
+    "copy",
+    "post",
+    "announcement",
+    "",
+]
 """What a message is for. `list` is that of the channels, and `servers` that of the reference."""
 Outcome = Literal["success", "refusal"]
 
@@ -54,8 +67,10 @@ class Corrections(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         values: dict[str, Any] = {}
         for key, meaning in rows.items():
             setting, _slash, name = key.partition("/")
-            is_table = isinstance(getattr(cls(), setting, None), dict)
-            values[setting] = values.get(setting, {}) | {name: meaning} if is_table else meaning
+            if isinstance(getattr(cls(), setting, None), dict):
+                values[setting] = values.get(setting, {}) | {name: meaning}
+            else:
+                values[setting] = meaning
         return msgspec.convert(values, cls)
 
     def updated(self, overrides: Corrections) -> Corrections:

@@ -23,38 +23,55 @@ EXAMINED = {
 NAMES_SHOWN = 5
 
 
-def count_examined(watch: Watchers, stamps: int, announcements: int) -> dict[str, int]:
-    counts = (
-        watch.connecting.connection_count, watch.replies, watch.subscriptions, watch.publications, stamps,
-        watch.heartbeats, announcements,
-    )  # fmt: skip
-    return dict(zip(EXAMINED, counts, strict=True))
+def count_examined(watchers: Watchers, stamps: int, announcements: int) -> dict[str, int]:
+    """Return a count for each key of `EXAMINED`."""
+    return {
+        "connections": watchers.connecting.connection_count,
+        "replies": watchers.replies,
+        "subscriptions": watchers.subscriptions,
+        "publications": watchers.publications,
+        "stamps": stamps,
+        "heartbeats": watchers.heartbeats,
+        "announcements": announcements,
+    }
 
 
 def describe_unexamined(
-    counts: dict[str, int], watch: Watchers, hosts: Hosts, open_requests: list[WireMessage], began: float, now: float
+    counts: dict[str, int], watchers: Watchers, hosts: Hosts, open_requests: list[WireMessage], began: float, now: float
 ) -> list[str]:
     """`open_requests` are the requests that have neither a reply nor a finding at the end of the capture."""
     sentences = []
-    stuck_requests = [request for request in open_requests if not request.was_forwarded and now - request.time < REPLY_SECONDS]
+    stuck_requests = [
+        request for request in open_requests if not request.was_forwarded and now - request.time < REPLY_SECONDS
+    ]
     if stuck_requests:
         sentences.append(
-            _("The capture ends while {host} waits for {peer} to answer “{kind}”. If the programs ran on, this is "
-              "where they got stuck.",
-              host=stuck_requests[0].author.name, peer=stuck_requests[0].receiver.name, kind=stuck_requests[0].kind or stuck_requests[0].id)
-        )  # fmt: skip
-    for address, port in watch.connecting.undecided(now)[:NAMES_SHOWN]:
+            _(
+                "The capture ends while {host} waits for {peer} to answer “{kind}”. If the programs ran on, this is "
+                "where they got stuck.",
+                host=stuck_requests[0].author.name,
+                peer=stuck_requests[0].receiver.name,
+                kind=stuck_requests[0].kind or stuck_requests[0].id,
+            )
+        )
+    for address, port in watchers.connecting.undecided(now)[:NAMES_SHOWN]:
+        known_host = hosts.by_address(address)
         sentences.append(
-            _("Port {port} of {peer} refuses connections at the end. Its program may only be slow to start.",
-              port=port, peer=known_host.name if (known_host := hosts.by_address(address)) else address)
-        )  # fmt: skip
-    if idle_names := [
-        host.name for host in hosts.all if host.is_named and not host.links and host.name != VISITOR and hosts.is_live
-    ]:
+            _(
+                "Port {port} of {peer} refuses connections at the end. Its program may only be slow to start.",
+                port=port,
+                peer=known_host.name if known_host else address,
+            )
+        )
+    idle_names = [host.name for host in hosts.all if host.is_named and not host.links and host.name != VISITOR]
+    if idle_names and hosts.is_live:
         sentences.append(
-            _("No ZeroMQ connection of these containers was seen: {names}. Inside a container, localhost is that "
-              "container itself.", names=_list_names(idle_names))
-        )  # fmt: skip
+            _(
+                "No ZeroMQ connection of these containers was seen: {names}. Inside a container, localhost is that "
+                "container itself.",
+                names=_list_names(idle_names),
+            )
+        )
     if not counts["connections"]:
         return sentences
     if now - began < REFUSED_SECONDS:
@@ -64,35 +81,42 @@ def describe_unexamined(
                 count=int(REFUSED_SECONDS),
             )
         )
-    if watch.connecting.one_sided_count:
+    if watchers.connecting.one_sided_count:
         sentences.append(_("Some connections were captured in one direction only, so no reply is missed on them."))
-    sentences += [*_describe_undecided_losses(watch), *_describe_limits(hosts)]
+    sentences += [*_describe_undecided_losses(watchers), *_describe_limits(hosts)]
     if absent_labels := [_(EXAMINED[code]) for code, count in counts.items() if not count]:
         sentences.append(_("None of these was recognised: {things}.", things=", ".join(absent_labels)))
     return sentences
 
 
-def _describe_undecided_losses(watch: Watchers) -> Iterator[str]:
-    for host, topic in list(watch.publishing.subscribing.undecided.items())[:NAMES_SHOWN]:
+def _describe_undecided_losses(watchers: Watchers) -> Iterator[str]:
+    for host, topic in list(watchers.publishing.subscribing.undecided.items())[:NAMES_SHOWN]:
         yield _(
             "The subscription of {host} to “{topic}” brought nothing. Either nothing was published for it, or the "
-            "publisher's socket dropped messages that do not begin with that topic.", host=host.name, topic=topic
-        )  # fmt: skip
-    for host, bare_topics in list(watch.publishing.signals.items())[:NAMES_SHOWN]:
+            "publisher's socket dropped messages that do not begin with that topic.",
+            host=host.name,
+            topic=topic,
+        )
+    for host, bare_topics in list(watchers.publishing.signals.items())[:NAMES_SHOWN]:
         yield _(
             "{host} published the topic “{topic}” without a body. That is right for a signal. If a body followed as "
-            "a second message, the socket dropped it.", host=host.name, topic=bare_topics.topic
-        )  # fmt: skip
-    for host, missing_numbers in list(watch.publishing.gaps.items())[:NAMES_SHOWN]:
+            "a second message, the socket dropped it.",
+            host=host.name,
+            topic=bare_topics.topic,
+        )
+    for host, missing_numbers in list(watchers.publishing.gaps.items())[:NAMES_SHOWN]:
         yield _(
             "The publications that {host} received skip {count} numbers. Either these went to other topics, or a full "
-            "queue dropped them.", host=host.name, count=missing_numbers.count
-        )  # fmt: skip
-    for host in watch.requesting.mute_routers()[:NAMES_SHOWN]:
+            "queue dropped them.",
+            host=host.name,
+            count=missing_numbers.count,
+        )
+    for host in watchers.requesting.mute_routers()[:NAMES_SHOWN]:
         yield _(
             "{host} received messages and sent none. If it did answer, its ROUTER socket dropped the reply: the first "
-            "frame must be the routing id that came with the request.", host=host.name
-        )  # fmt: skip
+            "frame must be the routing id that came with the request.",
+            host=host.name,
+        )
 
 
 def _describe_limits(hosts: Hosts) -> Iterator[str]:
@@ -104,8 +128,9 @@ def _describe_limits(hosts: Hosts) -> Iterator[str]:
     if hosts.layout.late:
         yield _(
             "Connections that are older than the capture: {count}. Their socket types (≈) are inferred, and their "
-            "subscriptions are unknown. Idle ones are not seen at all.", count=len(hosts.layout.late) // 2
-        )  # fmt: skip
+            "subscriptions are unknown. Idle ones are not seen at all.",
+            count=len(hosts.layout.late) // 2,
+        )
     if any(host.addresses for host in hosts.all):
         yield _("Programs share an address, so it is inferred which sockets belong together.")
     if unjoined_names := [host.name for host in hosts.all if host.reason == "unjoined"]:

@@ -17,7 +17,8 @@ from coreto.tools.capture.message import Host, WireMessage
 from coreto.tools.capture.wire.tcp import Stream
 from coreto.tools.capture.wire.zmtp import COMPATIBLE_TYPES
 
-TOPICS_MAX, TOPIC_BYTES_MAX = 256, 256
+TOPICS_MAX = 256
+TOPIC_BYTES_MAX = 256
 """With more or longer subscriptions on one connection, the model no longer knows what it carries."""
 GIVEN_UP_MAX = 1000
 """Maximum requests of one connection whose late reply is recognised."""
@@ -83,7 +84,8 @@ class ReqSocket(SocketModel):
     def send(self, message: WireMessage) -> None:
         if self._awaited_envelope is not None:
             self._abandoned_envelopes.append(self._awaited_envelope)
-        self._awaited_envelope, self._req_sockets.latest = message.envelope, self
+        self._awaited_envelope = message.envelope
+        self._req_sockets.latest = self
 
     def receive(self, message: WireMessage) -> str:
         if message.envelope == self._awaited_envelope:
@@ -138,7 +140,9 @@ class ExclusiveSocket(SocketModel):
     def __init__(self, peers: PeerTable, routing_id: bytes, host: Host, inner_model: SocketModel) -> None:
         """`inner_model` judges the messages if the connection is read."""
         self._inner_model = inner_model
-        self.peers, self.routing_id, self.host = peers, routing_id, host
+        self.peers = peers
+        self.routing_id = routing_id
+        self.host = host
         self.competitor: Host | None = None
         """The program that was connected with the same routing id as `host`, which is at the other end."""
         self.is_replaced = False
@@ -147,7 +151,8 @@ class ExclusiveSocket(SocketModel):
         if self.is_second:
             self.competitor = first.host
         if previous := peers.latest.get(routing_id):
-            previous.is_replaced, previous.competitor = True, previous.competitor or host
+            previous.is_replaced = True
+            previous.competitor = previous.competitor or host
         peers.latest[routing_id] = self
 
     def send(self, message: WireMessage) -> None:
@@ -226,12 +231,22 @@ class SocketModels:
 
     def open(self, stream: Stream, host: Host, peer: Host, *, listens: bool) -> SocketModel:
         """Return a model of the socket of `host` that sends on `stream`."""
-        socket_type, peer_handshake = stream.zmtp.socket, stream.reverse.zmtp
+        socket_type = stream.zmtp.socket
+        peer_handshake = stream.reverse.zmtp
         if stream.is_late or peer_handshake.socket not in COMPATIBLE_TYPES.get(socket_type, ()):
             return UnknownSocket()
-        model = ReqSocket(self._req_sockets[host]) if socket_type == "REQ" else _MODELS.get(socket_type, SocketModel)()
-        if (socket_type == "PAIR" or (socket_type in ("ROUTER", "REP") and peer_handshake.routing_id)) and not stream.is_ended:
-            new_peers = PeerTable(has_handover=None if socket_type == "ROUTER" else False, is_one_socket=listens and bool(host.address))
-            peers = self._peer_tables.setdefault((host, socket_type, stream.flow[1] if listens else 0), new_peers)
-            return ExclusiveSocket(peers, b"" if socket_type == "PAIR" else peer_handshake.routing_id, peer, model)
+        model: SocketModel
+        if socket_type == "REQ":
+            model = ReqSocket(self._req_sockets[host])
+        else:
+            model = _MODELS.get(socket_type, SocketModel)()
+        is_exclusive = socket_type == "PAIR" or (socket_type in ("ROUTER", "REP") and peer_handshake.routing_id)
+        if is_exclusive and not stream.is_ended:
+            new_peers = PeerTable(
+                has_handover=None if socket_type == "ROUTER" else False, is_one_socket=listens and bool(host.address)
+            )
+            port = stream.flow.source_port if listens else 0
+            peers = self._peer_tables.setdefault((host, socket_type, port), new_peers)
+            routing_id = b"" if socket_type == "PAIR" else peer_handshake.routing_id
+            return ExclusiveSocket(peers, routing_id, peer, model)
         return model

@@ -29,12 +29,14 @@ from coreto.tools.capture.tap import Tap
 from coreto.tools.capture.wire.packets import begins_capture
 
 PIECE_BYTES = 64 << 10
-PREVIEW_MESSAGES, PREVIEW_BYTES = 5000, 16 << 20
+PREVIEW_MESSAGES = 5000
+PREVIEW_BYTES = 16 << 20
 """This much of a capture is read twice: first to infer who is who, so that this holds from the first message on."""
 CORRECTIONS_FILE = "check.toml"
 TEXT_BYTES_MAX = 1_000_000
 """Maximum size of a `.proto` file or a `check.toml`."""
-PROTOS_MAX, FOLDERS_MAX = 200, 5000
+PROTOS_MAX = 200
+FOLDERS_MAX = 5000
 """Maximum `.proto` files that are read, and folders in which they are looked for."""
 
 _GZIP = b"\x1f\x8b"
@@ -73,13 +75,15 @@ def read_capture(
     be a pipe. `progress` gets the number of messages so far. Raise `CaptureError` if a file cannot be read at all."""
     user_corrections = corrections or Corrections()
     with ExitStack() as stack:
-        capture, layout = _RereadableCapture([paths] if isinstance(paths, Path) else paths, stack), Layout()
+        capture = _RereadableCapture([paths] if isinstance(paths, Path) else paths, stack)
+        layout = Layout()
 
         def preview() -> Tap:
-            tap, size = Tap(None, None, names, protos, user_corrections, layout=layout), 0
-            for piece in capture.pieces():
-                tap.feed(*piece)
-                size += len(piece[0])
+            tap = Tap(names=names, protos=protos, corrections=user_corrections, layout=layout)
+            size = 0
+            for data, file_number in capture.pieces():
+                tap.feed(data, file_number)
+                size += len(data)
                 if tap.messages >= PREVIEW_MESSAGES or size >= PREVIEW_BYTES:
                     break
             return tap
@@ -90,10 +94,10 @@ def read_capture(
             preview_tap = preview()
         if preview_tap.sharing.survey(capture.pieces(), layout, Protobuf(protos), user_corrections, names or {}):
             preview_tap = preview()
-        tap = Tap(sink, on_message, None, protos, user_corrections, after=preview_tap)
+        tap = Tap(sink, on_message, protos=protos, corrections=user_corrections, after=preview_tap)
         del preview_tap
-        for piece in capture.pieces(is_last=True):
-            tap.feed(*piece)
+        for data, file_number in capture.pieces(is_last=True):
+            tap.feed(data, file_number)
             if progress:
                 progress(tap.messages)
     tap.finish()
@@ -104,7 +108,8 @@ def read_protos(locations: Iterable[Path]) -> Schema:
     """Read `.proto` files, and all of them in folders. What cannot be read is listed in the schema's `problems`."""
     schema = Schema()
     for location in locations:
-        for path in find_protos(location) if location.is_dir() else [location]:
+        paths = find_protos(location) if location.is_dir() else [location]
+        for path in paths:
             try:
                 with path.open("rb") as file:
                     raw = file.read(TEXT_BYTES_MAX)
@@ -116,9 +121,12 @@ def read_protos(locations: Iterable[Path]) -> Schema:
                 schema.problems.append(_("{file} cannot be used: {reason}", file=path, reason=reason))
             except SchemaError as error:
                 schema.problems.append(
-                    _("Line {number} of {file} is not valid Protobuf; the fields after it keep their numbers.",
-                      number=error.line, file=path)
-                )  # fmt: skip
+                    _(
+                        "Line {number} of {file} is not valid Protobuf; the fields after it keep their numbers.",
+                        number=error.line,
+                        file=path,
+                    )
+                )
     return schema
 
 
@@ -206,9 +214,12 @@ def _refuse_other_files(path: Path, first_bytes: bytes) -> None:
         raise CaptureError(_("{file} is a journal, not a capture: see it with `coreto open`.", file=path))
     if not begins_capture(first_bytes):
         raise CaptureError(
-            _("{file} is not a capture in the format pcap or pcapng: save one with Wireshark, or with tcpdump -w FILE.",
-              file=path)
-        )  # fmt: skip
+            _(
+                "{file} is not a capture in the format pcap or pcapng: save one with Wireshark, or with "
+                "tcpdump -w FILE.",
+                file=path,
+            )
+        )
 
 
 def find_protos(folder: Path) -> list[Path]:

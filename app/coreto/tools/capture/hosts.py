@@ -16,7 +16,7 @@ from operator import attrgetter
 
 from coreto.tools.capture.corrections import Corrections
 from coreto.tools.capture.formats.payloads import WORD_MAX, is_numbered, is_word, leaves
-from coreto.tools.capture.layout import Layout, Program, write_endpoint
+from coreto.tools.capture.layout import Layout, Program, SocketId, write_endpoint
 from coreto.tools.capture.meaning.words import says
 from coreto.tools.capture.message import Host, Link, WireMessage
 from coreto.tools.capture.wire.zmtp import UNKNOWN_SOCKET
@@ -69,7 +69,7 @@ class Hosts:
     def at(self, address: str, port: int = 0, connection: int = 0) -> Host:
         """Return the host that has an address now. `connection` is its number, or 0 for the end that listens."""
         if (machine := self.layout.machines.get(address)) is not None:
-            program = self.layout.programs.get((machine, port, connection))
+            program = self.layout.programs.get(SocketId(machine, port, connection))
             return self._host_of_program(program) if program else self.program_at(machine)
         is_socket = address in LOOPBACK and bool(port)
         endpoint = write_endpoint(address, port) if is_socket else address
@@ -77,7 +77,9 @@ class Hosts:
         if host is None:
             host = self.by_name(self._names.get(endpoint, endpoint), is_named=endpoint in self._names)
             if host.name != OTHERS:
-                host.address, host.is_socket, self._by_endpoint[endpoint] = endpoint, is_socket, host
+                host.address = endpoint
+                host.is_socket = is_socket
+                self._by_endpoint[endpoint] = host
         return host
 
     def is_shared(self, address: str) -> bool:
@@ -86,10 +88,14 @@ class Hosts:
     def program_at(self, address: str, time: float = 0.0) -> Host:
         """Return the program on a shared address that started at `time`, or else a stand-in for any of them."""
         machine = self.layout.machines.get(address, address)
-        first_index = (
-            bisect_left(self._programs_by_start, time - SAME_START_SECONDS, key=attrgetter("began")) if time else len(self._programs_by_start)
-        )
-        started_programs = [program for program in self._programs_by_start[first_index : first_index + 2] if program.began < time + SAME_START_SECONDS]
+        first_index = len(self._programs_by_start)
+        if time:
+            first_index = bisect_left(self._programs_by_start, time - SAME_START_SECONDS, key=attrgetter("began"))
+        started_programs = [
+            program
+            for program in self._programs_by_start[first_index : first_index + 2]
+            if program.began < time + SAME_START_SECONDS
+        ]
         if len(started_programs) == 1:
             return self._host_of_program(started_programs.pop())
         if machine not in self._stand_ins:
@@ -127,7 +133,7 @@ class Hosts:
         self.is_stale = True
 
     def record_exit(self, host: Host, start: float, end: float) -> None:
-        """Note the life of a container that has exited."""
+        """Record when a container ran, if it has exited before its address was known."""
         if not host.address:
             self._exited_without_address[host.name], self.is_stale = (start, end), True
 
@@ -139,7 +145,8 @@ class Hosts:
             self.is_stale = True
 
     def count(self, message: WireMessage) -> None:
-        sender, receiver = message.sender, message.receiver
+        sender = message.sender
+        receiver = message.receiver
         sender.sent += 1
         if sender.sent == 1:
             self.is_stale = True
@@ -150,14 +157,16 @@ class Hosts:
         if message.origin is not None:
             sender.forwarded_count += 1
             if not sender.forwarded_pattern and sender.forwarded_count * 2 > sender.sent:
-                sender.forwarded_pattern, self.is_stale = "publication" if message.pattern == "publication" else "request", True
+                sender.forwarded_pattern = "publication" if message.pattern == "publication" else "request"
+                self.is_stale = True
             if message.pattern == "request" and not receiver.is_worker and sender.forwarded_pattern:
                 receiver.is_worker = self.is_stale = True
             return
         format_name = message.payload.format
         sender.formats[format_name] = sender.formats.get(format_name, 0) + 1
         if sender.forwarded_pattern and sender.forwarded_count * 4 < sender.sent:
-            sender.forwarded_pattern, self.is_stale = "", True
+            sender.forwarded_pattern = ""
+            self.is_stale = True
         if message.pattern == "reply":
             sender.replies += 1
             if not sender.has_replied:
@@ -181,10 +190,14 @@ class Hosts:
         for host in self.all:
             host.alias = _find_alias(host, self.all)
         corrected_roles = self._corrections.roles
-        for host in self.all if corrected_roles else ():
-            if (name := next((name for name in names_of(host) if name in corrected_roles), None)) is not None:
-                host.role, host.reason = corrected_roles[name], "corrected"
-        for host in self.all if corrected_roles else ():
+        if not corrected_roles:
+            return
+        for host in self.all:
+            name = next((name for name in names_of(host) if name in corrected_roles), None)
+            if name is not None:
+                host.role = corrected_roles[name]
+                host.reason = "corrected"
+        for host in self.all:
             host.alias = host.alias or _find_alias(host, self.all)
 
     def find(self, name: str, sender: Host) -> Host | None:
@@ -197,10 +210,15 @@ class Hosts:
         """Prepare to read the same capture again, and give the hosts that have only an address a better name."""
         self.infer()
         listeners = [host for host in self.all if any(link.listens for link in host.links)]
-        roles, aliases = Counter(host.role for host in listeners), Counter(host.alias for host in self.all)
+        roles = Counter(host.role for host in listeners)
+        aliases = Counter(host.alias for host in self.all)
         for host in self.all:
             is_only = host.role in ("broker", "proxy", "reference") and roles[host.role] == 1 and host in listeners
-            name = host.role if is_only else host.alias if is_word(host.alias) and aliases[host.alias] == 1 else ""
+            name = ""
+            if is_only:
+                name = host.role
+            elif is_word(host.alias) and aliases[host.alias] == 1:
+                name = host.alias
             if not name and host.addresses and host.role != "unknown":
                 name = f"{host.role}:{host.address.rpartition(':')[2]}"
             if name and not host.is_named and name not in self._by_name:
@@ -220,16 +238,14 @@ class Hosts:
             label = program.addresses[0] if program.label in self._by_name else program.label
             host = self._programs[program] = self.by_name(given_name or label, is_named=bool(given_name))
             if host.name != OTHERS:
-                host.address, host.addresses, host.is_socket = (
-                    program.addresses[0],
-                    program.addresses,
-                    program.is_socket,
-                )
+                host.address = program.addresses[0]
+                host.addresses = program.addresses
+                host.is_socket = program.is_socket
         return host
 
     def _name_exited_containers(self) -> None:
         """Give a container without an address the one nameless host that first connected during its life."""
-        nameless_hosts = [host for host in self.all if host.links and not host.is_named] if self._exited_without_address else []
+        nameless_hosts = [host for host in self.all if host.links and not host.is_named]
         candidates_by_name = {
             name: [host for host in nameless_hosts if start <= host.first_time <= end]
             for name, (start, end) in self._exited_without_address.items()
@@ -244,7 +260,8 @@ class Hosts:
 
     def _rename(self, host: Host, name: str) -> None:
         del self._by_name[host.name]
-        host.name, self._by_name[name] = name, host
+        host.name = name
+        self._by_name[name] = host
 
 
 def names_of(host: Host) -> list[str]:
@@ -264,7 +281,9 @@ def _find_vantage(hosts: list[Host]) -> Host | None:
     for host in linked_hosts:
         for link in host.links:
             common_ends &= {host, link.peer}
-    connecting_hosts = [host for host in linked_hosts if host in common_ends and not all(link.listens for link in host.links)]
+    connecting_hosts = [
+        host for host in linked_hosts if host in common_ends and not all(link.listens for link in host.links)
+    ]
     # The programs of one machine are captured together or not at all.
     return next((host for host in connecting_hosts if not (host.addresses or host.is_socket)), None)
 
@@ -277,7 +296,9 @@ def _name_like_fields(message: WireMessage) -> Iterator[tuple[str, str]]:
 
 def _find_alias(host: Host, hosts: list[Host]) -> str:
     """Return the name in a host's first request: of a server to the reference, of a client to anybody."""
-    for receiver, words in host.first_words.items() if host.role in ("server", "client") else ():
+    if host.role not in ("server", "client"):
+        return ""
+    for receiver, words in host.first_words.items():
         if host.role == "server" and receiver.role != "reference":
             continue
         others = [other.first_words[receiver] for other in hosts if receiver in other.first_words and other is not host]
@@ -292,10 +313,18 @@ def _find_alias(host: Host, hosts: list[Host]) -> str:
 
 
 class _RoleInference:
+    """Tries one rule after the other on the hosts that have no role yet. A rule returns None if it does not apply."""
+
     def __init__(self, hosts: list[Host]) -> None:
         self.guesses: dict[Host, RoleGuess] = {}
         self._hosts = hosts
-        for step in (self._as_broker_or_proxy, self._as_server_behind_broker, self._as_replier, self._as_server_by_resemblance, self._as_client):
+        for step in (
+            self._as_broker_or_proxy,
+            self._as_server_behind_broker,
+            self._as_replier,
+            self._as_server_by_resemblance,
+            self._as_client,
+        ):
             # Each step sees only the results of the steps before it, so the order of the hosts does not matter.
             step_guesses = {host: step(host) for host in hosts if host not in self.guesses}
             self.guesses |= {host: guess for host, guess in step_guesses.items() if guess is not None}
@@ -305,7 +334,8 @@ class _RoleInference:
             self.guesses |= {host: ("unknown", "unclear") for host in references if not _is_asked_for_ranks(host)}
 
     def _role(self, host: Host) -> str:
-        return self.guesses.get(host, ("", ""))[0]
+        role, _reason = self.guesses.get(host, ("", ""))
+        return role
 
     def _as_broker_or_proxy(self, host: Host) -> RoleGuess | None:
         if not host.links:
@@ -314,14 +344,12 @@ class _RoleInference:
             return "unknown", "several"
         listening_types = {link.socket for link in host.links if link.listens}
         only_listens = all(link.listens for link in host.links)
-        is_broker = host.forwarded_pattern == "request" or (
-            only_listens
-            and (
-                {"ROUTER", "DEALER"} <= listening_types
-                or any(link[:2] == ("DEALER", True) and link.peer_socket == "REP" for link in host.links)
-                or _has_two_sides(host)
-            )
+        has_broker_sockets = (
+            {"ROUTER", "DEALER"} <= listening_types
+            or any(link.socket == "DEALER" and link.listens and link.peer_socket == "REP" for link in host.links)
+            or _has_two_sides(host)
         )
+        is_broker = host.forwarded_pattern == "request" or (only_listens and has_broker_sockets)
         if is_broker and not (host.is_worker and not only_listens):
             return ("unknown", "several") if _is_also_an_end(host) else ("broker", "passes_requests")
         # A program that publishes its own messages may use an XPUB too; one that only collects, an XSUB.
@@ -329,7 +357,9 @@ class _RoleInference:
         may_have_outlet = "XSUB" in listening_types and (host.is_socket or not host.has_subscribed)
         has_inlet = _has_socket(host, "XSUB") and (_has_socket(host, "XPUB", "PUB") or may_have_outlet)
         publishes_itself = host.sent > host.forwarded_count * 2 and not host.only_relays
-        is_proxy = has_inlet or ("XPUB" in listening_types and not publishes_itself) or (host.only_relays and only_listens)
+        is_proxy = (
+            has_inlet or ("XPUB" in listening_types and not publishes_itself) or (host.only_relays and only_listens)
+        )
         if (host.forwarded_pattern == "publication" or is_proxy) and not _has_socket(host, *_REPLYING, "REQ"):
             return "proxy", "passes_publications"
         return None
@@ -338,7 +368,11 @@ class _RoleInference:
         for link in host.links:
             if self._role(link.peer) != "broker":
                 continue
-            is_worker = link.socket == "DEALER" and _has_socket(host, "ROUTER", "REP", "PUB") and len(_request_targets(host)) > 1
+            is_worker = (
+                link.socket == "DEALER"
+                and _has_socket(host, "ROUTER", "REP", "PUB")
+                and len(_request_targets(host)) > 1
+            )
             if link.socket in _REPLYING or link.peer_socket == "DEALER" or host.is_worker or is_worker:
                 return "server", "behind_broker"
         return None
@@ -348,14 +382,18 @@ class _RoleInference:
         if not requesters:
             return None
         servers = [requester for requester in requesters if self._role(requester) == "server" or _requesters(requester)]
-        has_broker = any(guess[0] == "broker" for guess in self.guesses.values())
+        has_broker = any(role == "broker" for role, _reason in self.guesses.values())
         if host.is_socket:
             # The sockets of one program cannot be told from those of several.
             if _is_asked_for_ranks(host):
                 return "reference", "answers_servers"
             others = [other for other in self._hosts if _requesters(other) and not _is_asked_for_ranks(other)]
             return ("server", "answers_clients") if others == [host] and not has_broker else ("unknown", "unclear")
-        if servers and not _request_targets(host) and (len(servers) == len(requesters) or has_broker or _is_asked_for_ranks(host)):
+        if (
+            servers
+            and not _request_targets(host)
+            and (len(servers) == len(requesters) or has_broker or _is_asked_for_ranks(host))
+        ):
             return "reference", "answers_servers"
         is_inner = has_broker or all(_has_socket(requester, "PUB") for requester in requesters)
         if is_inner and host.has_replied and not _request_targets(host) and _is_asked_for_ranks(host):
@@ -367,8 +405,12 @@ class _RoleInference:
     def _as_server_by_resemblance(self, host: Host) -> RoleGuess | None:
         serves = _has_socket(host, "REP", "ROUTER", "PUB") or any(link.listens for link in host.links)
         if host.addresses:  # its other sockets may be listed apart, but it has the servers' connection to the broker
-            broker_links = {link for link in host.links if link.socket == "DEALER" and self._role(link.peer) == "broker"}
-            serves = serves or any(self._role(other) == "server" and broker_links & other.links for other in self._hosts)
+            broker_links = {
+                link for link in host.links if link.socket == "DEALER" and self._role(link.peer) == "broker"
+            }
+            serves = serves or any(
+                self._role(other) == "server" and broker_links & other.links for other in self._hosts
+            )
         if serves and any(self._role(peer) == "reference" for peer in _request_targets(host)):
             return "server", "like_servers"
         return None
@@ -384,11 +426,16 @@ class _RoleInference:
     def _as_client(self, host: Host) -> RoleGuess:
         is_doubtful = (host.is_socket and _has_socket(host, "DEALER")) or _has_socket(host, UNKNOWN_SOCKET)
         # Behind a broker, a loose socket that asks a server is likely to be that of another server.
-        is_inner = host.is_socket and any(guess[0] == "broker" for guess in self.guesses.values())
+        is_inner = host.is_socket and any(role == "broker" for role, _reason in self.guesses.values())
         serving_roles = ("broker",) if is_inner else ("broker", "server")
-        if not (is_doubtful or _has_socket(host, *_REPLYING)) and any(self._role(peer) in serving_roles for peer in _request_targets(host)):
+        if not (is_doubtful or _has_socket(host, *_REPLYING)) and any(
+            self._role(peer) in serving_roles for peer in _request_targets(host)
+        ):
             return "client", "only_asks"
-        if not host.is_socket and all(link.socket == "SUB" or link[:2] == ("XSUB", False) for link in host.links):
+        only_subscribes = all(
+            link.socket == "SUB" or (link.socket == "XSUB" and not link.listens) for link in host.links
+        )
+        if only_subscribes and not host.is_socket:
             return "client", "only_subscribes"
         return "unknown", "unjoined" if host.is_socket else "unclear"
 
@@ -411,7 +458,11 @@ def _has_two_sides(host: Host) -> bool:
     for link in host.links:
         if link.socket == "ROUTER":
             peers_by_port.setdefault(link.port, set()).add(link.peer)
-    return len(peers_by_port) == 2 and not set.intersection(*peers_by_port.values()) and not _has_socket(host, "PUB", "REP")
+    return (
+        len(peers_by_port) == 2
+        and not set.intersection(*peers_by_port.values())
+        and not _has_socket(host, "PUB", "REP")
+    )
 
 
 def _is_also_an_end(host: Host) -> bool:

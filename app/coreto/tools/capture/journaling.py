@@ -36,7 +36,10 @@ class JournalWriter:
 
     def note(self, event: Event, lane: str, time: float) -> None:
         # A line arrives before packets that are older than it. It must not make them later than their replies.
-        envelope = self._next_envelope(lane, 0.0) | {"time": time} if isinstance(event, Logged) else self._next_envelope(lane, time)
+        if isinstance(event, Logged):
+            envelope = self._next_envelope(lane, 0.0) | {"time": time}
+        else:
+            envelope = self._next_envelope(lane, time)
         self._sink(msgspec.structs.replace(event, **envelope))
 
     def restart(self, host: Host) -> None:
@@ -45,9 +48,14 @@ class JournalWriter:
 
     def host(self, host: Host, time: float) -> None:
         event = HostSeen(
-            role=host.role, name=host.name, address=host.address, sockets=host.sockets, reason=host.reason,
-            corrected=host.reason == "corrected", alias=host.alias,
-        )  # fmt: skip
+            role=host.role,
+            name=host.name,
+            address=host.address,
+            sockets=host.sockets,
+            reason=host.reason,
+            corrected=host.reason == "corrected",
+            alias=host.alias,
+        )
         if self._hosts.get(host) != event:
             self._hosts[host] = event
             self.note(event, host.name, time)
@@ -59,25 +67,47 @@ class JournalWriter:
             self.note(guess, OUTSIDE, time)
 
     def message(self, message: WireMessage) -> None:
-        sender, receiver, cause = message.sender, message.receiver, message.origin or message.request
+        sender = message.sender
+        receiver = message.receiver
+        cause = message.origin or message.request
         is_traffic = message.pattern != "subscription"
         act = self._meaning.act(message) if is_traffic else ""
         stamp, stamp_field = self._stamp(message) if is_traffic else (0, "")
         is_own = message.origin is None and sender.role not in ("broker", "proxy")
         shared_fields: dict[str, Any] = {
-            "kind": self._kind(message) if is_traffic else message.kind, "message": message.id, "stamp": stamp,
-            "pattern": message.pattern, "topic": message.topic, "act": act,
-        }  # fmt: skip
+            "kind": self._kind(message) if is_traffic else message.kind,
+            "message": message.id,
+            "stamp": stamp,
+            "pattern": message.pattern,
+            "topic": message.topic,
+            "act": act,
+        }
         self._sink(
             Sent(
-                role=sender.role, peer=receiver.name, clock=stamp if is_own else 0, size=message.size,
-                cause=cause.id if cause else "", socket=message.sender_socket, format=message.format,
-                payload=write_payload(message.displayed_value), stamp_field=stamp_field,
-                request=message.request.id if message.request else "", reading=self._reading(message, act),
-                forwarded=message.origin is not None, **shared_fields, **self._next_envelope(sender.name, message.time),
+                role=sender.role,
+                peer=receiver.name,
+                clock=stamp if is_own else 0,
+                size=message.size,
+                cause=cause.id if cause else "",
+                socket=message.sender_socket,
+                format=message.format,
+                payload=write_payload(message.displayed_value),
+                stamp_field=stamp_field,
+                request=message.request.id if message.request else "",
+                reading=self._reading(message, act),
+                forwarded=message.origin is not None,
+                **shared_fields,
+                **self._next_envelope(sender.name, message.time),
             )
-        )  # fmt: skip
-        self._sink(Received(role=receiver.role, peer=sender.name, **shared_fields, **self._next_envelope(receiver.name, message.time)))
+        )
+        self._sink(
+            Received(
+                role=receiver.role,
+                peer=sender.name,
+                **shared_fields,
+                **self._next_envelope(receiver.name, message.time),
+            )
+        )
 
     def _kind(self, message: WireMessage) -> str:
         reply_kind = message.payload.kind if message.pattern == "reply" else ""
@@ -94,14 +124,17 @@ class JournalWriter:
         return int(clock.value), path[:PATH_MAX]
 
     def _reading(self, message: WireMessage, act: str) -> Reading | None:
-        meaning, is_first = self._meaning, message.origin is None
+        meaning = self._meaning
+        is_first = message.origin is None
         is_post = act in ("publish", "direct")
         if message.pattern == "reply" and (is_post or act == "time") and meaning.is_refusal(message):
             return Reading(refused=True)
         if act == "time":
-            return Reading(time=time) if (time := meaning.time(message)) is not None else None
+            time = meaning.time(message)
+            return None if time is None else Reading(time=time)
         if act in ("rank", "heartbeat"):
-            return Reading(rank=rank) if is_first and (rank := meaning.rank(message)) is not None else None
+            rank = meaning.rank(message) if is_first else None
+            return None if rank is None else Reading(rank=rank)
         if is_post and message.pattern == "reply":
             return None
         text = meaning.text(message)[:TEXT_MAX] if is_post and is_first else None

@@ -3,12 +3,19 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from coreto.tools.capture.wire.network import Flow
 from coreto.tools.capture.wire.tcp import LateSocket
 
-SocketId = tuple[str, int, int]
-"""A socket on a shared address: the machine, the port, and the number of the connection, or 0 if it listens."""
+
+class SocketId(NamedTuple):
+    """Identifies a socket on a shared address."""
+
+    machine: str
+    port: int
+    connection: int
+    """The number of its connection, or 0 if it listens."""
 
 
 @dataclass(eq=False, frozen=True, slots=True)

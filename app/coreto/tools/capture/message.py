@@ -32,7 +32,7 @@ class TurnCounts:
     answered: int = 0
 
     def alternate(self, pending_count: int) -> bool:
-        """`pending_count` messages may still get their answer."""
+        """Whether at least three in four messages were answered. `pending_count` may still get their answer."""
         return self.answered > 0 and self.answered * 4 >= (self.dealer_messages - pending_count) * 3
 
 
@@ -93,7 +93,8 @@ class Host:
         return now if self.connections else self.ended
 
     def was_away(self, time: float) -> bool:
-        return self.last_outage[0] <= time < self.last_outage[1] or (not self.connections and 0 < self.ended <= time)
+        left_at, returned_at = self.last_outage
+        return left_at <= time < returned_at or (not self.connections and 0 < self.ended <= time)
 
     @property
     def has_one_port(self) -> bool:

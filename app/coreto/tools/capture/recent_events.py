@@ -33,7 +33,8 @@ class RecentEvents:
     def __init__(self, events_max: int, bytes_max: int) -> None:
         self.messages = 0
         """How many messages are kept, without subscriptions."""
-        self._events_max, self._bytes_max = events_max, bytes_max
+        self._events_max = events_max
+        self._bytes_max = bytes_max
         self._encode = msgspec.json.Encoder().encode_lines
         self._open_block: list[Event] = []
         self._blocks: deque[_Block] = deque()
@@ -52,9 +53,10 @@ class RecentEvents:
         decoder: msgspec.json.Decoder[Event] = msgspec.json.Decoder(AnyEvent)
         decode = decoder.decode_lines
         if self._event_count <= IN_MEMORY_EVENTS_MAX:
-            return sorted(
-                [*self._older_state, *(event for block in self._blocks for event in decode(block.lines))], key=attrgetter("time")
-            )
+            events = list(self._older_state)
+            for block in self._blocks:
+                events += decode(block.lines)
+            return sorted(events, key=attrgetter("time"))
         stored = StoredEvents(decode)
         stored.add(self._encode(self._older_state), list(self._older_state))
         while self._blocks:
@@ -63,7 +65,8 @@ class RecentEvents:
         return stored
 
     def _close_block(self) -> None:
-        events, self._open_block = self._open_block, []
+        events = self._open_block
+        self._open_block = []
         messages = sum(type(event) is Sent and event.pattern != "subscription" for event in events)
         state = [event for event in events if not isinstance(event, Traffic)]
         self._blocks.append(_Block(self._encode(events), len(events), messages, state))

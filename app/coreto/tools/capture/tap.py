@@ -12,7 +12,7 @@ from coreto.journal.sink import Sink
 from coreto.texts import _
 from coreto.tools.capture.conversations import Conversations, Direction
 from coreto.tools.capture.corrections import Corrections
-from coreto.tools.capture.coverage import describe_unexamined, count_examined
+from coreto.tools.capture.coverage import count_examined, describe_unexamined
 from coreto.tools.capture.crash_logs import SEARCHED_LINES, with_error
 from coreto.tools.capture.findings.dispatcher import Watchers
 from coreto.tools.capture.findings.listing import Findings, Key
@@ -36,15 +36,16 @@ from coreto.tools.capture.summary import (
 )
 from coreto.tools.capture.survey.sharing import SharedAddresses
 from coreto.tools.capture.wire.dns import read_lookup
-from coreto.tools.capture.wire.network import Network, Flow, write_address
+from coreto.tools.capture.wire.network import Flow, Network, write_address
 from coreto.tools.capture.wire.packets import PacketReader
 from coreto.tools.capture.wire.tcp import Connections, Stream, connection_error
 
 CHECK_SECONDS = 0.5
-"""Seconds of the capture between two looks at what has not happened."""
+"""Seconds of the capture between two checks for what has not happened."""
 EAGER_HOSTS = 40
-"""With more hosts than this, roles are inferred only at each look, and not with each new connection."""
-LINE_CHARACTERS_MAX, LAST_LINES = 2000, 10
+"""With more hosts than this, roles are inferred only at each check, and not with each new connection."""
+LINE_CHARACTERS_MAX = 2000
+LAST_LINES = 10
 
 
 class Tap:
@@ -72,7 +73,8 @@ class Tap:
             self.meaning.infer(is_last=True)
             self._hosts.rewind()
             self._lamport.infer()
-            self._lamport.skip, self._lamport.offered = self._lamport.offered, 0
+            self._lamport.skip = self._lamport.offered
+            self._lamport.offered = 0
         self._journal = JournalWriter(sink, self.meaning) if sink else None
         self._on_message = on_message
         self._problems = list(protos.problems) if protos else []
@@ -117,7 +119,8 @@ class Tap:
     def started(self, name: str, time: float) -> None:
         host = self._hosts.by_name(name)
         self._findings.is_live = self._hosts.is_live = True
-        self._start_times[name], self._first_start = time, self._first_start or time
+        self._start_times[name] = time
+        self._first_start = self._first_start or time
         self._update_roles(time)
         if host.is_down:
             host.is_down = False
@@ -137,8 +140,14 @@ class Tap:
         self._first_start = self._first_start or time
         self._hosts.record_exit(host, self._start_times.get(name, time), time)
         self._watchers.coordinators.on_exit(host)
-        reason = "killed" if killed else "crashed" if status else "exited"
-        detail = f"exit status {status}" if reason == "crashed" else ""
+        detail = ""
+        if killed:
+            reason = "killed"
+        elif status:
+            reason = "crashed"
+            detail = f"exit status {status}"
+        else:
+            reason = "exited"
         self._write_event(RoleEnded(role=OUTSIDE, name=name, reason=reason, detail=detail), OUTSIDE, time)
         if not killed:
             self._now = max(self._now, time)
@@ -178,7 +187,9 @@ class Tap:
         began = self._network.began or self._first_start
         counts = count_examined(self._watchers, self._stamped_count, len(announcements))
         unanswered = self._conversations.open_requests.values() if self._is_over else ()
-        awaited_requests = [request for request, direction in unanswered if self._watchers.requesting.is_awaited(request, direction)]
+        awaited_requests = [
+            request for request, direction in unanswered if self._watchers.requesting.is_awaited(request, direction)
+        ]
         return Summary(
             messages=self.messages,
             packets=sum(packets.count for packets in self._sources.values()),
@@ -248,27 +259,34 @@ class Tap:
         self._formats.add(payload)
         read_before = message.request.payload if message.request else direction.last_reply
         if message.sender.role in ("broker", "proxy"):  # it may wrap the values of others in messages of its own
-            clock_field = self._lamport.read(payload)
-            payload.stamp = clock_field[1] if clock_field else 0
+            found_stamp = self._lamport.read(payload)
+            payload.stamp = found_stamp.value if found_stamp else 0
             return
         self._lamport.add(message.sender, payload, read_before)
-        clock_field = self._lamport.read(payload)
-        if clock_field and clock_field[1]:
-            stamp = payload.stamp = clock_field[1]
+        found_stamp = self._lamport.read(payload)
+        if found_stamp and found_stamp.value:
+            stamp = payload.stamp = found_stamp.value
             self._stamped_count += 1
-            sent_before, direction.last_stamped = direction.last_stamped, payload
-            if sent_before and sent_before.stamp > stamp and self._lamport.is_above(sent_before, payload, clock_field):
+            sent_before = direction.last_stamped
+            direction.last_stamped = payload
+            if sent_before and sent_before.stamp > stamp and self._lamport.is_above(sent_before, payload, found_stamp):
                 self._watchers.on_lower_stamp("clock_fell", message, sent_before.stamp, stamp)
-            elif read_before and read_before.stamp > stamp and self._lamport.is_above(read_before, payload, clock_field):
+            elif (
+                read_before and read_before.stamp > stamp and self._lamport.is_above(read_before, payload, found_stamp)
+            ):
                 self._watchers.on_lower_stamp("clock_ignored", message, read_before.stamp, stamp)
 
     def _on_election_topic(self, message: WireMessage) -> None:
         if (announcement := self._watchers.coordinators.on_election_topic(message)) is None:
             return
         event = CoordinatorNamed(
-            role=message.sender.role, name=message.sender.name, coordinator=announcement.name, how=announcement.how,
-            topic=message.topic, message=message.id,
-        )  # fmt: skip
+            role=message.sender.role,
+            name=message.sender.name,
+            coordinator=announcement.name,
+            how=announcement.how,
+            topic=message.topic,
+            message=message.id,
+        )
         self._write_event(event, message.sender.name, message.time)
 
     # Names.
@@ -288,12 +306,17 @@ class Tap:
         return self._connections.now
 
     def _check(self, now: float) -> None:
-        self._last_check_at, self._now, self._hosts_with_unread = now, max(self._now, now), None
+        self._last_check_at = now
+        self._now = max(self._now, now)
+        self._hosts_with_unread = None
         if self._is_over:
             self._lamport.infer()
         self._update_roles(now)
         self._watchers.check(
-            now, self._conversations.open_requests.values(), self._connections.unanswered.values(), is_over=self._is_over
+            now,
+            self._conversations.open_requests.values(),
+            self._connections.unanswered.values(),
+            is_over=self._is_over,
         )
         if self._journal:
             self._journal.guess("lamport", self._lamport.field or "", self._lamport_reason(), now)
@@ -313,9 +336,13 @@ class Tap:
             # An old connection that has no whole frames is that of a browser or a terminal.
             is_read = self._hosts.layout.late or not self.is_late
             harmless_errors = ("", "other", "midstream") if is_read else ("", "other")
-            streams = [stream for stream in self._connections.streams() if connection_error(stream) not in harmless_errors]
-            ends = [end for stream in streams for end in (stream.flow[0], stream.flow[2])]
-            self._hosts_with_unread = {known_host for end in ends if (known_host := self._hosts.by_address(write_address(end)))}
+            streams = [
+                stream for stream in self._connections.streams() if connection_error(stream) not in harmless_errors
+            ]
+            ends = [end for stream in streams for end in (stream.flow.source, stream.flow.target)]
+            self._hosts_with_unread = {
+                known_host for end in ends if (known_host := self._hosts.by_address(write_address(end)))
+            }
             if any(self._hosts.is_shared(write_address(end)) for end in ends):
                 self._hosts_with_unread |= {other for other in self._hosts.all if other.is_socket or other.addresses}
         return host in self._hosts_with_unread
@@ -332,9 +359,13 @@ class Tap:
             problems.append(_("Further findings that are not listed: {count}.", count=len(self._findings.left_out)))
         for earlier, later in self._watchers.coordinators.undecided():
             problems.append(
-                _("{earlier} announced itself as coordinator, and then {later} did. The traffic does not show whether "
-                  "{earlier} gave way.", earlier=earlier, later=later)
-            )  # fmt: skip
+                _(
+                    "{earlier} announced itself as coordinator, and then {later} did. The traffic does not show "
+                    "whether {earlier} gave way.",
+                    earlier=earlier,
+                    later=later,
+                )
+            )
         if self._is_over and self.messages:
             for name in self._hosts.unused_corrections():
                 problems.append(_("check.toml gives a role to {name}, but there is no such host.", name=name))

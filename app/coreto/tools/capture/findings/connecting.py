@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from coreto.tools.capture.conversations import Direction
 from coreto.tools.capture.findings.listing import Case, Findings, Key
@@ -17,7 +18,8 @@ from coreto.tools.capture.wire.zmtp import COMPATIBLE_TYPES, are_compatible
 WATCHED_MAX = 10_000
 REFUSED_SECONDS = 10.0
 """Programs start in any order, so only a port that refuses connections for this long is reported."""
-RETRY_SECONDS, RETRIES_MIN = 0.7, 8
+RETRY_SECONDS = 0.7
+RETRIES_MIN = 8
 """ZeroMQ tries again at once. By this rhythm its attempts are told from those of other programs on a machine."""
 HANDSHAKE_SECONDS = 1.0
 """An end that dislikes the other's socket closes the connection within this time."""
@@ -28,7 +30,12 @@ SENDING_ONLY = ("PUB", "PUSH")
 PORTS_SHOWN = 6
 SYSTEM_PORTS = 1024
 
-Port = tuple[str, int]
+
+class Port(NamedTuple):
+    """A port to which programs connect."""
+
+    machine: str
+    number: int
 
 
 @dataclass(slots=True)
@@ -80,12 +87,17 @@ class ConnectionWatcher:
             self._record_if_short_lived(client_direction.stream)
 
     def _record_if_short_lived(self, client_stream: Stream) -> None:
-        if client_stream.closes and client_stream.ended - client_stream.began < HANDSHAKE_SECONDS and len(self._short_lived) < WATCHED_MAX:
-            self._short_lived.add((write_address(client_stream.flow[0]), self._target_port(client_stream.flow)))
+        if (
+            client_stream.closes
+            and client_stream.ended - client_stream.began < HANDSHAKE_SECONDS
+            and len(self._short_lived) < WATCHED_MAX
+        ):
+            self._short_lived.add((write_address(client_stream.flow.source), self._target_port(client_stream.flow)))
 
     def on_refused(self, flow: Flow, now: float) -> None:
-        key = write_address(flow[0]), self._target_port(flow)
-        if key[1] in self._listening:
+        port = self._target_port(flow)
+        key = write_address(flow.source), port
+        if port in self._listening:
             self.last_retry = now
         if key in self._refused or len(self._refused) < WATCHED_MAX:
             refusals = self._refused.setdefault(key, _Refusals(now, now))
@@ -93,21 +105,29 @@ class ConnectionWatcher:
             refusals.last = now
 
     def on_broken_off(self, client_stream: Stream, now: float) -> None:
-        client_type, listener_type, port = client_stream.zmtp.socket, client_stream.reverse.zmtp.socket, self._target_port(client_stream.flow)
+        client_type = client_stream.zmtp.socket
+        listener_type = client_stream.reverse.zmtp.socket
+        port = self._target_port(client_stream.flow)
         # libzmq checks the other's type as soon as it arrives, and may close before it has named its own.
         silent_stream = client_stream.reverse if client_type else client_stream
         is_rejected = bool(client_type or listener_type) and silent_stream.closes and silent_stream.zmtp.is_greeted
-        is_unfit = bool(client_type and listener_type) or (is_rejected and now - client_stream.began < HANDSHAKE_SECONDS)
+        is_unfit = bool(client_type and listener_type) or (
+            is_rejected and now - client_stream.began < HANDSHAKE_SECONDS
+        )
         is_foreign = client_stream.reverse.zmtp.error == "other"
         if not (is_unfit or is_foreign):
             self._record_if_short_lived(client_stream)
         if not (is_unfit or is_foreign) or len(self._mismatched) + len(self._not_zeromq) >= WATCHED_MAX:
             return
-        peer, known_type = self._listening.get(port) or (self._hosts.at(write_address(client_stream.flow[2]), port[1]), "")
+        if port in self._listening:
+            peer, known_type = self._listening[port]
+        else:
+            peer = self._hosts.at(write_address(client_stream.flow.target), port.number)
+            known_type = ""
         self._failed_handshakes[port] += 1
         if is_unfit:
             self._listening[port] = peer, listener_type or known_type
-        address = write_address(client_stream.flow[0])
+        address = write_address(client_stream.flow.source)
         is_shared = self._hosts.is_shared(address)
         if is_shared and self._failed_handshakes[port] > ATTEMPTS_MAX:
             return
@@ -116,48 +136,53 @@ class ConnectionWatcher:
             self._not_zeromq.setdefault((host, port), client_stream.began)
             return
         if listener_type and peer.address:
-            self._hosts.link(peer, Link(listener_type, True, port[1], host, ""))
+            self._hosts.link(peer, Link(listener_type, True, port.number, host, ""))
         if client_type or self._connection_counts[host, port] < 2:
             time, earlier_type = self._mismatched.get((host, port), (client_stream.began, ""))
             self._mismatched[host, port] = time, client_type or earlier_type
             self._sources[host, port] = address
 
     def check(self, now: float, unanswered_streams: Iterable[Stream]) -> None:
-        """`unanswered_streams` are the connections whose first packet has no answer."""
+        """Bring the findings up to date. `unanswered_streams` are the connections whose first packet has no answer."""
         cases = [*self._wrong_socket_cases(), *self._refused_cases()]
         for (host, port), time in self._not_zeromq.items():
-            peer = self._host_at(port[0])
-            cases.append(Case(Key("not_zeromq", (host, peer), str(port[1])), time, fields=self._port_fields(port)))
-        unreachable: dict[Key, Case] = {}
-        for stream in () if self._findings.is_live or not self.connection_count else unanswered_streams:
-            known_host, port = self._hosts.by_address(write_address(stream.flow[0])), self._target_port(stream.flow)
-            is_project_port = any(number == port[1] for _address, number in self._listening) or (
-                known_host and known_host.links and port[1] >= SYSTEM_PORTS
-            )
-            if (
-                is_project_port
-                and stream.acknowledged is stream.reverse.acknowledged is None
-                and now - stream.began >= REFUSED_SECONDS
-                and port not in self._listening
-            ):
-                ends = self._host_at(write_address(stream.flow[0]), stream.began), self._host_at(port[0])
-                key = Key("unreachable", ends, str(port[1]))
-                unreachable.setdefault(key, Case(key, stream.began, fields=self._port_fields(port)))
-        self._findings.replace_all(("wrong_socket", "refused", "not_zeromq", "unreachable"), [*cases, *unreachable.values()])
+            key = Key("not_zeromq", (host, self._host_at(port.machine)), str(port.number))
+            cases.append(Case(key, time, fields=self._port_fields(port)))
+        if self.connection_count and not self._findings.is_live:
+            cases += self._unreachable_cases(now, unanswered_streams)
+        self._findings.replace_all(("wrong_socket", "refused", "not_zeromq", "unreachable"), cases)
 
-    def undecided(self, now: float) -> list[tuple[str, int]]:
+    def _unreachable_cases(self, now: float, unanswered_streams: Iterable[Stream]) -> list[Case]:
+        cases: dict[Key, Case] = {}
+        for stream in unanswered_streams:
+            source = write_address(stream.flow.source)
+            known_host = self._hosts.by_address(source)
+            port = self._target_port(stream.flow)
+            is_used_elsewhere = any(listening_port.number == port.number for listening_port in self._listening)
+            is_project_port = is_used_elsewhere or (known_host and known_host.links and port.number >= SYSTEM_PORTS)
+            is_silent = stream.acknowledged is None and stream.reverse.acknowledged is None
+            if is_project_port and is_silent and now - stream.began >= REFUSED_SECONDS and port not in self._listening:
+                ends = self._host_at(source, stream.began), self._host_at(port.machine)
+                key = Key("unreachable", ends, str(port.number))
+                cases.setdefault(key, Case(key, stream.began, fields=self._port_fields(port)))
+        return list(cases.values())
+
+    def undecided(self, now: float) -> list[Port]:
         """Return the ports that refuse connections at the end of the capture, but not yet for long."""
-        return sorted({
-            port for (_source, port), refusals in self._refused.items()
-            if now - refusals.last < 1 and refusals.last - refusals.first < REFUSED_SECONDS and refusals.retries >= RETRIES_MIN
-            and port not in self._listening
-        })  # fmt: skip
+        ports = set()
+        for (_source, port), refusals in self._refused.items():
+            is_retrying = now - refusals.last < 1 and refusals.retries >= RETRIES_MIN
+            if is_retrying and refusals.last - refusals.first < REFUSED_SECONDS and port not in self._listening:
+                ports.add(port)
+        return sorted(ports)
 
     def _wrong_socket_cases(self) -> Iterator[Case]:
         ports_with_known_client = {port for host, port in self._mismatched if host.address}
         for (host, port), (time, socket) in self._mismatched.items():
             peer, listener_type = self._listening[port]
-            if (socket and listener_type and are_compatible(socket, listener_type)) or (not host.address and port in ports_with_known_client):
+            if (socket and listener_type and are_compatible(socket, listener_type)) or (
+                not host.address and port in ports_with_known_client
+            ):
                 continue
             if not socket and (self._sources[host, port], port) in self._short_lived:
                 continue
@@ -170,13 +195,15 @@ class ConnectionWatcher:
             if not (socket and listener_type):
                 fields["cause"] = "other_unknown" if socket else "own_unknown"
             fitting_listeners = [
-                (listener is not peer, number, listener.name) for (_address, number), (listener, its_type) in self._listening.items()
-                if its_type in COMPATIBLE_TYPES.get(socket, ()) and (listener is peer or listener.role in ("broker", "proxy"))
-            ]  # fmt: skip
+                (listener is not peer, other_port.number, listener.name)
+                for other_port, (listener, socket_type) in self._listening.items()
+                if socket_type in COMPATIBLE_TYPES.get(socket, ())
+                and (listener is peer or listener.role in ("broker", "proxy"))
+            ]
             if fitting_listeners:
                 _is_other, number, name = min(fitting_listeners)
                 fields |= {"better_port": str(number), "better": name}
-            yield Case(Key("wrong_socket", (host, peer), str(port[1])), time, fields=fields)
+            yield Case(Key("wrong_socket", (host, peer), str(port.number)), time, fields=fields)
 
     def _refused_cases(self) -> Iterator[Case]:
         for (source, port), refusals in self._refused.items():
@@ -184,21 +211,27 @@ class ConnectionWatcher:
                 continue
             known_host = self._hosts.by_address(source)
             if refusals.retries >= RETRIES_MIN or (known_host and known_host.links):
-                is_mutual = (self._machine_of(port[0]), (self._machine_of(source), port[1])) in self._refused and source != port[0]
-                fields = self._port_fields(port) | (
-                    {"cause": "both_connect"} if is_mutual and not self._hosts.is_shared(source) else {}
-                )
-                ends = self._host_at(source, refusals.first), self._host_at(port[0])
-                if ends[1] in self._findings.hosts_named(0, "exited"):
+                opposite_attempt = self._machine_of(port.machine), Port(self._machine_of(source), port.number)
+                is_mutual = opposite_attempt in self._refused and source != port.machine
+                fields = self._port_fields(port)
+                if is_mutual and not self._hosts.is_shared(source):
+                    fields["cause"] = "both_connect"
+                client = self._host_at(source, refusals.first)
+                listener = self._host_at(port.machine)
+                if listener in self._findings.hosts_named(0, "exited"):
                     fields["cause"] = "exited"
-                yield Case(Key("refused", ends, str(port[1])), refusals.first, fields=fields)
+                yield Case(Key("refused", (client, listener), str(port.number)), refusals.first, fields=fields)
 
     def _port_fields(self, port: Port) -> dict[str, str]:
         listeners = sorted(
-            (number, socket) for (address, number), (_host, socket) in self._listening.items() if address == port[0]
+            (number, socket)
+            for (address, number), (_host, socket) in self._listening.items()
+            if address == port.machine
         )
-        ports = [f"{number} ({socket})" if socket else str(number) for number, socket in listeners if number != port[1]]
-        return {"port": str(port[1]), "ports": ", ".join(ports[:PORTS_SHOWN])}
+        ports = [
+            f"{number} ({socket})" if socket else str(number) for number, socket in listeners if number != port.number
+        ]
+        return {"port": str(port.number), "ports": ", ".join(ports[:PORTS_SHOWN])}
 
     def _host_at(self, address: str, started: float = 0.0) -> Host:
         return self._hosts.program_at(address, started) if self._hosts.is_shared(address) else self._hosts.at(address)
@@ -207,4 +240,4 @@ class ConnectionWatcher:
         return self._hosts.layout.machines.get(address, address)
 
     def _target_port(self, flow: Flow) -> Port:
-        return self._machine_of(write_address(flow[2])), flow[3]
+        return Port(self._machine_of(write_address(flow.target)), flow.target_port)

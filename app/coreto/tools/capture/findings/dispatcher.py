@@ -1,4 +1,4 @@
-"""Passes each message to those who watch for a kind of mistake, and itself watches heartbeats."""
+"""Passes each message to the watchers, each of which finds one kind of mistake, and itself watches heartbeats."""
 
 from __future__ import annotations
 
@@ -19,17 +19,20 @@ from coreto.tools.capture.message import Host, WireMessage
 from coreto.tools.capture.wire.tcp import Stream
 
 SLOW_CHECK_SECONDS = 2.0
-"""Seconds between two looks for what takes many seconds to show."""
-START_SECONDS, START_REQUESTS = 3.0, 3
+"""Seconds between two checks for what takes many seconds to show."""
+START_SECONDS = 3.0
+START_REQUESTS = 3
 """Requests to the reference beyond these register no server, and count as heartbeats."""
-SILENT_SECONDS, SILENT_REPLIES, HEARTBEATS_OF_OTHERS = 35.0, 30, 3
+SILENT_SECONDS = 35.0
+SILENT_REPLIES = 30
+HEARTBEATS_OF_OTHERS = 3
 """A heartbeat is due after this much time and work, or when another server has sent several with no more of both."""
 
 _RELAYS = ("broker", "proxy")
 
 
 class Watchers:
-    """Looks at every message, and from time to time at what has not happened."""
+    """Shows every message to the watchers, and from time to time lets them check for what has not happened."""
 
     def __init__(self, findings: Findings, hosts: Hosts, has_unread: Callable[[Host], bool], meaning: Meaning) -> None:
         self.replies = self.publications = self.subscriptions = 0
@@ -53,7 +56,9 @@ class Watchers:
     # What happened.
 
     def on_message(self, message: WireMessage, direction: Direction) -> None:
-        pattern, origin, receiver = message.pattern, message.origin, message.receiver
+        pattern = message.pattern
+        origin = message.origin
+        receiver = message.receiver
         if (request := message.request) is not None:
             self.requesting.on_reply(message, request)
             if origin is None:
@@ -109,7 +114,9 @@ class Watchers:
             self._heartbeat_counts[message.sender] += 1
 
     def _on_request(self, message: WireMessage) -> None:
-        sender, receiver, kind = message.sender, message.receiver, message.payload.kind
+        sender = message.sender
+        receiver = message.receiver
+        kind = message.payload.kind
         first_time, count = self._request_counts.get((sender, receiver), (message.time, 0))
         self._request_counts[sender, receiver] = first_time, count + 1
         is_after_start = count >= START_REQUESTS or message.time - first_time > START_SECONDS
@@ -119,9 +126,14 @@ class Watchers:
     # What did not happen.
 
     def check(
-        self, now: float, open_requests: Collection[tuple[WireMessage, Direction]], unanswered_streams: Iterable[Stream], *, is_over: bool
+        self,
+        now: float,
+        open_requests: Collection[tuple[WireMessage, Direction]],
+        unanswered_streams: Iterable[Stream],
+        *,
+        is_over: bool,
     ) -> None:
-        """`open_requests` are the open requests, and `unanswered_streams` the connections whose first packet has no answer."""
+        """`open_requests` have no reply yet; `unanswered_streams` are connections whose SYN has no answer."""
         running_until = self._running_until(now)
         self.requesting.check(running_until, open_requests, is_over=is_over)
         self.coordinators.check(running_until, is_over=is_over)
@@ -141,27 +153,34 @@ class Watchers:
 
     def _check_heartbeats(self, now: float) -> None:
         reference = next((host for host in self._hosts.all if host.role == "reference"), None)
+        if reference is None:
+            return
         servers = [host for host in self._hosts.all if host.role == "server" and not host.is_socket]
-        if reference is not None and any(
-            link.peer.role == "unknown" and link.peer.addresses for link in reference.links
-        ):
-            servers = [host for host in servers if self._heartbeat_counts[host]]  # that socket may send anybody's heartbeats
-        for server in servers if reference is not None else ():
-            if (self._hosts.is_partial or server.addresses) and all(
-                link.peer is not reference for link in server.links
-            ):
+        if any(link.peer.role == "unknown" and link.peer.addresses for link in reference.links):
+            # That socket may send anybody's heartbeats.
+            servers = [host for host in servers if self._heartbeat_counts[host]]
+        for server in servers:
+            may_have_unseen_links = self._hosts.is_partial or server.addresses
+            if may_have_unseen_links and all(link.peer is not reference for link in server.links):
                 continue
-            key = Key("no_heartbeat", (server, reference or server))
+            key = Key("no_heartbeat", (server, reference))
             if self._heartbeat_counts[server]:
                 self._findings.withdraw(key)
-            elif not self._findings.has(key) and self._is_heartbeat_overdue(server, servers) and not self._has_unread(server):
+            elif (
+                not self._findings.has(key)
+                and self._is_heartbeat_overdue(server, servers)
+                and not self._has_unread(server)
+            ):
                 self._findings.add(key, now)
 
     def _is_heartbeat_overdue(self, server: Host, servers: list[Host]) -> bool:
         lifetime = server.last_time - server.first_time
-        return (lifetime >= SILENT_SECONDS and server.replies >= SILENT_REPLIES) or any(
-            self._heartbeat_counts[other] >= HEARTBEATS_OF_OTHERS
-            and server.replies * 3 >= other.replies * 2 > 0
-            and lifetime * 3 >= (other.last_time - other.first_time) * 2
-            for other in servers
-        )
+        if lifetime >= SILENT_SECONDS and server.replies >= SILENT_REPLIES:
+            return True
+        for other in servers:
+            # With two thirds of the other's work and lifetime, it would have sent a heartbeat too.
+            has_worked_enough = server.replies * 3 >= other.replies * 2 > 0
+            has_lived_enough = lifetime * 3 >= (other.last_time - other.first_time) * 2
+            if self._heartbeat_counts[other] >= HEARTBEATS_OF_OTHERS and has_worked_enough and has_lived_enough:
+                return True
+        return False

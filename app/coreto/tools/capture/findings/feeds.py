@@ -11,7 +11,8 @@ from coreto.tools.capture.delivery import PubSocket
 from coreto.tools.capture.formats.payloads import WORD_MAX
 from coreto.tools.capture.message import WireMessage
 
-INLETS_MAX, IN_FLIGHT_MAX = 8, 10_000
+INLETS_MAX = 8
+IN_FLIGHT_MAX = 10_000
 FORWARD_SECONDS = 1.0
 """Seconds in which a proxy passes a publication on."""
 
@@ -29,7 +30,9 @@ class Tally:
 
     def add(self, message: WireMessage, count: int = 1) -> None:
         if not self.count:
-            self.time, self.message, self.topic = message.time, message.id, message.topic
+            self.time = message.time
+            self.message = message.id
+            self.topic = message.topic
         self.count += count
 
 
@@ -110,8 +113,10 @@ class Feed:
             self.numberings = {key: Numbering(value) for key, value in numbers.items()}
             return
         for key in numbers.keys() & self.numberings.keys():
-            numbering, value = self.numberings[key], numbers[key]
-            step, numbering.last = value - numbering.last, value
+            numbering = self.numberings[key]
+            value = numbers[key]
+            step = value - numbering.last
+            numbering.last = value
             if step < 1 or value == message.payload.stamp:
                 del self.numberings[key]
             elif step == 1:

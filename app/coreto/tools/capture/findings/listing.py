@@ -9,22 +9,58 @@ from typing import NamedTuple
 from coreto.journal.tapped_events import Found
 from coreto.tools.capture.message import VISITOR, Host
 
-FINDINGS_MAX, LEFT_OUT_MAX = 200, 100_000
+FINDINGS_MAX = 200
+LEFT_OUT_MAX = 100_000
 CASES_MAX = 20
 """Maximum cases of one finding whose moments are kept."""
 LOST_REQUESTS = ("no_delimiter", "same_routing_id", "second_peer", "unasked_reply", "unrouted")
 """A request that one of these findings explains is not reported as `unanswered`."""
 LOST_PUBLICATIONS = ("not_forwarded", "slow_joiner", "no_body", "no_publication", "queue_full")
 ORDER = (
-    "unresolved", "wrong_socket", "not_zeromq", "refused", "unreachable", *LOST_REQUESTS, "mixed_formats", "exited",
-    "same_name", "no_server", "no_client", "not_a_subscription", "no_subscription", *LOST_PUBLICATIONS, "no_publisher",
-    "wrong_topic", "gone", "unanswered", "silent", "two_coordinators", "no_heartbeat", "unheard", "prefix_topic",
-    "clock_fell", "clock_ignored",
-)  # fmt: skip
+    "unresolved",
+    "wrong_socket",
+    "not_zeromq",
+    "refused",
+    "unreachable",
+    *LOST_REQUESTS,
+    "mixed_formats",
+    "exited",
+    "same_name",
+    "no_server",
+    "no_client",
+    "not_a_subscription",
+    "no_subscription",
+    *LOST_PUBLICATIONS,
+    "no_publisher",
+    "wrong_topic",
+    "gone",
+    "unanswered",
+    "silent",
+    "two_coordinators",
+    "no_heartbeat",
+    "unheard",
+    "prefix_topic",
+    "clock_fell",
+    "clock_ignored",
+)
 """A mistake that is earlier in this list can cause the later ones."""
 
-_INFERRED_CODES = frozenset({"clock_fell", "clock_ignored", "two_coordinators", "no_heartbeat", "mixed_formats", "same_name",
-                      "no_publisher", "wrong_topic", "silent", "slow_joiner", "no_body", "queue_full"})  # fmt: skip
+_INFERRED_CODES = frozenset(
+    {
+        "clock_fell",
+        "clock_ignored",
+        "two_coordinators",
+        "no_heartbeat",
+        "mixed_formats",
+        "same_name",
+        "no_publisher",
+        "wrong_topic",
+        "silent",
+        "slow_joiner",
+        "no_body",
+        "queue_full",
+    }
+)
 
 
 class Key(NamedTuple):
@@ -107,7 +143,8 @@ class Findings:
             if finding is None:
                 self.add(key, case.time, case.message, (), **case.fields)
             elif next(iter(finding.cases.values())).fields != case.fields:
-                finding.cases, self._changed[key] = {case.message: case}, None
+                finding.cases = {case.message: case}
+                self._changed[key] = None
 
     def withdraw(self, key: Key, message: str | None = None) -> None:
         """Withdraw the case that a message shows, or else the whole finding."""
@@ -125,7 +162,8 @@ class Findings:
 
     def report(self) -> None:
         """Pass on the findings that changed."""
-        changed, self._changed = self._changed, {}
+        changed = self._changed
+        self._changed = {}
         for key in changed:
             self._on_change(_event_of(key, self._findings[key]))
 
@@ -135,13 +173,23 @@ class Findings:
 
 
 def _event_of(key: Key, finding: _Finding) -> Found:
-    code, hosts, first_case = key.code, key.hosts, next(iter(finding.cases.values()))
+    code = key.code
+    hosts = key.hosts
+    first_case = next(iter(finding.cases.values()))
     fields = first_case.fields
     return Found(
-        role="cluster", finding=code, key=f"{code}-{finding.number}", on=finding.count > 0,
-        names=tuple(host.name for host in hosts), fields=fields, count=int(fields.get("count", finding.count or 1)),
-        at=first_case.time, message=first_case.message, inferred=code in _INFERRED_CODES, lines=finding.lines,
-    )  # fmt: skip
+        role="cluster",
+        finding=code,
+        key=f"{code}-{finding.number}",
+        on=finding.count > 0,
+        names=tuple(host.name for host in hosts),
+        fields=fields,
+        count=int(fields.get("count", finding.count or 1)),
+        at=first_case.time,
+        message=first_case.message,
+        inferred=code in _INFERRED_CODES,
+        lines=finding.lines,
+    )
 
 
 def rank_of(event: Found) -> float:
@@ -153,4 +201,4 @@ def rank_of(event: Found) -> float:
     if event.finding == "refused" and event.fields.get("cause") == "exited":
         return ORDER.index("exited") + 0.5
     is_vague = event.finding == "wrong_socket" and "cause" in event.fields
-    return ORDER.index(event.finding) + 0.1 * is_vague
+    return ORDER.index(event.finding) + (0.1 if is_vague else 0.0)

@@ -13,9 +13,11 @@ from coreto.tools.capture.message import VISITOR, Host, WireMessage
 
 GONE_SECONDS = 5.0
 """The others must go on for this long: people stop their programs one after the other."""
-SILENT_SECONDS, SILENT_FACTOR = 8.0, 4
+SILENT_SECONDS = 8.0
+SILENT_FACTOR = 4
 """A program counts as silent after this long, and after this many times its longest pause."""
-BUSY_MESSAGES, BUSY_SECONDS = 5, 2.0
+BUSY_MESSAGES = 5
+BUSY_SECONDS = 2.0
 """A client that has sent less, or for a shorter time, may simply have done its job."""
 IDLE_SECONDS = 10.0
 """Time for the first client to connect to a broker."""
@@ -46,7 +48,10 @@ class ProgramWatcher:
         for either_direction in (direction, direction.reverse):
             if either_direction.stream.closes:
                 self._closed_at[either_direction.sender] = now
-            elif not either_direction.listens and self._cut_off_at.get(either_direction.sender, 0.0) < either_direction.sender.last_time:
+            elif (
+                not either_direction.listens
+                and self._cut_off_at.get(either_direction.sender, 0.0) < either_direction.sender.last_time
+            ):
                 self._cut_off_at[either_direction.sender] = now
 
     def on_unfamiliar_format(self, message: WireMessage) -> None:
@@ -54,18 +59,24 @@ class ProgramWatcher:
             self._in_unfamiliar_format[message.author, message.receiver, message.format] = message
 
     def on_crossed_formats(self, reply: WireMessage, request: WireMessage) -> None:
-        if len(self._crossed_formats) < FINDINGS_MAX and _is_structured(reply.format) and _is_structured(request.format):
+        if (
+            len(self._crossed_formats) < FINDINGS_MAX
+            and _is_structured(reply.format)
+            and _is_structured(request.format)
+        ):
             self._crossed_formats.setdefault((request.author, reply.sender), (request, reply))
 
     def check(self, now: float, open_requests: Iterable[tuple[WireMessage, Direction]]) -> None:
         hosts = self._hosts
-        visible_hosts = [host for host in hosts.all if not host.is_socket and (not hosts.is_partial or host is hosts.vantage)]
+        visible_hosts = [
+            host for host in hosts.all if not host.is_socket and (not hosts.is_partial or host is hosts.vantage)
+        ]
         cases = [*self._same_names(), *self._mixed_formats(), *self._idle_brokers(now)]
-        for host in () if self._findings.is_live else visible_hosts:
-            if self._is_gone(host, now) and host not in self._findings.hosts_named(
-                -1, "unanswered", "mixed_formats", "no_delimiter"
-            ):
-                cases.append(Case(Key("gone", (host,)), self._closed_at[host]))
+        if not self._findings.is_live:
+            explained_hosts = self._findings.hosts_named(-1, "unanswered", "mixed_formats", "no_delimiter")
+            for host in visible_hosts:
+                if self._is_gone(host, now) and host not in explained_hosts:
+                    cases.append(Case(Key("gone", (host,)), self._closed_at[host]))
         if silent_hosts := [host for host in visible_hosts if self._is_silent(host, now)]:
             blocked_hosts = {end for request, _direction in open_requests for end in (request.author, request.receiver)}
             gone_hosts = {case.key.hosts[0] for case in cases if case.key.code == "gone"}
@@ -76,13 +87,14 @@ class ProgramWatcher:
 
     def _is_gone(self, host: Host, now: float) -> bool:
         closed_at = self._closed_at.get(host, 0.0)
-        is_back = host.connections or closed_at < max(host.last_time, host.last_outage[1])
+        _left_at, returned_at = host.last_outage
+        is_back = host.connections or closed_at < max(host.last_time, returned_at)
         if is_back or not closed_at or not (host.role in _SERVING or _was_busy(host)):
             return False
-        if host.role == "server" and any(other_host.role == "broker" for other_host in self._findings.hosts_named(-1, "unanswered")):
-            return now - closed_at >= CRASH_SECONDS or any(
-                other_host.connections for other_host in self._hosts.all
-            )  # the broker has nobody left to ask
+        unanswering_hosts = self._findings.hosts_named(-1, "unanswered")
+        if host.role == "server" and any(other.role == "broker" for other in unanswering_hosts):
+            # The broker has nobody left to ask.
+            return now - closed_at >= CRASH_SECONDS or any(other.connections for other in self._hosts.all)
         deadline = closed_at + max(GONE_SECONDS, 2 * host.longest_pause)
         return any(other.connected_until(now) >= deadline for other in self._hosts.all)
 
@@ -93,18 +105,24 @@ class ProgramWatcher:
         if host.last_time <= self._cut_off_at.get(host, 0.0) < deadline:
             return False  # its socket may hold a message until the peer is back
         if host.role == "server":  # it may only lack work
-            return any(other.role == "server" and other.last_time >= deadline and other.replies for other in self._hosts.all)
+            return any(
+                other.role == "server" and other.last_time >= deadline and other.replies for other in self._hosts.all
+            )
         return host.role == "client"
 
     def _idle_brokers(self, now: float) -> Iterator[Case]:
         """A client that connects to localhost inside its container leaves no trace in the capture."""
-        for host in () if self._hosts.is_partial else self._hosts.all:
-            is_unused = (
-                host.role == "broker" and not host.sent and host.first_time and now - host.first_time >= IDLE_SECONDS
-            )
-            peers = [link.peer for link in host.links if link.peer_socket] if is_unused else []
+        if self._hosts.is_partial:
+            return
+        for host in self._hosts.all:
+            is_old_enough = host.first_time and now - host.first_time >= IDLE_SECONDS
+            if host.role != "broker" or host.sent or not is_old_enough:
+                continue
+            peers = [link.peer for link in host.links if link.peer_socket]
             if peers and all(peer.role == "server" for peer in peers) and not self._has_unread(host):
-                idle_names = [other.name for other in self._hosts.all if other.role not in _SERVING and other.name != VISITOR]
+                idle_names = [
+                    other.name for other in self._hosts.all if other.role not in _SERVING and other.name != VISITOR
+                ]
                 fields = {"cause": "idle", "idle": ", ".join(idle_names[:NAMES_SHOWN])} if idle_names else {}
                 yield Case(Key("no_client", (host,)), host.first_time, fields=fields)
 
@@ -123,14 +141,26 @@ class ProgramWatcher:
     def _mixed_formats(self) -> Iterator[Case]:
         for (host, peer, format_name), message in self._in_unfamiliar_format.items():
             usual_format = _usual_format(peer)
-            if format_name in peer.formats or not _is_structured(usual_format) or message.was_forwarded or not _really_writes(host, format_name):
+            if (
+                format_name in peer.formats
+                or not _is_structured(usual_format)
+                or message.was_forwarded
+                or not _really_writes(host, format_name)
+            ):
                 continue
             has_ended = not peer.connections and 0 <= self._closed_at.get(peer, 0.0) - message.time < CRASH_SECONDS
             is_stuck = (
-                message.pattern == "request" and not message.answered and peer in self._findings.hosts_named(-1, "unanswered")
+                message.pattern == "request"
+                and not message.answered
+                and peer in self._findings.hosts_named(-1, "unanswered")
             )
             if (has_ended and not message.answered) or is_stuck:
-                yield Case(Key("mixed_formats", (host, peer)), message.time, message.id, _format_titles(format_name, usual_format))
+                yield Case(
+                    Key("mixed_formats", (host, peer)),
+                    message.time,
+                    message.id,
+                    _format_titles(format_name, usual_format),
+                )
         for (host, peer), (request, reply) in self._crossed_formats.items():
             if _really_writes(host, request.format) and _really_writes(peer, reply.format):
                 titles = _format_titles(request.format, reply.format)

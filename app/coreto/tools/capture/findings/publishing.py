@@ -1,7 +1,7 @@
 """Follows publications from socket to socket, and finds those that are lost on the way or arrive in the wrong shape.
 
-Theory of operation. Each connection is a `Feed`. It is judged at each look while it is open, and for the last time when
-it closes. That result is kept, so it makes no difference whether the programs or the capture are stopped first.
+Theory of operation. Each connection is a `Feed`. It is judged at each check while it is open, and for the last time
+when it closes. That result is kept, so it makes no difference whether the programs or the capture are stopped first.
 """
 
 from __future__ import annotations
@@ -19,12 +19,15 @@ from coreto.tools.capture.meaning.words import says
 from coreto.tools.capture.message import Host, WireMessage
 
 FEEDS_MAX = 1024
-UNWANTED_MAX, UNWANTED_BYTES_MAX = 10_000, 8 << 20
+UNWANTED_MAX = 10_000
+UNWANTED_BYTES_MAX = 8 << 20
 SETTLE_SECONDS = 0.25
 """A subscription that has crossed the network is in force after this long."""
 REPEATS_MIN = 3
 """Fewer publications without a body may be signals, and fewer full TCP windows a short burst."""
-STEPS_MIN, STEPS_PER_JUMP, STEPS_PER_JUMP_FILTERED = 100, 3, 200
+STEPS_MIN = 100
+STEPS_PER_JUMP = 3
+STEPS_PER_JUMP_FILTERED = 200
 """A number counts publications if it rises by one this often. Publications on other topics make it jump too, so it
 takes longer runs if the subscriber filters and reads fast enough."""
 
@@ -34,7 +37,9 @@ _CODES = ("no_subscription", "no_publisher", "wrong_topic", "prefix_topic", *LOS
 class PublicationWatcher:
     """Watches each connection of a publisher whose handshake was captured."""
 
-    def __init__(self, findings: Findings, hosts: Hosts, has_unread: Callable[[Host], bool], election_topic: str) -> None:
+    def __init__(
+        self, findings: Findings, hosts: Hosts, has_unread: Callable[[Host], bool], election_topic: str
+    ) -> None:
         self._feeds_by_host: dict[Host, HostFeeds] = defaultdict(HostFeeds)
         self.subscribing = SubscriptionWatcher(findings, hosts, self._feeds_by_host, election_topic)
         self.signals: dict[Host, Tally] = {}
@@ -58,7 +63,11 @@ class PublicationWatcher:
                 if len(self._feeds) >= FEEDS_MAX:
                     self._has_too_many_feeds = True
                     return
-                feed = self._feeds[either_direction] = Feed(either_direction, either_direction.model, (either_direction.receiver.sent, self.subscribing.deliveries))
+                feed = self._feeds[either_direction] = Feed(
+                    either_direction,
+                    either_direction.model,
+                    (either_direction.receiver.sent, self.subscribing.deliveries),
+                )
                 self._feeds_by_host[either_direction.sender].outlets.append(feed)
                 self._feeds_by_host[either_direction.receiver].inlets.append(feed)
 
@@ -70,7 +79,8 @@ class PublicationWatcher:
             self.subscribing.on_closed(feed)
 
     def on_subscription(self, message: WireMessage, direction: Direction) -> None:
-        feed, topic = self._feeds.get(direction.reverse), message.frames[0][1:]
+        feed = self._feeds.get(direction.reverse)
+        topic = message.frames[0][1:]
         if feed is None:
             return
         subscription = feed.subscriptions.get(topic)
@@ -78,7 +88,9 @@ class PublicationWatcher:
             feed.excused += feed.in_flight(message.time)
             if subscription:
                 subscription.ended = message.time
-        elif (subscription is None and len(feed.subscriptions) < TOPICS_MAX) or (subscription and subscription.ended <= message.time):
+        elif (subscription is None and len(feed.subscriptions) < TOPICS_MAX) or (
+            subscription and subscription.ended <= message.time
+        ):
             feed.subscriptions[topic] = self.subscribing.begin(message)
             if direction.socket == "SUB" and len(self._subscribed_topics) < UNWANTED_MAX:
                 self._subscribed_topics.add(topic)
@@ -87,7 +99,8 @@ class PublicationWatcher:
         feed = self._feeds.get(direction)
         if feed is None:
             return
-        previous, feed.last = feed.last, message
+        previous = feed.last
+        feed.last = message
         feed.sent += 1
         if feed.expected_times:
             feed.expected_times.popleft()
@@ -125,11 +138,16 @@ class PublicationWatcher:
             self._unwanted_bytes += message.size
 
     def check(self, now: float, *, is_over: bool) -> None:
-        while self._unwanted and now - self._unwanted[0][0].time >= FORWARD_SECONDS:
-            message, topic = self._unwanted.popleft()
+        while self._unwanted:
+            message, topic = self._unwanted[0]
+            if now - message.time < FORWARD_SECONDS:
+                break
+            self._unwanted.popleft()
             self._unwanted_bytes -= message.size
             # An XSUB may have subscribed for a reader that the capture does not show.
-            is_for_unseen = message.receiver_socket == "XSUB" and topic is not None and topic not in self._subscribed_topics
+            is_for_unseen = (
+                message.receiver_socket == "XSUB" and topic is not None and topic not in self._subscribed_topics
+            )
             if not (message.was_forwarded or is_for_unseen) and (socket := self._outlet_type_of(message.receiver)):
                 key = Key("unheard", (message.sender, message.receiver), message.topic)
                 self._findings.add(key, message.time, message.id, topic=message.topic, socket=socket)
@@ -172,7 +190,11 @@ class PublicationWatcher:
             return
         is_slow = direction.stream.stalls >= REPEATS_MIN
         steps_per_jump = STEPS_PER_JUMP if is_slow or b"" in feed.subscriptions else STEPS_PER_JUMP_FILTERED
-        counters = [numbering for numbering in (feed.numberings or {}).values() if numbering.steps >= max(STEPS_MIN, steps_per_jump * numbering.jumps)]
+        counters = [
+            numbering
+            for numbering in (feed.numberings or {}).values()
+            if numbering.steps >= max(STEPS_MIN, steps_per_jump * numbering.jumps)
+        ]
         missing = min((numbering.missing for numbering in counters), key=lambda tally: tally.count, default=Tally())
         if missing.count and b"" in feed.subscriptions:
             yield _case(key, missing, feed, cause="numbers", total=str(feed.sent + missing.count))
@@ -186,28 +208,49 @@ class PublicationWatcher:
         publisher = feed.direction.sender
         for subscription in feed.subscriptions.values():
             # If topic and body are two messages, every second message is a bare topic.
-            is_usual = subscription.without_body.count >= REPEATS_MIN and 2 * subscription.without_body.count + 1 >= subscription.received
+            is_usual = (
+                subscription.without_body.count >= REPEATS_MIN
+                and 2 * subscription.without_body.count + 1 >= subscription.received
+            )
             if not is_usual or publisher.forwarded_count or says("heartbeat", subscription.without_body.topic):
                 continue
             if subscription.should_have_body or not subscription.topic:
-                yield _case(Key("no_body", (publisher,)), subscription.without_body, feed, cause="" if subscription.topic else "apart")
+                yield _case(
+                    Key("no_body", (publisher,)),
+                    subscription.without_body,
+                    feed,
+                    cause="" if subscription.topic else "apart",
+                )
             elif len(self.signals) < FINDINGS_MAX:
                 self.signals[publisher] = subscription.without_body
 
     def _should_have_body(self, message: WireMessage) -> bool:
         """Whether a bare topic reached its sender with a body, or is a channel that a request has just named."""
         last_arrivals = (feed.last for feed in self._feeds_by_host[message.sender].inlets)
-        had_body = any(publication is not None and publication.topic == message.topic and publication.body for publication in last_arrivals)
+        had_body = any(
+            publication is not None and publication.topic == message.topic and publication.body
+            for publication in last_arrivals
+        )
         return had_body or self.subscribing.expects_content(message.topic)
 
 
 def _tally_odd_shape(subscription: Subscription, message: WireMessage, previous: WireMessage | None) -> None:
-    subscribed_topic, topic = subscription.topic, message.topic
+    subscribed_topic = subscription.topic
+    topic = message.topic
     if not subscribed_topic:
-        if not topic and previous and previous.topic and not previous.body and len(previous.frames) == len(message.frames) == 1:
+        if (
+            not topic
+            and previous
+            and previous.topic
+            and not previous.body
+            and len(previous.frames) == len(message.frames) == 1
+        ):
             subscription.without_body.add(previous)
     elif message.body:
-        if len(topic) > len(subscribed_topic) and topic[len(subscribed_topic) - 1 : len(subscribed_topic) + 1].isalnum():
+        if (
+            len(topic) > len(subscribed_topic)
+            and topic[len(subscribed_topic) - 1 : len(subscribed_topic) + 1].isalnum()
+        ):
             subscription.with_longer_topic.add(message)
     elif topic == subscribed_topic and len(message.frames) == 1:
         subscription.without_body.add(message)
@@ -215,10 +258,21 @@ def _tally_odd_shape(subscription: Subscription, message: WireMessage, previous:
 
 def _longer_topics(feed: Feed) -> Iterator[Case]:
     """A subscription that is never a whole topic is meant as a prefix."""
-    publisher, reader = feed.direction.sender, feed.direction.receiver
+    publisher = feed.direction.sender
+    reader = feed.direction.receiver
     for subscription in feed.subscriptions.values():
-        if subscription.with_longer_topic.count and reader.role != "proxy" and subscription.topic in feed.topics and b"" not in feed.subscriptions:
-            yield _case(Key("prefix_topic", (reader, publisher), subscription.topic), subscription.with_longer_topic, feed, wanted=subscription.topic)
+        if (
+            subscription.with_longer_topic.count
+            and reader.role != "proxy"
+            and subscription.topic in feed.topics
+            and b"" not in feed.subscriptions
+        ):
+            yield _case(
+                Key("prefix_topic", (reader, publisher), subscription.topic),
+                subscription.with_longer_topic,
+                feed,
+                wanted=subscription.topic,
+            )
 
 
 def _case(key: Key, tally: Tally, feed: Feed, **fields: str) -> Case:

@@ -17,10 +17,13 @@ REPORTED_MAX = 10_000
 """Maximum unanswered requests whose finding a late reply can withdraw."""
 REPLY_SECONDS = 3.0
 """A request counts as unanswered after this long."""
-SLOW_FACTOR, SLOW_MEMORY_SECONDS, REPLY_SECONDS_MAX = 2, 60.0, 30.0
+SLOW_FACTOR = 2
+SLOW_MEMORY_SECONDS = 60.0
+REPLY_SECONDS_MAX = 30.0
 """In a slow system it gets twice as long as the slowest reply of the last minute took, up to this maximum."""
-LAST_REPLY_SECONDS, LAST_REPLY_FACTOR = 0.5, 10
-"""At the end of a capture it does so earlier, if it has waited `LAST_REPLY_FACTOR` times as long as any other request."""
+LAST_REPLY_SECONDS = 0.5
+LAST_REPLY_FACTOR = 10
+"""At the end of a capture it does so earlier, after `LAST_REPLY_FACTOR` times as long as any other request took."""
 WAITED_SECONDS = 0.05
 
 _CODES = {
@@ -108,16 +111,24 @@ class RequestWatcher:
 
     def mute_routers(self) -> list[Host]:
         """Return the programs that only read from DEALER sockets. They owe no reply, but may have tried to send one."""
-        mute_hosts = [host for host in self._hosts.all if host.received and not host.sent and not self._has_unread(host)]
+        mute_hosts = [
+            host for host in self._hosts.all if host.received and not host.sent and not self._has_unread(host)
+        ]
         return [
-            host for host in mute_hosts if {(link.socket, link.peer_socket) for link in host.links} == {("ROUTER", "DEALER")}
+            host
+            for host in mute_hosts
+            if {(link.socket, link.peer_socket) for link in host.links} == {("ROUTER", "DEALER")}
         ]
 
     def check(self, now: float, open_requests: Iterable[tuple[WireMessage, Direction]], *, is_over: bool) -> None:
         if self._contested:
             self._check_contested(now, is_over=is_over)
-        timeout = min(max(LAST_REPLY_SECONDS, LAST_REPLY_FACTOR * self._slowest_duration), REPLY_SECONDS) if is_over else REPLY_SECONDS
-        slowest_recent = max((duration for time, duration in self._slow_replies if now - time < SLOW_MEMORY_SECONDS), default=0.0)
+        timeout = REPLY_SECONDS
+        if is_over:
+            timeout = min(max(LAST_REPLY_SECONDS, LAST_REPLY_FACTOR * self._slowest_duration), REPLY_SECONDS)
+        slowest_recent = max(
+            (duration for time, duration in self._slow_replies if now - time < SLOW_MEMORY_SECONDS), default=0.0
+        )
         timeout = max(timeout, min(SLOW_FACTOR * slowest_recent, REPLY_SECONDS_MAX))
         for request, direction in open_requests:
             is_young = now - request.time < timeout
@@ -150,16 +161,21 @@ class RequestWatcher:
 
     def _code_of(self, request: WireMessage, direction: Direction, now: float) -> str:
         """Return the finding about a request without a reply, or an empty string."""
-        receiver, until = request.receiver, direction.open_until(now)
+        receiver = request.receiver
+        until = direction.open_until(now)
         if request.was_forwarded:  # it is reported where it got stuck, unless its reply has come back this far
             is_back = 0 < request.reply_time <= until - LAST_REPLY_SECONDS
-            return "unrouted" if is_back and (request.sender_socket, direction.reverse.socket) == ("REQ", "ROUTER") else ""
+            return (
+                "unrouted" if is_back and (request.sender_socket, direction.reverse.socket) == ("REQ", "ROUTER") else ""
+            )
         is_strict = request.sender_socket == "REQ" or request.receiver_socket == "REP"
         if not is_strict and (request.origin is None or request.origin.answered):
             return ""  # DEALER and ROUTER owe each other no reply
         if direction.stream.closes and until - request.time < WAITED_SECONDS and receiver.replies:
             return ""  # the asker did not wait, and the other does answer those who do
-        is_alone = not receiver.sent and all(link[:3] == ("ROUTER", True, direction.port) for link in receiver.links)
+        is_alone = not receiver.sent and all(
+            link.socket == "ROUTER" and link.listens and link.port == direction.port for link in receiver.links
+        )
         has_closed = direction.reverse.stream.closes and until - request.time < REPLY_SECONDS
         return "no_server" if is_alone and not (self._hosts.is_partial or has_closed) else "unanswered"
 
@@ -174,12 +190,18 @@ class RequestWatcher:
         cases: list[Case] = []
         counts: Counter[Key] = Counter()
         for socket, contested in self._contested.items():
-            first, count = contested.first, self._ignored_count(socket)
+            first = contested.first
+            count = self._ignored_count(socket)
             if count and socket.competitor and (is_over or now - first.time >= LAST_REPLY_SECONDS):
                 name = write_name(socket.routing_id)
                 key = Key("same_routing_id" if name else "second_peer", (first.sender, first.receiver), name)
                 counts[key] += count
-                fields = {"id": name, "other": socket.competitor.name, "port": str(first.port), "count": str(counts[key])}
+                fields = {
+                    "id": name,
+                    "other": socket.competitor.name,
+                    "port": str(first.port),
+                    "count": str(counts[key]),
+                }
                 fields |= {
                     "socket": first.receiver_socket,
                     "cause": "either" if socket.peers.has_handover is None else "",
@@ -193,7 +215,12 @@ def _gave_up_fields(request: WireMessage, direction: Direction) -> dict[str, str
     same REQ socket. The other program may then be correct, and only slow."""
     give_up_times = [direction.stream.ended] if direction.stream.closes else []
     if request.sender_socket == "REQ":
-        give_up_times += [other.time for requests in direction.open_requests.values() for other in requests if other.number > request.number]
+        give_up_times += [
+            other.time
+            for requests in direction.open_requests.values()
+            for other in requests
+            if other.number > request.number
+        ]
     if not give_up_times or request.origin is not None or min(give_up_times) - request.time >= REPLY_SECONDS:
         return {}
     return {"cause": "gave_up", "waited": f"{min(give_up_times) - request.time:.1f}"}
@@ -208,5 +235,7 @@ def _competitor_fields(socket: SocketModel) -> dict[str, str]:
 
 
 def _has_lost_its_servers(broker: Host, time: float) -> bool:
-    servers = [link.peer for link in broker.links if link.peer.role == "server"] if broker.role == "broker" else []
+    if broker.role != "broker":
+        return False
+    servers = [link.peer for link in broker.links if link.peer.role == "server"]
     return bool(servers) and all(server.was_away(time) for server in servers)

@@ -1,7 +1,7 @@
 """Finds two servers that both take themselves for the coordinator.
 
 When servers start one after the other, each may announce itself, and the earlier ones give way without a word. So an
-earlier coordinator is a rival only if the later announcement never reached it, or if it announces itself again.
+earlier coordinator still competes only if the later announcement never reached it, or if it announces itself again.
 """
 
 from __future__ import annotations
@@ -21,7 +21,8 @@ COPY_SECONDS = 0.01
 """A publisher without a proxy sends one copy to each subscriber, all within this time."""
 YIELD_SECONDS = 3.0
 """Seconds that a coordinator has to give way to another one."""
-OBJECTION_SECONDS, OBJECTIONS_MAX = 1.5, 3
+OBJECTION_SECONDS = 1.5
+OBJECTIONS_MAX = 3
 """A server that outranks the new coordinator takes over this soon, and not again and again."""
 
 
@@ -63,7 +64,7 @@ class CoordinatorWatcher:
         if announcement is None:
             return None
         previous = next(reversed(self.announcements), None)
-        if previous and previous[2:] == announcement[2:] and message.time - previous.time < COPY_SECONDS:
+        if previous and _is_copy(announcement, previous):
             return None
         self.announcements[announcement] = self._examples.setdefault(self._meaning.shape(message), message)
         if len(self.announcements) > ANNOUNCEMENTS_MAX:
@@ -76,7 +77,11 @@ class CoordinatorWatcher:
         for shape, example in list(self._examples.items()):
             if self._meaning.act(example) == "heartbeat":
                 del self._examples[shape]
-                remaining = self.announcements = {announcement: its_example for announcement, its_example in self.announcements.items() if its_example is not example}
+                remaining = self.announcements = {
+                    announcement: its_example
+                    for announcement, its_example in self.announcements.items()
+                    if its_example is not example
+                }
                 self.claims = {host: claim for host, claim in self.claims.items() if claim in remaining}
                 for hosts, pair in list(self._pairs.items()):
                     if pair.earlier not in remaining or pair.later not in remaining:
@@ -109,7 +114,8 @@ class CoordinatorWatcher:
 
     def check(self, now: float, *, is_over: bool) -> None:
         for hosts, pair in self._pairs.items():
-            key, later = Key("two_coordinators", hosts), pair.later
+            key = Key("two_coordinators", hosts)
+            later = pair.later
             is_due = now - later.time >= YIELD_SECONDS or (is_over and pair.is_contested)
             if is_due and self._is_running(pair) and self._is_proven(pair) and not self._findings.has(key):
                 self._findings.add(key, later.time, later.message)
@@ -117,9 +123,9 @@ class CoordinatorWatcher:
     def undecided(self) -> list[tuple[str, str]]:
         """Return the names of each earlier coordinator that may or may not have given way, and of the later one."""
         latest = {
-            hosts[0]: hosts[1]
-            for hosts, pair in self._pairs.items()
-            if self._is_running(pair) and not self._findings.has(Key("two_coordinators", hosts))
+            earlier: later
+            for (earlier, later), pair in self._pairs.items()
+            if self._is_running(pair) and not self._findings.has(Key("two_coordinators", (earlier, later)))
         }
         return [(earlier.name, later.name) for earlier, later in latest.items()]
 
@@ -127,14 +133,15 @@ class CoordinatorWatcher:
         return pair.earlier.sender.last_time > pair.later.time or pair.later.time - pair.earlier.time < YIELD_SECONDS
 
     def _is_proven(self, pair: _ClaimPair) -> bool:
-        host, other = pair.earlier.sender, pair.later.sender
+        if pair.is_contested:
+            return True
+        host = pair.earlier.sender
         # On a shared address, the socket on which it has heard may not be known as its own.
-        is_seen = not self._hosts.is_partial and not (
-            host.is_socket or (host.addresses and not any(link.socket == "SUB" for link in host.links))
-        )
-        return pair.is_contested or (
-            is_seen and self._last_heard_at.get((host, other), 0.0) < pair.later.time - OBJECTION_SECONDS
-        )
+        may_have_unseen_sub = host.addresses and not any(link.socket == "SUB" for link in host.links)
+        if self._hosts.is_partial or host.is_socket or may_have_unseen_sub:
+            return False
+        last_heard_at = self._last_heard_at.get((host, pair.later.sender), 0.0)
+        return last_heard_at < pair.later.time - OBJECTION_SECONDS
 
     def _check_for_step_down(self, request: WireMessage) -> None:
         """A server has given way if it asks a later coordinator for the time, or calls it the coordinator."""
@@ -144,7 +151,9 @@ class CoordinatorWatcher:
         asks_for_time = request.receiver in later_claimants and (
             self._meaning.act(request) == "time" or says("synchronise", request.kind)
         )
-        if asks_for_time or (later_claimants and self._meaning.coordinator(request) in [host.name for host in later_claimants]):
+        if asks_for_time or (
+            later_claimants and self._meaning.coordinator(request) in [host.name for host in later_claimants]
+        ):
             self._step_down(request.sender)
 
     def _step_down(self, host: Host) -> None:
@@ -154,3 +163,13 @@ class CoordinatorWatcher:
                 del self._pairs[hosts]
                 if hosts[0] is host:
                     self._findings.withdraw(Key("two_coordinators", hosts))
+
+
+def _is_copy(announcement: Announcement, previous: Announcement) -> bool:
+    """Whether it is the same announcement, on its way to another subscriber."""
+    return (
+        announcement.sender is previous.sender
+        and announcement.coordinator == previous.coordinator
+        and announcement.how == previous.how
+        and announcement.time - previous.time < COPY_SECONDS
+    )

@@ -24,9 +24,12 @@ from coreto.tools.capture.meaning.replies import status_of
 from coreto.tools.capture.message import Host, WireMessage
 from coreto.tools.capture.wire.network import write_address
 
-COUNTING_MAX, COMPARED_MAX, WORDS_MAX = 512, 16, 512
+COUNTING_MAX = 512
+COMPARED_MAX = 16
+WORDS_MAX = 512
 QUIET_SECONDS = 5.0
-BRIEF_SECONDS, BRIEF_MIN = 0.1, 3
+BRIEF_SECONDS = 0.1
+BRIEF_MIN = 3
 """This many connections of a publisher that end this soon show that it opens a socket for each message."""
 UNUSED_MIN = 8
 """So do this many that stay open, if they did not begin together."""
@@ -42,7 +45,9 @@ SIMILARITY_MIN = 0.8
 class SubscriptionWatcher:
     """Judges the subscriptions that have brought no publication."""
 
-    def __init__(self, findings: Findings, hosts: Hosts, feeds_by_host: Mapping[Host, HostFeeds], election_topic: str) -> None:
+    def __init__(
+        self, findings: Findings, hosts: Hosts, feeds_by_host: Mapping[Host, HostFeeds], election_topic: str
+    ) -> None:
         self.deliveries = 0
         self.undecided: dict[Host, str] = {}
         """A topic of each subscriber that got nothing on a connection, for no reason that the capture shows."""
@@ -77,7 +82,9 @@ class SubscriptionWatcher:
             self._watched_subscriptions = [
                 subscription
                 for subscription in self._watched_subscriptions
-                if subscription.requests < WATCHED_REQUESTS and not subscription.received and subscription.ended > message.time
+                if subscription.requests < WATCHED_REQUESTS
+                and not subscription.received
+                and subscription.ended > message.time
             ]
             status = status_of(leaves(message.value))
             is_accepted = status is None or status.is_success is not False
@@ -105,17 +112,21 @@ class SubscriptionWatcher:
 
     def _ends_of(self, feed: Feed) -> tuple[Host, Host]:
         direction = feed.direction
-        address = write_address(direction.stream.flow[0])
-        return self._hosts.program_at(address) if direction.sender.is_socket else direction.sender, direction.receiver
+        if direction.sender.is_socket:
+            return self._hosts.program_at(write_address(direction.stream.flow.source)), direction.receiver
+        return direction.sender, direction.receiver
 
     def judge(self, feed: Feed, now: float, *, is_last: bool) -> Iterator[Case]:
         """Yield the place at which the first quiet subscription of a connection ends, if the capture shows one."""
         direction = feed.direction
-        reader, peer = direction.receiver, direction.sender
+        reader = direction.receiver
+        peer = direction.sender
         if not feed.subscriptions:
             yield from self._without_subscription(feed, now)
             return
-        quiet_subscriptions = [candidate for candidate in feed.subscriptions.values() if not candidate.received][:COMPARED_MAX]
+        quiet_subscriptions = [candidate for candidate in feed.subscriptions.values() if not candidate.received][
+            :COMPARED_MAX
+        ]
         if not quiet_subscriptions or reader.role == "proxy":
             return
         subscription = quiet_subscriptions[0]
@@ -130,7 +141,9 @@ class SubscriptionWatcher:
         elif wrong_topic_case := self._wrong_topic(feed, quiet_subscriptions, now):
             yield wrong_topic_case
         elif not peer.sent and is_due and self._is_mute(peer):
-            yield self._case("no_publication", (reader, peer), feed, subscription, cause="" if subscription.topic else "all")
+            yield self._case(
+                "no_publication", (reader, peer), feed, subscription, cause="" if subscription.topic else "all"
+            )
         elif is_last and not feed.sent and self._has_waited(feed, subscription, now):
             self.undecided.setdefault(reader, subscription.topic)
 
@@ -156,7 +169,8 @@ class SubscriptionWatcher:
 
     def _still_holds(self, key: Key, explained: set[Host]) -> bool:
         """`explained` are the ends of the connections that a publisher opens for a single message."""
-        reader, publisher = key.hosts[0], key.hosts[-1]
+        reader = key.hosts[0]
+        publisher = key.hosts[-1]
         match key.code:
             case "no_subscription":  # it may have subscribed on another connection
                 return key.hosts not in self._subscribed
@@ -169,15 +183,29 @@ class SubscriptionWatcher:
     def _case(self, code: str, hosts: tuple[Host, ...], feed: Feed, subscription: Subscription, **fields: str) -> Case:
         """Name the socket that filters: behind an XSUB, that is the socket of the publisher."""
         inlets = self._feeds_by_host[feed.direction.sender].inlets if feed.direction.sender.role == "proxy" else ()
-        sources = [source.direction for source in inlets if source.direction.reverse.socket == "XSUB" and b"" not in source.subscriptions]
+        sources = [
+            source.direction
+            for source in inlets
+            if source.direction.reverse.socket == "XSUB" and b"" not in source.subscriptions
+        ]
         sources = sources or [feed.direction]
-        filter_fields = {"socket": sources[0].socket, "publisher": ", ".join(sorted({source.sender.name for source in sources}))}
-        return Case(Key(code, hosts), subscription.time, subscription.message, {"topic": subscription.topic} | filter_fields | fields)
+        filter_fields = {
+            "socket": sources[0].socket,
+            "publisher": ", ".join(sorted({source.sender.name for source in sources})),
+        }
+        return Case(
+            Key(code, hosts),
+            subscription.time,
+            subscription.message,
+            {"topic": subscription.topic} | filter_fields | fields,
+        )
 
     def _has_source(self, peer: Host) -> bool:
         """Whether it publishes itself, or is a proxy to which a publisher is connected, perhaps outside the capture."""
         is_unknown = self._hosts.is_partial and self._hosts.vantage is not peer
-        return peer.role != "proxy" or is_unknown or any("SUB" in link.socket and link.peer_socket for link in peer.links)
+        return (
+            peer.role != "proxy" or is_unknown or any("SUB" in link.socket and link.peer_socket for link in peer.links)
+        )
 
     def _is_mute(self, peer: Host) -> bool:
         """Whether it has sent nothing, although it exists only to publish. Of a proxy or of a socket on a shared
@@ -190,7 +218,8 @@ class SubscriptionWatcher:
         """Whether the subscriber has got far enough to have subscribed: a bot does so only after its login."""
         host = feed.direction.receiver
         if host.role != "proxy" and any(link.socket != "SUB" for link in host.links):
-            return host.sent - feed.work_before[0] >= WORK_MIN
+            sent_before, _delivered_before = feed.work_before
+            return host.sent - sent_before >= WORK_MIN
         # Its other sockets may have failed to connect, and on a shared address anybody's failure may be its own.
         failed_hosts = self._findings.hosts_named(0, "wrong_socket", "refused", "unresolved", "unreachable")
         return host not in failed_hosts and not (host.addresses and failed_hosts)
@@ -202,32 +231,43 @@ class SubscriptionWatcher:
         subscribed to `Geral`; the publisher has sent `geral` to others                             spelling
         subscribed to `news`; no message ever has that word, although the system is busy           no cause
         """
-        reader, peer = feed.direction.receiver, feed.direction.sender
+        reader = feed.direction.receiver
+        peer = feed.direction.sender
         is_lost_in_proxy = feed.expected > feed.sent + feed.excused + NAMED_MIN  # that is `queue_full`
         if reader.role == "server" or feed.direction.reverse.socket != "SUB" or is_lost_in_proxy:
             return None
         overdue = [subscription for subscription in quiet_subscriptions if self._has_waited(feed, subscription, now)]
         if not overdue:
             return None
-        make_case = partial(self._case, "wrong_topic" if self._has_source(peer) else "no_publisher", (reader, peer), feed)
+        make_case = partial(
+            self._case, "wrong_topic" if self._has_source(peer) else "no_publisher", (reader, peer), feed
+        )
         user_names = {word for host in self._hosts.all for words in host.first_words.values() for _key, word in words}
         for subscription in overdue:
             if word := _intended_channel(feed, subscription, user_names):
                 cause = "same" if word == subscription.topic else "alike"
                 return make_case(subscription, word=word, cause=cause, requests=str(subscription.words[word]))
-            published_topic = self._feeds_by_host[peer].topics.get(normalize_topic(subscription.topic), subscription.topic)
-            is_spelled_otherwise = published_topic != subscription.topic.removesuffix(" ") and published_topic not in feed.topics
+            published_topic = self._feeds_by_host[peer].topics.get(
+                normalize_topic(subscription.topic), subscription.topic
+            )
+            is_spelled_otherwise = (
+                published_topic != subscription.topic.removesuffix(" ") and published_topic not in feed.topics
+            )
             if is_spelled_otherwise and not _is_named(subscription, user_names):
                 return make_case(subscription, word=published_topic, cause="spelling")
         sent_before, delivered_before = feed.work_before
         is_busy = max(reader.sent - sent_before, self.deliveries - delivered_before) >= WORK_MIN
         is_never_named = not any(_is_named(subscription, user_names) for subscription in overdue)
-        return make_case(overdue[0]) if is_busy and reader.role == "client" and not feed.sent and is_never_named else None
+        return (
+            make_case(overdue[0]) if is_busy and reader.role == "client" and not feed.sent and is_never_named else None
+        )
 
     def _has_waited(self, feed: Feed, subscription: Subscription, now: float) -> bool:
         """Whether a subscription has long brought nothing. Elections are rare, and a longer subscription of the same
         socket may have been credited with the publications."""
-        if subscription.topic in ("", self._election_topic) or any(matches(subscription.topic, topic) for topic in feed.topics):
+        if subscription.topic in ("", self._election_topic) or any(
+            matches(subscription.topic, topic) for topic in feed.topics
+        ):
             return False
         return min(now, subscription.ended) - subscription.time >= QUIET_SECONDS
 
@@ -259,7 +299,8 @@ def _is_filtered(subscription: Subscription, inlets: Collection[Feed], now: floa
     """Whether a proxy reads with a SUB socket, and none of its own subscriptions can bring this topic."""
     if any(inlet.direction.reverse.socket != "SUB" or not inlet.direction.is_whole for inlet in inlets):
         return False
-    subscribed_topic, topics = subscription.topic, [proxy_subscription.topic for inlet in inlets for proxy_subscription in inlet.subscriptions.values()]
+    subscribed_topic = subscription.topic
+    topics = [proxy_subscription.topic for inlet in inlets for proxy_subscription in inlet.subscriptions.values()]
     may_bring = any(matches(topic, subscribed_topic) or matches(subscribed_topic, topic) for topic in topics)
     return not may_bring and _has_coexisted_with_publisher(subscription, inlets, now)
 
@@ -270,8 +311,12 @@ def _intended_channel(feed: Feed, subscription: Subscription, user_names: set[st
     is_known = subscription.was_named or text in subscription.words
     for word, count in subscription.words.most_common(COMPARED_MAX):
         has_arrived = any(_has_word(topic, word) for topic in feed.topics)
-        is_due = count >= NAMED_MIN and word not in user_names and not has_arrived  # `user_names` are users, and no channels
-        is_mistyped = is_due and not is_known and _is_similar(text, word)  # `gerall`; but `sala2` may be another channel
+        is_due = (
+            count >= NAMED_MIN and word not in user_names and not has_arrived
+        )  # `user_names` are users, and no channels
+        is_mistyped = (
+            is_due and not is_known and _is_similar(text, word)
+        )  # `gerall`; but `sala2` may be another channel
         if is_mistyped or (is_due and _has_word(text, word)):
             return word
     return ""
@@ -279,7 +324,9 @@ def _intended_channel(feed: Feed, subscription: Subscription, user_names: set[st
 
 def _is_named(subscription: Subscription, user_names: set[str]) -> bool:
     """Whether the topic occurs in other messages, as a channel or a user. Then it is no typing error."""
-    return subscription.was_named or any(_has_word(subscription.topic, word) for word in (*subscription.words, *user_names))
+    return subscription.was_named or any(
+        _has_word(subscription.topic, word) for word in (*subscription.words, *user_names)
+    )
 
 
 def _has_word(text: str, word: str) -> bool:

@@ -39,7 +39,8 @@ _OLD_BINARY = 2
 class Bson(Format):
     """MongoDB's own types, such as an ObjectId, are decoded as text."""
 
-    name, title = "bson", "BSON"
+    name = "bson"
+    title = "BSON"
 
     def confidence(self, body: bytes) -> int:
         return LIKELY if _is_document(body) else NO
@@ -72,7 +73,8 @@ def _elements(document: bytes) -> Iterator[tuple[bytes, _Value]]:
         raise ValueError("a document has a wrong size")
     position = 4
     while position < len(document) - 1:
-        kind, start = document[position], document.index(0, position + 1) + 1
+        kind = document[position]
+        start = document.index(0, position + 1) + 1
         if kind == _REGEX:  # a pattern and its flags, each ended by a zero
             end = document.index(0, document.index(0, start) + 1) + 1
         elif kind in _FIXED_SIZES:
@@ -182,5 +184,7 @@ def _encode(value: object) -> _Value:
         case list():
             return _Value(_ARRAY, _encode(dict(enumerate(value))).data)
         case dict():
-            return _Value(_DOCUMENT, _encode_document((str(key).encode(), _encode(inner)) for key, inner in value.items()))
+            return _Value(
+                _DOCUMENT, _encode_document((str(key).encode(), _encode(inner)) for key, inner in value.items())
+            )
     raise TypeError(type(value).__name__)

@@ -18,10 +18,12 @@ ANY_KEYS_BYTES_MAX = 4096
 
 _UNSIGNED, _NEGATIVE, _BYTES, _TEXT, _ARRAY, _MAP, _TAG, _SIMPLE = range(8)
 _NUMBER_BYTES = {24: 1, 25: 2, 26: 4, 27: 8}
-_INDEFINITE, _BREAK = 31, 0xFF
+_INDEFINITE = 31
+_BREAK = 0xFF
 _FLOATS = {0xF9: ">e", 0xFA: ">f", 0xFB: ">d"}
 _CONSTANTS = {20: False, 21: True, 22: None, 23: None}
-_TIME_TEXT, _TIME_NUMBER = 0, 1
+_TIME_TEXT = 0
+_TIME_NUMBER = 1
 _REFERENCES = (25, 29)
 """Tags that stand for an earlier value. A few of them can describe a value of any size."""
 
@@ -29,7 +31,8 @@ _REFERENCES = (25, 29)
 class Cbor(Format):
     """A tag other than a time is left out, so that no pattern is compiled and no object is built."""
 
-    name, title = "cbor", "CBOR"
+    name = "cbor"
+    title = "CBOR"
 
     def confidence(self, body: bytes) -> int:
         first_byte = body[0]
@@ -53,7 +56,8 @@ class Cbor(Format):
             reader.enter(step)
         if reader.skip_tags() == _TIME_TEXT and isinstance(value, int | float):
             value = datetime.fromtimestamp(value, UTC).isoformat()
-        start, old = reader.position, reader.read_item()
+        start = reader.position
+        old = reader.read_item()
         return body[:start] + _encode(with_type_of(old, value)) + body[reader.position :]
 
 
@@ -74,7 +78,9 @@ class _Reader:
         if major == _ARRAY:
             return [self.read_item(depth + 1) for _index in self._members(number)]
         if major == _MAP:
-            return {self._as_key(self.read_item(depth + 1)): self.read_item(depth + 1) for _index in self._members(number)}
+            return {
+                self._as_key(self.read_item(depth + 1)): self.read_item(depth + 1) for _index in self._members(number)
+            }
         if number is None:
             raise ValueError("this type has no indefinite length")
         if major == _TAG:
@@ -114,8 +120,11 @@ class _Reader:
 
     def _members(self, length: int | None) -> Iterator[int]:
         """Yield the index of each member, which the caller then reads."""
-        for index in count() if length is None else range(length):
-            if length is None and self._body[self.position] == _BREAK:
+        if length is not None:
+            yield from range(length)
+            return
+        for index in count():
+            if self._body[self.position] == _BREAK:
                 self.position += 1
                 return
             yield index
@@ -133,7 +142,8 @@ class _Reader:
         return value
 
     def _read_bytes(self, length: int) -> bytes:
-        start, self.position = self.position, self.position + length
+        start = self.position
+        self.position = self.position + length
         if self.position > len(self._body):
             raise ValueError("the body ends inside a value")
         return self._body[start : self.position]

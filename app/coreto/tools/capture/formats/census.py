@@ -39,20 +39,31 @@ class FormatCounts:
 
     def problems(self) -> list[str]:
         """Return one sentence for each reason for which payloads were not decoded."""
-        sentences, unknown_count, used_formats = [], self._formats["bytes"], self.names
+        sentences = []
+        unknown_count = self._formats["bytes"]
+        used_formats = self.names
         for name in FORMATS:
             count = self._failures["bytes", name] + self._failures["text", name]
             if count and name in used_formats and not self.is_unread:
                 unknown_count -= self._failures["bytes", name]
-                sentence = _("Damaged payloads, which begin like {format} but cannot be decoded: {count}.",
-                             format=FORMATS[name].title, count=count)  # fmt: skip
+                sentence = _(
+                    "Damaged payloads, which begin like {format} but cannot be decoded: {count}.",
+                    format=FORMATS[name].title,
+                    count=count,
+                )
                 sentences.append(sentence)
         if oversized_count := self._failures["bytes", "size"]:
-            sentence = _("Payloads that were not decoded because they exceed {size} KiB: {count}.",
-                         size=DECODED_BYTES_MAX >> 10, count=oversized_count)  # fmt: skip
+            sentence = _(
+                "Payloads that were not decoded because they exceed {size} KiB: {count}.",
+                size=DECODED_BYTES_MAX >> 10,
+                count=oversized_count,
+            )
             sentences.append(sentence)
         if unknown_count > oversized_count:
-            sentence = _("Payloads in a format that Coreto does not know: {count}. Their fields were not read; only "
-                         "their letters are shown.", count=unknown_count - oversized_count)  # fmt: skip
+            sentence = _(
+                "Payloads in a format that Coreto does not know: {count}. Their fields were not read; only "
+                "their letters are shown.",
+                count=unknown_count - oversized_count,
+            )
             sentences.append(sentence)
         return sentences

@@ -20,10 +20,12 @@ _scan = json.JSONDecoder().raw_decode
 class Json(Format):
     """`replace` changes only the characters of the one field."""
 
-    name, title, is_binary = "json", "JSON", False
+    name = "json"
+    title = "JSON"
+    is_binary = False
 
     def confidence(self, body: bytes) -> int:
-        return LIKELY if body[0] == 0x7B or _BEGIN.match(body) else NO
+        return LIKELY if body[0] == ord("{") or _BEGIN.match(body) else NO
 
     def decode(self, body: bytes) -> Any:  # noqa: ANN401 -- any value may come in
         try:
@@ -39,18 +41,21 @@ class Json(Format):
         text = body.decode(encoding)
         position = _skip_separators(text, 0)
         for step in path:
-            opening, position = text[position], _skip_separators(text, position + 1)
+            opening = text[position]
+            position = _skip_separators(text, position + 1)
             if opening == "{":
                 key, position = _read_value(text, position)
                 while key != str(step):
-                    key, position = _read_value(text, _read_value(text, position)[1])
+                    _value, position = _read_value(text, position)
+                    key, position = _read_value(text, position)
             elif opening == "[" and int(step) >= 0:
                 for _earlier in range(int(step)):
-                    position = _read_value(text, position)[1]
+                    _value, position = _read_value(text, position)
             else:
                 raise KeyError(step)
         old, end = _scan(text, position)
-        return (text[:position] + json.dumps(with_type_of(old, value), ensure_ascii=text.isascii()) + text[end:]).encode(encoding)
+        new_json = json.dumps(with_type_of(old, value), ensure_ascii=text.isascii())
+        return (text[:position] + new_json + text[end:]).encode(encoding)
 
 
 def _encoding_of(body: bytes) -> str:

@@ -11,7 +11,8 @@ from coreto.wire.codec import UndecodableError
 
 _MAPS = frozenset([*range(0x80, 0x90), 0xDE, 0xDF])
 _LISTS = frozenset([*range(0x90, 0xA0), 0xDC, 0xDD])
-_FLOAT_32, _STRING_8 = 0xCA, 0xD9
+_FLOAT_32 = 0xCA
+_STRING_8 = 0xD9
 _AS_SECONDS = 1
 """The library's option that decodes a timestamp as a float."""
 _ERRORS = (ValueError, TypeError, OverflowError, RecursionError, MemoryError, msgpack.UnpackException)
@@ -22,13 +23,16 @@ _SMALL_MAP = 8
 class MessagePack(Format):
     """`replace` changes only the bytes of the one field."""
 
-    name, title = "msgpack", "MessagePack"
+    name = "msgpack"
+    title = "MessagePack"
 
     def confidence(self, body: bytes) -> int:
         first_byte = body[0]
         if first_byte == _STRING_8 and len(body) > 1 and body[1] == len(body) - 2:
             return LIKELY  # although its type and its length may also be a letter of UTF-8
-        return LIKELY if first_byte in _MAPS or first_byte in _LISTS else POSSIBLE if 0x80 <= first_byte < 0xE0 else NO
+        if first_byte in _MAPS or first_byte in _LISTS:
+            return LIKELY
+        return POSSIBLE if 0x80 <= first_byte < 0xE0 else NO  # any other byte is a small integer by itself
 
     def decode(self, body: bytes) -> Any:  # noqa: ANN401 -- any value may come in
         try:
@@ -54,7 +58,8 @@ class MessagePack(Format):
                     reader.skip()
             else:
                 raise IndexError(step)
-        start, old = reader.tell(), reader.unpack()
+        start = reader.tell()
+        old = reader.unpack()
         new = msgpack.Timestamp.from_unix(value) if isinstance(old, msgpack.Timestamp) else with_type_of(old, value)
         packed: bytes = msgpack.packb(new, use_single_float=body[start] == _FLOAT_32)
         return body[:start] + packed + body[reader.tell() :]

@@ -21,7 +21,7 @@ from coreto.tools.capture.meaning.words import DIRECTIONS, KIND_KEYS
 from coreto.wire.codec import UndecodableError
 
 FORMATS: dict[str, Format] = {
-    one.name: one for one in (MessagePack(), Json(), Bson(), Pickle(), Cbor(), Text(), Protobuf())
+    codec.name: codec for codec in (MessagePack(), Json(), Bson(), Pickle(), Cbor(), Text(), Protobuf())
 }
 """Of two formats with the same confidence, the earlier one is tried first."""
 
@@ -30,7 +30,9 @@ DECODED_BYTES_MAX = 256 << 10
 DEPTH_MAX = 4
 FIELDS_MAX = 64
 """Fields that are nested deeper, or come later, are not used to infer anything."""
-SHOWN_CHARACTERS, SHOWN_TEXT, SHOWN_DEPTH = 2000, 400, 8
+SHOWN_CHARACTERS = 2000
+SHOWN_TEXT = 400
+SHOWN_DEPTH = 8
 """About how much of a payload a journal gets: in all, of one string, and levels of nesting."""
 WORD_MAX = 64
 """Maximum length of a kind, a topic or a name."""
@@ -49,7 +51,7 @@ _BARE_TOPIC = re.compile(rb"[\x21-\x7a]{1,64}")
 class Payload:
     """A decoded body. Every hop of a message has the same one."""
 
-    __slots__ = ("_numbers", "codec", "content", "failed_format", "format", "kind", "stamp", "value", "route")
+    __slots__ = ("_numbers", "codec", "content", "failed_format", "format", "kind", "route", "stamp", "value")
 
     def __init__(self, format_name: str, value: Any, kind: str = "", codec: Format | None = None) -> None:  # noqa: ANN401
         self.format = format_name
@@ -64,7 +66,7 @@ class Payload:
         self.stamp = 0
         """Its Lamport value by what was inferred when it was sent, or 0."""
         self.route = ""
-        """The socket and port over which it was first sent. A field's number means the same only on the same way."""
+        """The socket and port over which it was first sent. A field's number means the same only on one route."""
         self.content: Any = None
         """Its values as `meaning.content` lists them, once they have been asked for."""
         self._numbers: dict[str, int] | None = None
@@ -137,11 +139,19 @@ def _try_to_decode(codec: Format, body: bytes) -> Payload | None:
         return None
     kind = _kind_in(value)
     if not kind and codec is _TEXT:
-        first_field = value if type(value) is str else value[0] if type(value) is list else ""
-        kind = match[0] if (match := _WORD.match(str(first_field))) else ""
-    elif not kind and type(codec) is Protobuf and codec.has_schema and not (member := codec.member(value)).isdigit():
-        kind = member
+        kind = _first_word(value)
+    elif not kind and type(codec) is Protobuf and codec.has_schema:
+        member = codec.member(value)
+        kind = "" if member.isdigit() else member
     return Payload(codec.name, value, kind, codec)
+
+
+def _first_word(text_value: object) -> str:
+    """Return the word with which a plain text, or the first of its fields, begins."""
+    if type(text_value) is list:
+        text_value = str(text_value[0])
+    match = _WORD.match(text_value) if type(text_value) is str else None
+    return match[0] if match else ""
 
 
 def split_topic(frame: bytes) -> tuple[bytes, bytes]:
@@ -163,7 +173,7 @@ def leaves(value: object) -> list[tuple[str, Any]]:
     pairs: list[tuple[str, Any]] = []
     maps: list[tuple[str, int, Any]] = [("", 1, value)] if type(value) is dict else []
     for outer_key, depth, fields in maps:
-        for key, inner in fields.items() if len(fields) <= FIELDS_MAX else islice(fields.items(), FIELDS_MAX):
+        for key, inner in islice(fields.items(), FIELDS_MAX):
             name = key if type(key) is str else _key_text(key)
             if outer_key and name.isdigit():
                 name = f"{outer_key}.{name}"
@@ -242,12 +252,15 @@ class _Shortener:
             # Plain fields first, so that a long list does not displace the clock that follows it.
             items = list(islice(value.items(), SHOWN_CHARACTERS))
             plain_first = sorted(items, key=lambda item: isinstance(item[1], list) + isinstance(item[1], dict | list))
-            shortened = {key: (self._shorten_text(_key_text(key)), self.shorten(inner, depth + 1)) for key, inner in self._while_space_lasts(plain_first)}
+            shortened = {
+                key: (self._shorten_text(_key_text(key)), self.shorten(inner, depth + 1))
+                for key, inner in self._while_space_lasts(plain_first)
+            }
             ellipsis = {"…": "…"} if len(shortened) < len(value) else {}
             return dict(shortened[key] for key, _inner in items if key in shortened) | ellipsis
         if isinstance(value, list):
             elements = [self.shorten(inner, depth + 1) for inner in self._while_space_lasts(value)]
-            return elements + ["…"] * (len(elements) < len(value))
+            return [*elements, "…"] if len(elements) < len(value) else elements
         if isinstance(value, bytes):
             return self._shorten_text(_write_bytes(value[:SHOWN_TEXT]))
         if value is None or isinstance(value, bool):

@@ -20,7 +20,8 @@ from coreto.wire.codec import UndecodableError
 
 GROWTH_MAX = 64
 """A value may be this many times as large as its pickle, which can name one part again and again."""
-DEPTH_MAX, INTEGER_BITS_MAX = 100, 256
+DEPTH_MAX = 100
+INTEGER_BITS_MAX = 256
 
 _CONSTANTS = {"NONE": None, "NEWTRUE": True, "NEWFALSE": False}
 _TUPLES = {"EMPTY_TUPLE": 0, "TUPLE1": 1, "TUPLE2": 2, "TUPLE3": 3, "EMPTY_LIST": 0, "EMPTY_SET": 0}
@@ -43,10 +44,11 @@ class _Node:
 class Pickle(Format):
     """An object is decoded as a map: its `class`, the `args` of its constructor, and its attributes."""
 
-    name, title = "pickle", "pickle"
+    name = "pickle"
+    title = "pickle"
 
     def confidence(self, body: bytes) -> int:
-        return LIKELY if body[0] == 0x80 and body[-1] == 0x2E and 2 <= body[1] <= 5 else NO
+        return LIKELY if body.startswith(pickle.PROTO) and body.endswith(pickle.STOP) and 2 <= body[1] <= 5 else NO
 
     def decode(self, body: bytes) -> Any:  # noqa: ANN401 -- any value may come in
         try:
@@ -59,7 +61,8 @@ class Pickle(Format):
         node = _StackMachine(len(body)).run(body)
         for step in path:
             if node.shape is dict:
-                node = node.items[[step_matches(key.value, step) for key in node.items[::2]].index(True) * 2 + 1]
+                is_the_key = [step_matches(key.value, step) for key in node.items[::2]]
+                node = node.items[2 * is_the_key.index(True) + 1]
             else:
                 node = node.items[int(step)]
         if node.start < 0 or not isinstance(value, str | bytes | int | float):
@@ -100,7 +103,10 @@ class _StackMachine:
             self._outer_stacks.append(self._stack)
             self._stack = []
         elif name in ("SETITEMS", "APPENDS", "ADDITEMS", "SETITEM", "APPEND"):
-            items = self._pop_to_mark() if name.endswith("S") else self._pop(1 + (name == "SETITEM"))
+            if name.endswith("S"):
+                items = self._pop_to_mark()
+            else:
+                items = self._pop(2 if name == "SETITEM" else 1)
             self._add_to_top(items, are_pairs=name.startswith("SET"))
         elif name == "BUILD":
             (state,) = self._pop(1)
@@ -135,7 +141,8 @@ class _StackMachine:
         return [self._stack.pop() for _item in range(count)][::-1]
 
     def _pop_to_mark(self) -> list[_Node]:
-        items, self._stack = self._stack, self._outer_stacks.pop()
+        items = self._stack
+        self._stack = self._outer_stacks.pop()
         return items
 
     def _add_to_top(self, items: list[_Node], *, are_pairs: bool) -> None:
@@ -175,7 +182,9 @@ def _attributes(state: _Node) -> list[_Node]:
     if state.shape is dict:
         return state.items[:]
     match state.items:
-        case [instance_dict, slots] if slots.shape is dict and instance_dict.shape is not list and instance_dict.value is None:
+        case [instance_dict, slots] if (
+            slots.shape is dict and instance_dict.shape is not list and instance_dict.value is None
+        ):
             return instance_dict.items + slots.items
     numbered = [node for number, value in enumerate(state.items, 1) for node in (_Node(str(number)), value)]
     return numbered or [_Node("state"), state]
@@ -201,7 +210,11 @@ def _write_time(time: datetime, zone: _Node, copier: _Copier) -> str:
 
 def _node_of_call(function: _Node, arguments: _Node, copier: _Copier) -> _Node:
     if function.value == "datetime.datetime" and len(state := arguments.items[0].value or b"") == 10:
-        year, micros = int.from_bytes(state[:2]), int.from_bytes(state[7:])
+        year = int.from_bytes(state[:2])
+        micros = int.from_bytes(state[7:])
         time = datetime(year, state[2] & 0x7F, state[3], state[4], state[5], state[6], micros, fold=state[2] >> 7)
         return _Node(_write_time(time, arguments.items[1], copier) if len(arguments.items) > 1 else time.isoformat())
-    return _Node(items=[_Node("class"), function, *([_Node("args"), arguments] if arguments.items else [])], shape=dict)
+    items = [_Node("class"), function]
+    if arguments.items:
+        items += [_Node("args"), arguments]
+    return _Node(items=items, shape=dict)

@@ -47,7 +47,8 @@ _RawField = tuple[int, int, Any]
 class Protobuf(Format):
     """Decodes messages with the names of one schema. `replace` also adds a field that was left out for being zero."""
 
-    name, title = "protobuf", "Protobuf"
+    name = "protobuf"
+    title = "Protobuf"
 
     def __init__(self, schema: Schema | None = None, pattern: str = "") -> None:
         self._schema = schema or Schema()
@@ -69,7 +70,11 @@ class Protobuf(Format):
 
     def decode(self, body: bytes) -> dict[str, Any]:
         fields = _split_fields(body)
-        return self._decode_with_names(fields, self._fitting_types(fields), 0) if self._schema.messages else _guess_fields(fields, 0)
+        return (
+            self._decode_with_names(fields, self._fitting_types(fields), 0)
+            if self._schema.messages
+            else _guess_fields(fields, 0)
+        )
 
     def types(self, body: bytes) -> list[str]:
         """Return the full names of the schema's types that the body may have."""
@@ -85,7 +90,7 @@ class Protobuf(Format):
             names = {key for key in keys if not key.isdigit()}
             types = [{field.name: field for field in fields.values()} for fields in self._schema.messages.values()]
             types = [fields for fields in types if names <= fields.keys()]
-            members = (key for key in keys if key in names and types and all(one[key].is_member for one in types))
+            members = (key for key in keys if key in names and types and all(fields[key].is_member for fields in types))
             member = next(members, "")
             if len(self._members) < SHAPES_MAX:
                 self._members[keys] = member
@@ -95,7 +100,8 @@ class Protobuf(Format):
         return self._replace_in(body, self.types(body), [str(step) for step in path], value)
 
     def _replace_in(self, raw: bytes, types: list[str], path: list[str], value: object) -> bytes:
-        fields, (step, *rest) = _split_fields(raw), path
+        fields = _split_fields(raw)
+        step, *rest = path
         definitions = [
             (number, field, scope)
             for scope in types
@@ -103,19 +109,23 @@ class Protobuf(Format):
             if field.name == step
         ]
         number, field, scope = definitions[0] if definitions else (int(step), Field("", "", False), "")
-        indexes = [index for index, raw_field in enumerate(fields) if raw_field[0] == number]
+        indexes = [index for index, (field_number, _wire_type, _value) in enumerate(fields) if field_number == number]
         if not indexes and not rest and not field.repeated and 0 < number <= _NUMBER_MAX:
             indexes = [len(fields)]
-            wire_type = _BYTES if isinstance(value, str | bytes) else _FIXED64 if isinstance(value, float) else _VARINT
-            fields.append((number, _BYTES if field.type in _TIMESTAMP else _WIRE_TYPES.get(field.type, wire_type), b""))
-        index = indexes[int(rest.pop(0))] if field.repeated or (len(indexes) > 1 and not definitions) else indexes[-1]
+            fields.append((number, _wire_type_for(field, value), b""))
+        is_list = field.repeated or (len(indexes) > 1 and not definitions)
+        index = indexes[int(rest.pop(0))] if is_list else indexes[-1]
         _number, wire_type, old = fields[index]
         type_name = self._schema.find(field.type, scope) if definitions else ""
         if rest:
-            new: int | bytes = self._replace_in(old, [type_name] if type_name in self._schema.messages else [], rest, value)
+            new: int | bytes = self._replace_in(
+                old, [type_name] if type_name in self._schema.messages else [], rest, value
+            )
         else:
             numbers = {name: number for number, name in self._schema.enums.get(type_name, {}).items()}
-            new = _encode_value(numbers.get(value, value) if isinstance(value, str) else value, field.type, wire_type, old)
+            new = _encode_value(
+                numbers.get(value, value) if isinstance(value, str) else value, field.type, wire_type, old
+            )
         fields[index] = number, wire_type, new
         return _encode_fields(fields)
 
@@ -149,7 +159,9 @@ class Protobuf(Format):
             if not self._has_field(scope, number, wire_type):
                 return False
             field_type = self._schema.messages[scope][number].type
-            if (field_type == "string" and as_printable(value) is None) or (field_type == "bool" and not wire_type and value > 1):
+            if (field_type == "string" and as_printable(value) is None) or (
+                field_type == "bool" and not wire_type and value > 1
+            ):
                 return False
             type_name = self._schema.find(field_type, scope)
             if type_name in self._schema.messages and depth < DEPTH_MAX:
@@ -161,7 +173,9 @@ class Protobuf(Format):
     def _decode_with_names(self, fields: list[_RawField], types: list[str], depth: int) -> dict[str, Any]:
         decoded: dict[str, Any] = {}
         for number, wire_type, value in fields:
-            definitions = {self._schema.messages[name][number] for name in types if self._has_field(name, number, wire_type)}
+            definitions = {
+                self._schema.messages[name][number] for name in types if self._has_field(name, number, wire_type)
+            }
             if len({field.name for field in definitions}) != 1:
                 _add_value(decoded, str(number), _guess_value(wire_type, value, depth))
                 continue
@@ -192,6 +206,15 @@ class Protobuf(Format):
         return None if inner is None else [self._decode_with_names(inner, [type_name], depth + 1)]
 
 
+def _wire_type_for(field: Field, value: object) -> int:
+    """Return the wire type of a new field: by its type in the schema, or else by its value."""
+    if field.type in _WIRE_TYPES:
+        return _WIRE_TYPES[field.type]
+    if field.type in _TIMESTAMP or isinstance(value, str | bytes):
+        return _BYTES
+    return _FIXED64 if isinstance(value, float) else _VARINT
+
+
 def _may_be_member(value: object) -> bool:
     if type(value) is not dict:
         return value == ""
@@ -206,7 +229,7 @@ def _split_fields(raw: bytes) -> list[_RawField]:
 
 
 def _encode_value(value: Any, field_type: str, wire_type: int, old: Any) -> int | bytes:  # noqa: ANN401 -- checked by the encoders
-    """Return a value as a field of type `field_type` holds it. Without a type, the old content shows how it was written."""
+    """Return a value as a field of this type holds it. Without a type, the old content shows how it was written."""
     if field_type in _TIMESTAMP:
         seconds, nanos = divmod(round(float(value) * 1e6) * 1000, 10**9)
         return _encode_fields([(1, _VARINT, _encode_value(seconds, "", _VARINT, 0)), (2, _VARINT, nanos)])
@@ -216,9 +239,16 @@ def _encode_value(value: Any, field_type: str, wire_type: int, old: Any) -> int 
         number = int(value)
         if not -_SIGN <= number < 2 * _SIGN:
             raise OverflowError(number)
-        return (number << 1 ^ number >> 63 if field_type.startswith("sint") else number) % (2 * _SIGN)
+        if field_type.startswith("sint"):
+            number = (number << 1) ^ (number >> 63)  # ZigZag encoding
+        return number % (2 * _SIGN)
     is_real = isinstance(_guess_value(wire_type, old, 0) if old else value, float)
-    code = _FIXED.get(field_type) or ("<q", "<d", "<i", "<f")[is_real + 2 * (wire_type == _FIXED32)]
+    if field_type in _FIXED:
+        code = _FIXED[field_type]
+    elif wire_type == _FIXED32:
+        code = "<f" if is_real else "<i"
+    else:
+        code = "<d" if is_real else "<q"
     try:
         return pack(code, float(value) if code[1] in "df" else int(value))
     except StructError as error:
@@ -240,12 +270,14 @@ def write_varint(number: int) -> bytes:
 
 def _try_to_split(raw: bytes) -> list[_RawField] | None:
     fields: list[_RawField] = []
-    position, size = 0, len(raw)
+    position = 0
+    size = len(raw)
     try:
         while position < size:
             tag = raw[position]
             tag, position = (tag, position + 1) if tag < 0x80 else _read_varint(raw, position)
-            number, wire_type = tag >> 3, tag & 7
+            number = tag >> 3
+            wire_type = tag & 7
             if not 0 < number <= _NUMBER_MAX:
                 return None
             if wire_type in (_VARINT, _BYTES):
@@ -277,7 +309,8 @@ def _read_varint(raw: bytes, position: int) -> tuple[int, int]:
 
 
 def _read_packed(raw: bytes) -> list[int] | None:
-    numbers, position = [], 0
+    numbers = []
+    position = 0
     try:
         while position < len(raw):
             number, position = _read_varint(raw, position)
@@ -302,11 +335,7 @@ def _integer(field_type: str, number: int) -> int:
 def _guess_fields(fields: list[_RawField], depth: int) -> dict[str, Any]:
     decoded: dict[str, Any] = {}
     for number, wire_type, value in fields:
-        key, guess = str(number), value if wire_type == _VARINT and value < _SIGN else _guess_value(wire_type, value, depth)
-        if key in decoded:
-            _add_value(decoded, key, guess)
-        else:
-            decoded[key] = guess
+        _add_value(decoded, str(number), _guess_value(wire_type, value, depth))
     return decoded
 
 
@@ -332,6 +361,9 @@ def _guess_value(wire_type: int, value: Any, depth: int) -> object:  # noqa: ANN
     if text is not None and (not text or value[0] & 7 != _BYTES or value[:2].isalnum()):
         return text
     inner = _try_to_split(value) if depth < DEPTH_MAX else None
-    if text is not None and inner and text[0] != "\n" and any(raw_field[1] != _BYTES for raw_field in inner):
+    if not inner:
+        return value if text is None else text
+    has_number = any(inner_wire_type != _BYTES for _number, inner_wire_type, _value in inner)
+    if text is not None and text[0] != "\n" and has_number:
         return text
-    return _guess_fields(inner, depth + 1) if inner else value if text is None else text
+    return _guess_fields(inner, depth + 1)

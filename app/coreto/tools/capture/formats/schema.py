@@ -62,18 +62,22 @@ class Schema:
             merged_fields = self.messages.setdefault(name, {})
             for number, field in fields.items():
                 other = merged_fields.setdefault(number, field)
-                if other[:3] != field[:3]:
+                if (other.name, other.type, other.repeated) != (field.name, field.type, field.repeated):
                     merged_fields[number] = Field(field.name if field.name == other.name else str(number), "", False)
         for name, values in file.enums.items():
             merged_names = self.enums.setdefault(name, {})
-            merged_names |= {number: value_name if merged_names.get(number, value_name) == value_name else "" for number, value_name in values.items()}
+            for number, value_name in values.items():
+                if merged_names.setdefault(number, value_name) != value_name:
+                    merged_names[number] = ""
 
     def find(self, name: str, scope: str) -> str:
         """Return the full name of the type that is called `name` inside the message `scope`, or an empty string."""
         if (name, scope) not in self._full_names:
             parts = [] if name.startswith(".") else scope.split(".")
             names = (".".join([*parts[:count], name.lstrip(".")]) for count in range(len(parts), -1, -1))
-            self._full_names[name, scope] = next((full for full in names if full in self.messages or full in self.enums), "")
+            self._full_names[name, scope] = next(
+                (full for full in names if full in self.messages or full in self.enums), ""
+            )
         return self._full_names[name, scope]
 
 
@@ -104,8 +108,12 @@ class _Parser:
     def _read_nested_block(self, tokens: list[str], scope: str, fields: dict[int, Field] | None, depth: int) -> None:
         if depth > NESTING_MAX:
             raise self._error()
-        tokens = tokens[1:] if tokens[:1] in (["export"], ["local"]) else tokens
-        kind, name = (tokens[0], f"{scope}.{tokens[1]}".lstrip(".")) if len(tokens) == 2 else ("", "")
+        if tokens[:1] in (["export"], ["local"]):
+            tokens = tokens[1:]
+        kind = name = ""
+        if len(tokens) == 2:
+            kind = tokens[0]
+            name = f"{scope}.{tokens[1]}".lstrip(".")
         if kind == "message":
             self.read_block(name, self._schema.messages.setdefault(name, {}), depth)
         elif kind == "oneof":

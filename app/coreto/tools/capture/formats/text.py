@@ -28,7 +28,9 @@ def as_printable(raw: bytes) -> str | None:
 class Text(Format):
     """A field that is written like a number is decoded as one. Final zero bytes are left out."""
 
-    name, title, is_binary = "text", "text", False
+    name = "text"
+    title = "text"
+    is_binary = False
 
     def confidence(self, body: bytes) -> int:
         # Short texts are often valid Protobuf too, but no text begins with a control character.
@@ -43,19 +45,26 @@ class Text(Format):
             return text
         parts = text.rstrip(_ENDS).split(delimiter)
         pairs = _pairs_of(parts)
-        return {key: _number_or_text(inner) for key, inner in pairs} if pairs else [_number_or_text(part) for part in parts]
+        return (
+            {key: _number_or_text(inner) for key, inner in pairs}
+            if pairs
+            else [_number_or_text(part) for part in parts]
+        )
 
     def _replace(self, body: bytes, path: Path, value: object) -> bytes:
-        old, full_text = self.decode(body), body.decode()
+        old = self.decode(body)
+        full_text = body.decode()
         text = full_text.rstrip(_ENDS)
         if not path:
             return f"{value}{full_text[len(text) :]}".encode()
-        (step,), delimiter = path, _delimiter_of(text)
+        (step,) = path
+        delimiter = _delimiter_of(text)
         parts = text.split(delimiter)
         if delimiter in str(value):
             raise ValueError(delimiter)
         if isinstance(old, dict):
-            parts[[key for key, _inner in _pairs_of(parts)].index(str(step))] = f"{step}={with_type_of(old[step], value)}"
+            keys = [key for key, _inner in _pairs_of(parts)]
+            parts[keys.index(str(step))] = f"{step}={with_type_of(old[step], value)}"
         else:
             parts[int(step)] = str(with_type_of(old[int(step)], value))
         return (delimiter.join(parts) + full_text[len(text) :]).encode()
@@ -68,10 +77,17 @@ def _delimiter_of(text: str) -> str:
 
 def _pairs_of(parts: list[str]) -> list[tuple[str, str]]:
     """Return the keys and values if every part has a key. A delimiter may also end the text."""
-    matches = [_PAIR.match(part) for part in (parts if parts[-1] else parts[:-1])] if "=" in parts[0] else []
+    if "=" not in parts[0]:
+        return []
+    if not parts[-1]:
+        parts = parts[:-1]
+    matches = [_PAIR.match(part) for part in parts]
     return [(pair[1], pair[2]) for pair in matches if pair] if all(matches) else []
 
 
 def _number_or_text(part: str) -> object:
     number = _NUMBER.fullmatch(part)
-    return part if number is None else float(part) if number[1] else int(part)
+    if number is None:
+        return part
+    has_fraction = number[1] is not None
+    return float(part) if has_fraction else int(part)

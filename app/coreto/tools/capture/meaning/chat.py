@@ -17,7 +17,8 @@ from coreto.tools.capture.meaning.message_kinds import Exchange, Form, Groups, S
 from coreto.tools.capture.meaning.words import says
 from coreto.tools.capture.message import VISITOR
 
-PUBLISHED_SECONDS, POSTS_MAX = 3.0, 8
+PUBLISHED_SECONDS = 3.0
+POSTS_MAX = 8
 """A publication follows its request within this time, and within so many other publications."""
 REPEATS_MIN = 3
 _ACTS: tuple[Act, ...] = ("login", "users", "list", "create", "direct", "publish")
@@ -33,21 +34,33 @@ class ClientProtocol:
         self.users: set[str] = set()
         self.texts: set[str] = set()
         self._groups = groups
-        self._exchanges = sorted((exchange for group in groups.values() for exchange in group), key=lambda exchange: exchange.wire.number)
-        self._first_requests = {exchange.wire.sender: exchange for exchange in reversed(self._exchanges) if exchange.wire.sender.name != VISITOR}
+        self._exchanges = sorted(
+            (exchange for group in groups.values() for exchange in group), key=lambda exchange: exchange.wire.number
+        )
+        self._first_requests = {
+            exchange.wire.sender: exchange
+            for exchange in reversed(self._exchanges)
+            if exchange.wire.sender.name != VISITOR
+        }
         self._acts_by_name: dict[Shape, Act] = {
-            shape: next((act for act in _ACTS if own[0].is_called(act)), "") for shape, own in groups.items()
+            shape: next((act for act in _ACTS if group[0].is_called(act)), "") for shape, group in groups.items()
         }
         self._find_posts(posts)
         self._find_unpublished()
         self._find_other_requests()
-        self.list_paths = {
-            leaf.path
-            for shape, form in self.forms.items()
-            for answer in (_reply_contents(groups[shape]) if form.act == "list" else ())
-            for leaf in answer.leaves
-            if leaf.is_listed and type(leaf.value) is str and leaf.value in self.channels
-        }
+        self.list_paths = self._find_list_paths()
+
+    def _find_list_paths(self) -> set[Path]:
+        """Return the fields in which the replies to `list` have the names of channels."""
+        paths = set()
+        for shape, form in self.forms.items():
+            if form.act != "list":
+                continue
+            for reply in _reply_contents(self._groups[shape]):
+                for leaf in reply.leaves:
+                    if leaf.is_listed and type(leaf.value) is str and leaf.value in self.channels:
+                        paths.add(leaf.path)
+        return paths
 
     def listed(self, reply: Content) -> set[str]:
         """Return the channels in a list. An entry may have other texts, and a list of one may look like no list."""
@@ -74,8 +87,10 @@ class ClientProtocol:
     def _find_posts(self, posts: Sequence[Exchange]) -> None:
         times = [post.wire.time for post in posts]
         for shape, group in self._groups.items():
+            if not posts or len(group[0].names) < 2:  # a request to publish has a channel and a text
+                continue
             votes: Counter[tuple[Path, Path]] = Counter()
-            for exchange in group if posts and len(group[0].names) > 1 else ():
+            for exchange in group:
                 first_index = bisect_left(times, exchange.wire.time)
                 following_posts = [
                     post
@@ -93,11 +108,18 @@ class ClientProtocol:
         for shape, published_form in self.forms.items():
             # A server may publish on the author's name. That does not make the name a channel.
             is_author = not self._values(shape, published_form.channel).isdisjoint(self._first_request_values())
-            if is_author and (other_form := self._unpublished_form(shape, reply_tokens)) and other_form.channel and other_form.text:
+            if (
+                is_author
+                and (other_form := self._unpublished_form(shape, reply_tokens))
+                and other_form.channel
+                and other_form.text
+            ):
                 self.forms[shape] = other_form
         for shape in self._shapes_without_form():
             is_named = self._acts_by_name[shape] in ("publish", "direct")
-            if (is_named or not (self.forms or self._acts_by_name[shape])) and (form := self._unpublished_form(shape, reply_tokens)):
+            if (is_named or not (self.forms or self._acts_by_name[shape])) and (
+                form := self._unpublished_form(shape, reply_tokens)
+            ):
                 self.forms[shape] = form
         for shape, form in self.forms.items():
             self.channels |= self._values(shape, form.channel)
@@ -129,11 +151,19 @@ class ClientProtocol:
 
     def _unpublished_form(self, shape: Shape, reply_tokens: set[str]) -> Form | None:
         """Recognise a request to publish of which no publication was seen: it repeats a channel, with a text."""
-        group, named_act = self._groups[shape], self._acts_by_name[shape]
-        leaves = [leaf for exchange in group for leaf in exchange.names if leaf in self._own_texts(exchange, Leaf((), None, False))]
+        group = self._groups[shape]
+        named_act = self._acts_by_name[shape]
+        leaves = [
+            leaf
+            for exchange in group
+            for leaf in exchange.names
+            if leaf in self._own_texts(exchange, Leaf((), None, False))
+        ]
         counts = Counter(leaf for leaf in leaves if leaf.value in reply_tokens)
         usable_leaves = [leaf for leaf, count in counts.items() if named_act or count >= REPEATS_MIN]
-        keyed_leaves = [leaf for leaf in group[0].names if says("channel", leaf.key) or leaf.key == "dst"] if named_act else []
+        keyed_leaves = (
+            [leaf for leaf in group[0].names if says("channel", leaf.key) or leaf.key == "dst"] if named_act else []
+        )
         channel = next((leaf.path for leaf in (*keyed_leaves, *usable_leaves)), None)
         paths = sorted({leaf.path for leaf in leaves} - {channel})
         text = max(paths, key=lambda path: self._rank_as_text(shape, path), default=None)
@@ -145,10 +175,23 @@ class ClientProtocol:
 
     def _find_other_requests(self) -> None:
         remaining_shapes = self._shapes_without_form()
-        listing_shapes = [shape for shape in remaining_shapes if self._lists_names(shape) and self._acts_by_name[shape] not in ("login", "create")]
-        list_requests = [exchange for shape in listing_shapes if self._acts_by_name[shape] != "users" for exchange in self._groups[shape]]
+        listing_shapes = [
+            shape
+            for shape in remaining_shapes
+            if self._lists_names(shape) and self._acts_by_name[shape] not in ("login", "create")
+        ]
+        list_requests = [
+            exchange
+            for shape in listing_shapes
+            if self._acts_by_name[shape] != "users"
+            for exchange in self._groups[shape]
+        ]
         reply_tokens = {text for answer in _reply_contents(list_requests) for text in answer.tokens}
-        introduced_paths = {shape: path for shape in remaining_shapes if (path := self._introducing_field(shape, reply_tokens)) is not None}
+        introduced_paths = {
+            shape: path
+            for shape in remaining_shapes
+            if (path := self._introducing_field(shape, reply_tokens)) is not None
+        }
         for shape in remaining_shapes:
             self._find_login(shape, is_needed=[shape] in (listing_shapes, list(introduced_paths)))
         self._find_direct()
@@ -157,14 +200,16 @@ class ClientProtocol:
                 self.forms[shape] = other_form
         self._find_unlisted_creation(self._shapes_without_form())
         for shape, form in self.forms.items():
-            self.channels |= self._values(shape, form.channel) if form.act == "create" else set()
+            if form.act == "create":
+                self.channels |= self._values(shape, form.channel)
 
     def _shapes_without_form(self) -> list[Shape]:
         return [shape for shape in self._groups if shape not in self.forms]
 
     def _find_login(self, shape: Shape, *, is_needed: bool) -> None:
         """`is_needed`: no other request lists channels, or no other creates them."""
-        group, named_act = self._groups[shape], self._acts_by_name[shape]
+        group = self._groups[shape]
+        named_act = self._acts_by_name[shape]
         is_first = any(exchange in group for exchange in self._first_requests.values()) and bool(group[0].names)
         is_channel = any(leaf.value in self.channels for leaf in group[0].names)
         if named_act == "login" or (is_first and not (named_act or is_needed or is_channel)):
@@ -184,8 +229,11 @@ class ClientProtocol:
         others = [other for other, form in self.forms.items() if other != shape and form.act == "publish"]
         return self._acts_by_name[shape] == "direct" and bool(others)
 
-    def _list_or_create_form(self, shape: Shape, listing_shapes: list[Shape], introduced_path: Path | None) -> Form | None:
-        group, named_act = self._groups[shape], self._acts_by_name[shape]
+    def _list_or_create_form(
+        self, shape: Shape, listing_shapes: list[Shape], introduced_path: Path | None
+    ) -> Form | None:
+        group = self._groups[shape]
+        named_act = self._acts_by_name[shape]
         if introduced_path is not None and named_act not in ("users", "list"):
             return Form("create", "introduces", introduced_path)
         if shape in listing_shapes:
@@ -202,8 +250,12 @@ class ClientProtocol:
         """If nothing else creates channels, the one request that is left does, if it brings a name of its own."""
         if len(shapes) == 1 and all(form.act != "create" for form in self.forms.values()):
             group = self._groups[shapes[0]]
-            other_values = {leaf.value for exchange in self._exchanges if exchange not in group for leaf in exchange.names}
-            new_names = [leaf for leaf in group[0].names if leaf.value not in other_values and not self._is_everywhere(leaf.path)]
+            other_values = {
+                leaf.value for exchange in self._exchanges if exchange not in group for leaf in exchange.names
+            }
+            new_names = [
+                leaf for leaf in group[0].names if leaf.value not in other_values and not self._is_everywhere(leaf.path)
+            ]
             if new_names and len(self.forms) > 1:
                 self.forms[shapes[0]] = Form("create", "left", new_names[0].path)
 
@@ -217,11 +269,22 @@ class ClientProtocol:
             if answer is None or any(leaf.value in self.channels for leaf in exchange.names):
                 continue
             earlier_values = {
-                leaf.value for other in self._exchanges[:50] if other.wire.number < exchange.wire.number for leaf in other.names
+                leaf.value
+                for other in self._exchanges[:50]
+                if other.wire.number < exchange.wire.number
+                for leaf in other.names
             }
-            possible_channels = (self.channels | earlier_values) - {leaf.value for leaf in exchange.names} - self._first_request_values()
+            possible_channels = (
+                (self.channels | earlier_values)
+                - {leaf.value for leaf in exchange.names}
+                - self._first_request_values()
+            )
             is_joined = not exchange.names and any("," in text and " " not in text for text in answer.texts)
-            if is_joined or possible_channels & answer.tokens or any(leaf.is_listed or leaf.value == [] for leaf in answer.leaves):
+            if (
+                is_joined
+                or possible_channels & answer.tokens
+                or any(leaf.is_listed or leaf.value == [] for leaf in answer.leaves)
+            ):
                 return True
         return False
 
@@ -235,7 +298,9 @@ class ClientProtocol:
             for leaf in exchange.names:
                 if leaf.value in self.channels or leaf.value in reply_tokens:
                     earlier_requests = [other for other in self._exchanges if other.wire.number < exchange.wire.number]
-                    answered_requests = [other for other in earlier_requests if other.reply and other.reply.number < exchange.wire.number]
+                    answered_requests = [
+                        other for other in earlier_requests if other.reply and other.reply.number < exchange.wire.number
+                    ]
                     is_new = not any(leaf.value in other.content.texts for other in earlier_requests)
                     if is_new and not any(leaf.value in answer.tokens for answer in _reply_contents(answered_requests)):
                         votes[leaf.path] += 1 + (leaf.value in self.channels)

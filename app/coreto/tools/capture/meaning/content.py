@@ -13,7 +13,8 @@ from coreto.tools.capture.meaning.words import says
 from coreto.tools.capture.message import WireMessage
 from coreto.wire.codec import UndecodableError
 
-LEAVES_MAX, DEPTH_MAX = 2_000, 8
+LEAVES_MAX = 2_000
+DEPTH_MAX = 8
 TIME_SLACK_SECONDS = 2 * 24 * 3600
 """A number is a timestamp if it is this close to the time of its message; this covers every time zone."""
 TIME_SCALES = (1, 1e3, 1e6, 1e9)
@@ -227,7 +228,7 @@ def _collect_leaves(value: object, path: Path, is_listed: bool, leaves: list[Lea
         leaves.append(Leaf(path, value, is_listed))
     elif isinstance(value, dict):
         for key, inner in value.items():
-            name = key if type(key) is str else key.decode("utf-8", "replace") if type(key) is bytes else str(key)
+            name = key.decode("utf-8", "replace") if type(key) is bytes else str(key)
             _collect_leaves(inner, (*path, name), is_listed, leaves)
     else:
         # A message that is one array has fields by position, as the C# and Rust libraries write them.

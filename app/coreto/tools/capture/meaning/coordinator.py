@@ -53,10 +53,12 @@ class Announcement(NamedTuple):
 
 
 def server_names(hosts: Iterable[Host], reference_requests: Sequence[Exchange]) -> dict[str, Host]:
-    """Return the server for each name that it has in messages. `reference_requests` are the requests to the reference."""
+    """Return the server for each name that it has in messages."""
     servers = [host for host in hosts if host.role == "server"]
     aliases = Counter(host.alias for host in servers)
-    hosts_by_name = _registered_names(reference_requests) | {host.alias: host for host in servers if aliases[host.alias] == 1}
+    hosts_by_name = _registered_names(reference_requests) | {
+        host.alias: host for host in servers if aliases[host.alias] == 1
+    }
     hosts_by_name |= {name: host for host in servers for name in (host.address, host.name)}
     return {name: host for name, host in hosts_by_name.items() if name and host.role == "server"}
 
@@ -69,30 +71,41 @@ def _registered_names(reference_requests: Sequence[Exchange]) -> dict[str, Host]
             if type(leaf.value) is str and leaf not in exchange.content.times and not says("coordinator", leaf.key):
                 senders_by_text[leaf.value][exchange.wire.sender] += 1
     first_requests = {exchange.wire.sender: exchange for exchange in reversed(reference_requests)}
-    return {
-        text: server
-        for server, first_request in first_requests.items()
-        for text in first_request.content.texts
-        if len(first_requests) > 1 and list(senders_by_text[text]) == [server] and (senders_by_text[text][server] > 1 or not is_identifier(text))
-    }
+    if len(first_requests) < 2:
+        return {}
+    names = {}
+    for server, first_request in first_requests.items():
+        for text in first_request.content.texts:
+            senders = senders_by_text[text]
+            if list(senders) == [server] and (senders[server] > 1 or not is_identifier(text)):
+                names[text] = server
+    return names
 
 
 class ServerProtocol:
     """The forms of the servers' messages."""
 
-    def __init__(self, groups: Groups, names: dict[str, Host], client_data: Collection[str], usual_time_count: int, coordinator_key: str) -> None:
-        """`client_data` are the clients' names and texts, `usual_time_count` is the number of times in an ordinary reply, and `coordinator_key` is
-        the field that the user has named for the coordinator."""
+    def __init__(
+        self,
+        groups: Groups,
+        names: dict[str, Host],
+        client_data: Collection[str],
+        usual_time_count: int,
+        coordinator_key: str,
+    ) -> None:
+        """`client_data` are the clients' names and texts, `usual_time_count` is the number of times in an ordinary
+        reply, and `coordinator_key` is the field that the user has named for the coordinator."""
         self.forms: dict[Shape, Form] = {}
         self.names = names
         self.first_requests: set[Exchange] = set()
         """The first request of each server to the reference."""
         self._client_data = set(client_data) - set(names)
         self._searched_texts = [text for text in sorted(self._client_data) if len(text) > 3][:SEARCHED_MAX]
-        self._groups, self._coordinator_key = groups, coordinator_key
-        self._find_reference_requests([shape for shape in groups if shape[0] == "reference"])
-        self._find_announcements([shape for shape in groups if shape[0] == "topic"])
-        self._find_peer_requests([shape for shape in groups if shape[0] == "peer"], usual_time_count)
+        self._groups = groups
+        self._coordinator_key = coordinator_key
+        self._find_reference_requests([shape for shape in groups if shape.lane == "reference"])
+        self._find_announcements([shape for shape in groups if shape.lane == "topic"])
+        self._find_peer_requests([shape for shape in groups if shape.lane == "peer"], usual_time_count)
 
     # Single messages.
 
@@ -113,9 +126,13 @@ class ServerProtocol:
 
     def coordinator_field(self, content: Content) -> Leaf | None:
         """Return the field whose key says that it names the coordinator; one with a server's name, if there is any."""
-        plain_leaves = [leaf for leaf in content.leaves if not leaf.is_listed and type(leaf.value) in (str, int, type(None))]
+        plain_leaves = [
+            leaf for leaf in content.leaves if not leaf.is_listed and type(leaf.value) in (str, int, type(None))
+        ]
         if self._coordinator_key:
-            return next((leaf for leaf in plain_leaves if self._coordinator_key in (leaf.key, ".".join(leaf.path))), None)
+            return next(
+                (leaf for leaf in plain_leaves if self._coordinator_key in (leaf.key, ".".join(leaf.path))), None
+            )
         candidates = [leaf for leaf in plain_leaves if says("coordinator", leaf.key) and not says("former", leaf.key)]
         candidates = [leaf for leaf in candidates if leaf not in content.times and not says("logical clock", leaf.key)]
         return max(candidates, key=lambda leaf: (str(leaf.value) in self.names, type(leaf.value) is str), default=None)
@@ -136,11 +153,19 @@ class ServerProtocol:
     # The reference.
 
     def _find_reference_requests(self, shapes: list[Shape]) -> None:
-        newest_first = sorted((exchange for shape in shapes for exchange in self._groups[shape]), key=lambda exchange: -exchange.wire.number)
-        self.first_requests = set({exchange.wire.sender: exchange for exchange in newest_first if exchange.wire.sender.name != VISITOR}.values())
+        newest_first = sorted(
+            (exchange for shape in shapes for exchange in self._groups[shape]),
+            key=lambda exchange: -exchange.wire.number,
+        )
+        self.first_requests = set(
+            {
+                exchange.wire.sender: exchange for exchange in newest_first if exchange.wire.sender.name != VISITOR
+            }.values()
+        )
         for shape in shapes:
             group = self._groups[shape]
-            is_first, lists_servers = not self.first_requests.isdisjoint(group), any(map(self._is_listing, group))
+            is_first = not self.first_requests.isdisjoint(group)
+            lists_servers = any(map(self._is_listing, group))
             is_for_list = group[0].is_called("list")
             if (is_first or group[0].is_called("rank")) and not is_for_list:
                 self.forms[shape] = Form("rank", "first" if is_first else "named")
@@ -152,7 +177,9 @@ class ServerProtocol:
 
     def _find_heartbeats(self, shapes: list[Shape]) -> None:
         """Unless a word says so, it is the request that servers repeat most; if possible, one without another use."""
-        repeats = {shape: max(Counter(exchange.wire.sender for exchange in self._groups[shape]).values()) for shape in shapes}
+        repeats = {
+            shape: max(Counter(exchange.wire.sender for exchange in self._groups[shape]).values()) for shape in shapes
+        }
         named_shapes = [shape for shape in shapes if self._groups[shape][0].is_called("heartbeat")]
         candidates = [shape for shape in shapes if self._may_be_heartbeat(shape, repeats[shape])]
         candidates.sort(key=lambda shape: (shape in self.forms, -repeats[shape]))
@@ -195,9 +222,13 @@ class ServerProtocol:
     def _choose_announcements(self, ranks: dict[Shape, int]) -> None:
         """`ranks`: 3 if a key names the coordinator, 2 if a word announces one, else 1."""
         best_shapes = [shape for shape in ranks if ranks[shape] == max(ranks.values())]
-        if len(best_shapes) > 1 and ranks[best_shapes[0]] == 1:  # the calls of an election come first, and its result last
+        if (
+            len(best_shapes) > 1 and ranks[best_shapes[0]] == 1
+        ):  # the calls of an election come first, and its result last
             last_shape = max(best_shapes, key=lambda shape: self._groups[shape][-1].wire.number)
-            best_shapes = [shape for shape in best_shapes if self._groups[shape][0].kind == self._groups[last_shape][0].kind]
+            best_shapes = [
+                shape for shape in best_shapes if self._groups[shape][0].kind == self._groups[last_shape][0].kind
+            ]
         for shape, rank in ranks.items():
             reason = "names a server" if rank == 1 else "named"
             self.forms[shape] = Form("announcement", reason) if shape in best_shapes else Form("election", "left")
@@ -207,32 +238,40 @@ class ServerProtocol:
         return [exchange.kind, *(text for text in texts if len(text) <= WORD_MAX and text not in self.names)]
 
     def _form_unless_announcement(self, group: list[Exchange]) -> Form | None:
-        first, words = group[0], self._words(group[0])
+        first = group[0]
+        words = self._words(group[0])
         is_announcement = any(says("announcement", word) for word in words)
         if not any(self.announced_coordinator(exchange.wire, exchange.content) for exchange in group):
             return Form("servers", "lists")
         if not is_announcement and self._keeps_alternating(group):
-            is_time, is_call = (any(says(concept, word) for word in words) for concept in ("time request", "election"))
-            return Form("time" if is_time else "election" if is_call else "heartbeat", "repeats")
+            if any(says("time request", word) for word in words):
+                return Form("time", "repeats")
+            is_election = any(says("election", word) for word in words)
+            return Form("election" if is_election else "heartbeat", "repeats")
         for form, concepts in _FORMS_BY_CONCEPT:
             if any(says(concept, word) for concept in concepts for word in words):
                 return form
         if is_announcement:
             return None
         if first.is_called("election"):
-            return (
-                Form("election", "named") if any(says("candidate", leaf.key) for leaf in first.content.leaves) else None
-            )
+            names_candidate = any(says("candidate", leaf.key) for leaf in first.content.leaves)
+            return Form("election", "named") if names_candidate else None
         is_chat = any(first.is_called(concept) for concept in ("publish", "login", "create", "list", "rank"))
         return Form("", "named") if is_chat else None
 
     def _keeps_alternating(self, group: list[Exchange]) -> bool:
         """Whether publications keep naming another server. Announcements do so too, but only when a server starts."""
         starts = self._times_of("rank")
-        steady_exchanges = [exchange for exchange in group if not any(0 <= exchange.wire.time - time < ANNOUNCED_SECONDS for time in starts)]
+        steady_exchanges = [
+            exchange
+            for exchange in group
+            if not any(0 <= exchange.wire.time - time < ANNOUNCED_SECONDS for time in starts)
+        ]
         count_by_connection = Counter(exchange.wire.connection for exchange in steady_exchanges)
         announced_servers = [
-            self.announced_coordinator(exchange.wire, exchange.content) for exchange in steady_exchanges if count_by_connection[exchange.wire.connection] >= REPEATS_MIN
+            self.announced_coordinator(exchange.wire, exchange.content)
+            for exchange in steady_exchanges
+            if count_by_connection[exchange.wire.connection] >= REPEATS_MIN
         ]
         # While the other servers are down, a sign of life keeps naming the same one.
         return len(announced_servers) >= ALTERNATING_MIN and any(
@@ -241,17 +280,26 @@ class ServerProtocol:
         )
 
     def _times_of(self, act: str) -> list[float]:
-        return [exchange.wire.time for shape, form in self.forms.items() if form.act == act for exchange in self._groups[shape]]
+        return [
+            exchange.wire.time
+            for shape, form in self.forms.items()
+            if form.act == act
+            for exchange in self._groups[shape]
+        ]
 
     # Between servers.
 
     def _find_peer_requests(self, shapes: list[Shape], usual_time_count: int) -> None:
-        announcement_times, recurring_counts = self._times_of("announcement"), {}
+        announcement_times = self._times_of("announcement")
+        recurring_counts = {}
         for shape in shapes:
             group = self._groups[shape]
             answers = [answer for exchange in group if (answer := exchange.answer) is not None]
             time_count = max((sum(not leaf.is_listed for leaf in answer.times) for answer in answers), default=0)
-            followed_count = sum(any(0 <= time - exchange.wire.time < ANNOUNCED_SECONDS for time in announcement_times) for exchange in group)
+            followed_count = sum(
+                any(0 <= time - exchange.wire.time < ANNOUNCED_SECONDS for time in announcement_times)
+                for exchange in group
+            )
             if form := self._form_by_content(group, answers, tells_time=time_count > usual_time_count):
                 self.forms[shape] = form
             elif time_count and group[0].is_called("synchronise"):

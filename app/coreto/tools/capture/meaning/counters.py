@@ -22,7 +22,8 @@ class Counters:
     def __init__(self, sample: Sequence[Exchange]) -> None:
         self.rising: dict[_MessageClass, set[Path]] = defaultdict(set)
         self._constant: set[_Field] = set()
-        self._echoed, self._followed = _echoed_numbers(sample), _followed_numbers(sample)
+        self._echoed = _echoed_numbers(sample)
+        self._followed = _followed_numbers(sample)
         for (message_class, path), rises in _count_rises(sample).items():
             if rises[True] >= 2 and rises[True] > 3 * rises[False]:
                 self.rising[message_class].add(path)
@@ -30,13 +31,20 @@ class Counters:
                 self._constant.add((message_class, path))
 
     def clock(self, wire: WireMessage, known_leaf: Leaf | None, kind_path: Path | None) -> Leaf | None:
-        """`known_leaf` is the field with the number that the clock has in other messages, and `kind_path` that of the kind."""
+        """`known_leaf` is the field with the number that the clock has in other messages, and `kind_path` is the field
+        of the kind."""
         content = content_of(wire)
         message_class = _class_of(wire, content)
-        candidates = [leaf for leaf in content.counters if leaf.path != kind_path and not says("other number", leaf.key)]
+        candidates = [
+            leaf for leaf in content.counters if leaf.path != kind_path and not says("other number", leaf.key)
+        ]
         rising_leaves = [leaf for leaf in candidates if leaf.path in self.rising.get(message_class, ())]
-        rising_leaves = [leaf for leaf in rising_leaves if (message_class, leaf.path) not in self._echoed] or rising_leaves
-        rising_leaves = [leaf for leaf in rising_leaves if (message_class, leaf.path) in self._followed] or rising_leaves
+        rising_leaves = [
+            leaf for leaf in rising_leaves if (message_class, leaf.path) not in self._echoed
+        ] or rising_leaves
+        rising_leaves = [
+            leaf for leaf in rising_leaves if (message_class, leaf.path) in self._followed
+        ] or rising_leaves
         if len(rising_leaves) == 1:
             return rising_leaves[0]
         if known_leaf in (rising_leaves or candidates):
@@ -54,7 +62,9 @@ class Counters:
 def _count_rises(sample: Sequence[Exchange]) -> dict[_Field, Counter[bool]]:
     """Count for each field how often it rose between two messages of a host, and how often it did not. The check's
     own messages are left out: it writes its clock into the field that it takes for one."""
-    wires = [wire for exchange in sample for wire in (exchange.wire, exchange.reply) if wire and wire.author.name != VISITOR]
+    wires = [
+        wire for exchange in sample for wire in (exchange.wire, exchange.reply) if wire and wire.author.name != VISITOR
+    ]
     series: dict[tuple[_Field, object], list[object]] = defaultdict(list)
     for wire in sorted(wires, key=lambda wire: wire.number):
         content = content_of(wire)
@@ -70,8 +80,11 @@ def _echoed_numbers(sample: Sequence[Exchange]) -> set[_Field]:
     """Return the fields in which a request and its reply nearly always have the same number, at whatever positions."""
     echoes: Counter[_Field] = Counter()
     for exchange in sample:
-        for wire, other in permutations((exchange.wire, exchange.reply)) if exchange.reply else ():
-            content, values = content_of(wire), [leaf.value for leaf in content_of(other).counters]
+        if exchange.reply is None:
+            continue
+        for wire, other in permutations((exchange.wire, exchange.reply)):
+            content = content_of(wire)
+            values = [leaf.value for leaf in content_of(other).counters]
             for leaf in content.counters:
                 echoes[_class_of(wire, content), leaf.path] += 1 if leaf.value in values else -4
     return {field for field, count in echoes.items() if count > 0}

@@ -7,7 +7,7 @@ after its request, and on a REQ socket a request comes after the previous reply.
 needs only to rise, so that a program that breaks the rule can be told so.
 
 Without a schema, Protobuf fields have only numbers, and each type of message may have its clock under another number.
-So for numbers the choice is made for each way (`Payload.route`).
+So for numbers the choice is made for each route (`Payload.route`).
 """
 
 from __future__ import annotations
@@ -20,7 +20,8 @@ from coreto.tools.capture.corrections import key_of
 from coreto.tools.capture.formats.payloads import WORD_MAX, Payload, is_numbered, path_to
 from coreto.tools.capture.meaning.words import names_logical_clock, says
 
-SAMPLE_MAX, SAMPLE_PER_ROUTE_MAX = 4000, 500
+SAMPLE_MAX = 4000
+SAMPLE_PER_ROUTE_MAX = 500
 """Maximum messages from which the field is inferred."""
 CANDIDATES_MAX = 8
 RISING_SHARE = 0.7
@@ -33,10 +34,19 @@ STEP_MAX = 200
 """A field that usually rises by more than this from message to message is a time or an amount."""
 
 KeysByRoute = dict[str, tuple[str, ...]]
-"""The keys to try for each way. A name holds on all ways, and is listed under the empty string."""
+"""The keys to try for each route. A name holds on all routes, and is listed under the empty string."""
+
+
+class Stamp(NamedTuple):
+    """A Lamport value, and the key of its field."""
+
+    key: str
+    value: int
 
 
 class _Sample(NamedTuple):
+    """The numbers in one message, and in a message that its sender had read before."""
+
     sender: object
     route: str
     numbers: dict[str, int]
@@ -48,7 +58,7 @@ class LamportField:
     """Collects a sample of messages, and reads Lamport values by the latest inference."""
 
     def __init__(self, corrected_field: str | int | None) -> None:
-        self.field: str | None = key_of(corrected_field) or None if corrected_field is not None else None
+        self.field: str | None = None if corrected_field is None else (key_of(corrected_field) or None)
         """The key of the field; of the most frequent one if there are several."""
         self.reason = "none" if corrected_field is None else "corrected"
         self.was_found = False
@@ -65,35 +75,31 @@ class LamportField:
     def fields(self) -> list[str]:
         return sorted({key for keys in self._choice.values() for key in keys})
 
-    def read(self, payload: Payload) -> tuple[str, int] | None:
-        """Return the key and the Lamport value of a message, or None if it has none."""
-        for key in self._choice.get("") or self._choice.get(payload.route, ()):
+    def read(self, payload: Payload) -> Stamp | None:
+        """Return the Lamport value of a message, or None if it has none."""
+        for key in _keys_for(self._choice, payload.route):
             if (value := payload.number(key)) is not None:
                 self.was_found = True
-                return key, value
+                return Stamp(key, value)
         return None
 
-    def is_above(self, earlier: Payload, later: Payload, later_stamp: tuple[str, int]) -> bool:
-        """Whether the Lamport value of `earlier` is greater than the one `later_stamp` in `later`.
+    def is_above(self, earlier: Payload, later: Payload, later_stamp: Stamp) -> bool:
+        """Whether the Lamport value of `earlier` is greater than that of `later`.
 
         A value that is nested deeper than the other one belongs to a quoted message, and does not count. The course's
         envelope `data` is no quotation.
         """
         earlier_stamp = self.read(earlier)
-        if earlier_stamp is None or earlier_stamp[1] <= later_stamp[1]:
+        if earlier_stamp is None or earlier_stamp.value <= later_stamp.value:
             return False
         are_lists = type(earlier.value) is type(later.value) is list and self.reason != "corrected"
         # Lists of different lengths may have their clocks at different places, so no choice of numbers may rise.
         if are_lists and len(earlier.value) != len(later.value):
             return min(earlier.numbers.values()) > max(later.numbers.values())
-        depths = {
-            path_to(payload.value, key).removeprefix("data.").count(".")
-            for payload, key in ((earlier, earlier_stamp[0]), (later, later_stamp[0]))
-        }
-        return len(depths) == 1
+        return _depth_of(earlier_stamp.key, earlier) == _depth_of(later_stamp.key, later)
 
     def add(self, sender: object, payload: Payload, read_before: Payload | None) -> None:
-        """Offer a message for the sample. `read_before` is a message that the sender certainly read before it sent this."""
+        """Offer a message for the sample. The sender certainly read `read_before` before it sent this one."""
         self.offered += 1
         if self.offered <= self.skip or self.reason == "corrected" or len(self._samples) >= SAMPLE_MAX:
             return
@@ -109,9 +115,15 @@ class LamportField:
             return
         self._inferred_from = len(self._samples)
         rising = _rising_fields(self._samples)
-        self._choice, self.reason = _choose_by_name(self._samples, rising) or _choose_by_number(self._samples, rising) or ({}, "none")
-        key_counts = Counter(stamp[0] for sample in self._samples if (stamp := _stamp_in(self._choice, sample.route, sample.numbers)))
-        self.field = key_counts.most_common(1)[0][0] if key_counts else None
+        inference = _choose_by_name(self._samples, rising) or _choose_by_number(self._samples, rising)
+        self._choice, self.reason = inference or ({}, "none")
+        stamps = [_stamp_in(self._choice, sample.route, sample.numbers) for sample in self._samples]
+        key_counts = Counter(stamp.key for stamp in stamps if stamp)
+        self.field = max(key_counts, key=key_counts.__getitem__, default=None)
+
+
+def _depth_of(key: str, payload: Payload) -> int:
+    return path_to(payload.value, key).removeprefix("data.").count(".")
 
 
 def _with_short_keys(numbers: dict[str, int]) -> dict[str, int]:
@@ -119,7 +131,7 @@ def _with_short_keys(numbers: dict[str, int]) -> dict[str, int]:
 
 
 def _rising_fields(samples: list[_Sample]) -> list[tuple[str, str]]:
-    """Return the ways and keys of the fields that rise, the most frequent first."""
+    """Return the routes and keys of the fields that rise, the most frequent first."""
     values: dict[tuple[str, str], dict[object, list[int]]] = defaultdict(lambda: defaultdict(list))
     for sample in samples:
         for key, value in sample.numbers.items():
@@ -127,7 +139,8 @@ def _rising_fields(samples: list[_Sample]) -> list[tuple[str, str]]:
     message_counts = {}
     for (route, key), values_by_sender in values.items():
         steps = [later - earlier for series in values_by_sender.values() for earlier, later in pairwise(series)]
-        rises, falls = sorted(step for step in steps if step > 0), sum(step < 0 for step in steps)
+        rises = sorted(step for step in steps if step > 0)
+        falls = sum(step < 0 for step in steps)
         if names_logical_clock(key):
             is_rising = len(rises) > falls or not steps
         else:
@@ -138,22 +151,30 @@ def _rising_fields(samples: list[_Sample]) -> list[tuple[str, str]]:
     return sorted(message_counts, key=lambda field: -message_counts[field])
 
 
-def _stamp_in(choice: KeysByRoute, route: str, numbers: dict[str, int]) -> tuple[str, int] | None:
-    return next(((key, numbers[key]) for key in choice.get("") or choice.get(route, ()) if key in numbers), None)
+def _keys_for(choice: KeysByRoute, route: str) -> tuple[str, ...]:
+    return choice.get("") or choice.get(route, ())
 
 
-def _test_receive_rule(samples: list[_Sample], choice: KeysByRoute) -> tuple[Counter[tuple[str, str]], Counter[tuple[str, str]]]:
-    """Count for each way and key how often rule IR2 was followed, and how often it was broken."""
+def _stamp_in(choice: KeysByRoute, route: str, numbers: dict[str, int]) -> Stamp | None:
+    return next((Stamp(key, numbers[key]) for key in _keys_for(choice, route) if key in numbers), None)
+
+
+def _test_receive_rule(
+    samples: list[_Sample], choice: KeysByRoute
+) -> tuple[Counter[tuple[str, str]], Counter[tuple[str, str]]]:
+    """Count for each route and key how often rule IR2 was followed, and how often it was broken."""
     followed: Counter[tuple[str, str]] = Counter()
     broken: Counter[tuple[str, str]] = Counter()
     last_values: dict[object, int] = {}
     for sample in samples:
-        own_stamp, read_stamp = _stamp_in(choice, sample.route, sample.numbers), _stamp_in(choice, sample.route_before, sample.numbers_before)
+        own_stamp = _stamp_in(choice, sample.route, sample.numbers)
+        read_stamp = _stamp_in(choice, sample.route_before, sample.numbers_before)
         if own_stamp is None:
             continue
-        if read_stamp is not None and read_stamp[1] > last_values.get(sample.sender, 0):
-            (followed if own_stamp[1] > read_stamp[1] else broken)[sample.route, own_stamp[0]] += 1
-        last_values[sample.sender] = own_stamp[1]
+        if read_stamp is not None and read_stamp.value > last_values.get(sample.sender, 0):
+            counts = followed if own_stamp.value > read_stamp.value else broken
+            counts[sample.route, own_stamp.key] += 1
+        last_values[sample.sender] = own_stamp.value
     return followed, broken
 
 
@@ -164,9 +185,9 @@ def _support(samples: list[_Sample], choice: KeysByRoute) -> int:
 
 
 def _choose_by_name(samples: list[_Sample], rising: list[tuple[str, str]]) -> tuple[KeysByRoute, str] | None:
-    keys = sorted((key for route, key in rising if not route), key=lambda key: not names_logical_clock(key))[
-        :CANDIDATES_MAX
-    ]
+    named_keys = [key for route, key in rising if not route]
+    named_keys.sort(key=lambda key: not names_logical_clock(key))
+    keys = named_keys[:CANDIDATES_MAX]
     for key in keys:
         if _support(samples, {"": (key,)}) >= FOLLOWED_MIN:
             return {"": (key,)}, "follows"
@@ -181,28 +202,36 @@ def _choose_by_number(samples: list[_Sample], rising: list[tuple[str, str]]) -> 
     keys = list(dict.fromkeys(key for route, key in rising if route))[:CANDIDATES_MAX]
     if not keys:
         return None
-    # First the same number on all ways; then another number on one way at a time.
+    # First the same number on all routes; then another number on one route at a time.
     choices = [{route: _with_key_first(key, candidates) for route, candidates in choice.items()} for key in keys]
     choice = max(choices, key=lambda trial: _support(samples, trial))
     for route, candidates in list(choice.items()):
         if len(candidates) > 1:
-            choice = max(({**choice, route: _with_key_first(key, candidates)} for key in candidates), key=lambda trial: _support(samples, trial))
+            trials = [{**choice, route: _with_key_first(key, candidates)} for key in candidates]
+            choice = max(trials, key=lambda trial: _support(samples, trial))
     if _support(samples, choice) < FOLLOWED_MIN:
         return None
-    return {route: fields for route, candidates in choice.items() if (fields := _fields_that_rise_together(samples, choice, route, candidates))}, "follows"
+    fields_by_route = {}
+    for route, candidates in choice.items():
+        if fields := _fields_that_rise_together(samples, choice, route, candidates):
+            fields_by_route[route] = fields
+    return fields_by_route, "follows"
 
 
 def _with_key_first(key: str, keys: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(sorted(keys, key=lambda other: other != key))
 
 
-def _fields_that_rise_together(samples: list[_Sample], choice: KeysByRoute, route: str, keys: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the keys whose values rise together with those that their senders send on the other ways."""
+def _fields_that_rise_together(
+    samples: list[_Sample], choice: KeysByRoute, route: str, keys: tuple[str, ...]
+) -> tuple[str, ...]:
+    """Return the keys whose values rise together with those that their senders send on the other routes."""
     scores: Counter[str] = Counter()
     last_values: dict[object, int] = {}
     for sample in samples:
         if (stamp := _stamp_in(choice, sample.route, sample.numbers)) is not None:
             if sample.route == route:
-                scores[stamp[0]] += 1 if stamp[1] >= last_values.get(sample.sender, 0) - OVERTAKEN_MAX else -2
-            last_values[sample.sender] = stamp[1]
+                is_in_step = stamp.value >= last_values.get(sample.sender, 0) - OVERTAKEN_MAX
+                scores[stamp.key] += 1 if is_in_step else -2
+            last_values[sample.sender] = stamp.value
     return tuple(key for key in keys if scores[key] > 0)

@@ -1,8 +1,8 @@
 """Infers which field says what a message is for, and sorts messages into shapes.
 
-Theory of operation. The kind is a field that nearly all messages on a way have, with few values, which are neither the
-name of the sender nor a count, and which predict what other fields there are. Messages without such a field, as with a
-`oneof`, differ in the fields that they have.
+Theory of operation. The kind is a field that nearly all messages on a route have, with few values, which are neither
+the name of the sender nor a count, and which predict what other fields there are. Messages without such a field, as
+with a `oneof`, differ in the fields that they have.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
 from itertools import pairwise
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from coreto.tools.capture.corrections import Act
 from coreto.tools.capture.formats.payloads import WORD_MAX
@@ -21,15 +21,22 @@ from coreto.tools.capture.meaning.content import Content, Leaf, Path, content_of
 from coreto.tools.capture.meaning.words import names_logical_clock, says
 from coreto.tools.capture.message import VISITOR, WireMessage
 
-KINDS_MAX, NUMBER_MAX = 24, 1000
+KINDS_MAX = 24
+NUMBER_MAX = 1000
 """A field with more values, or with greater numbers, is no kind."""
 COUNTED_MIN = 4
 """A number that has risen in each of so many messages of a sender is a count. An enum may do so for the first few."""
 
 Lane = Literal["client", "reference", "peer", "topic", "post", ""]
 """Where a message goes: from a client, to the reference, between servers, to the topic of elections, to any other."""
-Shape = tuple[Lane, str]
-"""Equal for messages of the same kind. The text names the kind in the reading, and in corrections."""
+
+
+class Shape(NamedTuple):
+    """Equal for messages of the same kind."""
+
+    lane: Lane
+    name: str
+    """Names the kind in the reading, and in corrections."""
 
 
 @dataclass(eq=False, slots=True)
@@ -72,7 +79,9 @@ Groups = dict[Shape, list[Exchange]]
 
 def kind_field(sample: Sequence[Exchange], names: Collection[str]) -> Path | None:
     """Return the field that holds the kind, or None. `names` are texts that are known to be something else."""
-    sample = [exchange for exchange in sample if exchange.wire.sender.name != VISITOR] or sample  # it speaks for several clients
+    sample = [
+        exchange for exchange in sample if exchange.wire.sender.name != VISITOR
+    ] or sample  # it speaks for several clients
     values: dict[Path, list[tuple[Exchange, object]]] = defaultdict(list)
     for exchange in sample:
         for leaf in (*exchange.content.names, *exchange.content.counters):
@@ -82,11 +91,14 @@ def kind_field(sample: Sequence[Exchange], names: Collection[str]) -> Path | Non
     structures = {exchange.content.structure - time_paths for exchange in sample}
     scores = {}
     for path, rows in values.items():
-        distinct_values, covered_structures = {value for _exchange, value in rows}, {exchange.content.structure - time_paths for exchange, _value in rows}
+        distinct_values = {value for _exchange, value in rows}
+        covered_structures = {exchange.content.structure - time_paths for exchange, _value in rows}
         is_named = bool(path) and says("kind", path[-1])
-        may_lack = rows[0][0].wire.format == "protobuf"
-        # Protobuf leaves out the first value of an enum.
-        if len(distinct_values) > KINDS_MAX or len(covered_structures) < max(len(structures) - may_lack, min(len(structures), 2)):
+        first_exchange, _value = rows[0]
+        may_lack = first_exchange.wire.format == "protobuf"  # it leaves out the first value of an enum
+        if len(distinct_values) > KINDS_MAX or len(covered_structures) < max(
+            len(structures) - may_lack, min(len(structures), 2)
+        ):
             continue
         if _is_constant_for_each_sender(rows):
             continue  # its name or its rank
@@ -97,7 +109,9 @@ def kind_field(sample: Sequence[Exchange], names: Collection[str]) -> Path | Non
 
 
 def _is_constant_for_each_sender(rows: Sequence[tuple[Exchange, object]]) -> bool:
-    return len({(exchange.wire.sender, value) for exchange, value in rows}) == len({exchange.wire.sender for exchange, _value in rows})
+    return len({(exchange.wire.sender, value) for exchange, value in rows}) == len(
+        {exchange.wire.sender for exchange, _value in rows}
+    )
 
 
 def is_epoch(sample: Sequence[Exchange], path: Path) -> bool:
@@ -139,8 +153,10 @@ def _is_count(rows: Sequence[tuple[Exchange, object]]) -> bool:
 
 def field_called(sample: Sequence[Exchange], name: str | int) -> Path | None:
     """Return the field that the user wrote as `data.op`, `op` or `3`."""
+    if name == "":
+        return None
     paths = (path for exchange in sample for path in exchange.content.fields)
-    return next((path for path in paths if str(name) in (".".join(path), *path[-1:])), None) if name != "" else None
+    return next((path for path in paths if str(name) in (".".join(path), *path[-1:])), None)
 
 
 def kind_of(wire: WireMessage, path: Path | None) -> str:
@@ -154,8 +170,9 @@ def kind_of(wire: WireMessage, path: Path | None) -> str:
 
 def shape_of(lane: Lane, kind: str, content: Content) -> Shape:
     """Calls and announcements on the topic of elections often have the same kind, so their fields count as well."""
-    is_telling = kind and lane != "topic" and not says("direction", kind)
-    return lane, f"{lane}/{kind}" if is_telling else f"{lane}/{kind}#{_digest(content.structure)}"
+    if kind and lane != "topic" and not says("direction", kind):
+        return Shape(lane, f"{lane}/{kind}")
+    return Shape(lane, f"{lane}/{kind}#{_digest(content.structure)}")
 
 
 @lru_cache(maxsize=1024)

@@ -39,13 +39,19 @@ from coreto.tools.capture.meaning.replies import status_of
 from coreto.tools.capture.meaning.words import names_logical_clock, says
 from coreto.tools.capture.message import WireMessage
 
-OF_A_KIND_MAX, OF_A_RARE_KIND_MAX = 16, 150
+OF_A_KIND_MAX = 16
+OF_A_RARE_KIND_MAX = 150
 """Messages in the sample for each host and kind. What servers ask and announce is rare, and changes late in a run."""
-SAMPLE_MAX, KINDS_MAX, SAMPLED_BYTES_MAX = 6_000, 2_000, 16 << 10
-NEW_KIND_MAX, GROWTH_FACTOR = 3, 1.4
+SAMPLE_MAX = 6_000
+KINDS_MAX = 2_000
+SAMPLED_BYTES_MAX = 16 << 10
+NEW_KIND_MAX = 3
+GROWTH_FACTOR = 1.4
 """The sample is read again if a kind has this many messages or fewer, or else if it has grown by this factor."""
 EAGER_MAX = 30_000
 """After inferences from this many messages in all, only growth counts."""
+RECENT_MESSAGES = 50
+"""A reply makes the sample stale only if its request is among this many of the latest messages."""
 
 RANK_MAX = 1000
 
@@ -67,7 +73,9 @@ class Meaning:
         self.inferences = 0
         """Conclusions about a message hold as long as this number stays the same."""
         self.topic = corrections.election_topic
-        self._hosts, self._lamport, self._corrections = hosts, lamport, corrections
+        self._hosts = hosts
+        self._lamport = lamport
+        self._corrections = corrections
         self._sample: dict[int, Exchange] = {}
         self._counts: dict[Hashable, int] = {}
         self._last_number = self._inferred_from = self._messages_inferred_from = 0
@@ -90,21 +98,31 @@ class Meaning:
             return
         self._last_number = wire.number
         if wire.request is not None:
-            exchange = self._sample.get(wire.request.number)
-            if exchange is not None and exchange.reply is None and wire.size <= SAMPLED_BYTES_MAX:
-                exchange.reply, self._has_new_samples = wire, True
-                self.is_stale = self.is_stale or (wire.request.number > self._last_number - 50 and self._is_rare(wire.request))
+            self._add_reply(wire, wire.request)
         elif wire.origin is None and wire.pattern != "reply":
-            key = self._sampling_key(wire)
-            count = self._counts.get(key, 0)
-            if count < OF_A_KIND_MAX or (count < OF_A_RARE_KIND_MAX and self.lane(wire) in ("peer", "topic")):
-                is_full = len(self._sample) >= SAMPLE_MAX or len(self._counts) >= KINDS_MAX
-                if not is_full and wire.size <= SAMPLED_BYTES_MAX:
-                    self._counts[key], self._has_new_samples = count + 1, True
-                    self._sample[wire.number] = Exchange(wire, content_of(wire))
-                    self.is_stale = (
-                        self.is_stale or count < NEW_KIND_MAX or len(self._sample) > GROWTH_FACTOR * self._inferred_from
-                    )
+            self._add_original(wire)
+
+    def _add_reply(self, reply: WireMessage, request: WireMessage) -> None:
+        exchange = self._sample.get(request.number)
+        if exchange is None or exchange.reply is not None or reply.size > SAMPLED_BYTES_MAX:
+            return
+        exchange.reply = reply
+        self._has_new_samples = True
+        is_recent = request.number > self._last_number - RECENT_MESSAGES
+        self.is_stale = self.is_stale or (is_recent and self._is_rare(request))
+
+    def _add_original(self, wire: WireMessage) -> None:
+        key = self._sampling_key(wire)
+        count = self._counts.get(key, 0)
+        is_needed = count < OF_A_KIND_MAX or (count < OF_A_RARE_KIND_MAX and self.lane(wire) in ("peer", "topic"))
+        is_full = len(self._sample) >= SAMPLE_MAX or len(self._counts) >= KINDS_MAX
+        if not is_needed or is_full or wire.size > SAMPLED_BYTES_MAX:
+            return
+        self._counts[key] = count + 1
+        self._has_new_samples = True
+        self._sample[wire.number] = Exchange(wire, content_of(wire))
+        if count < NEW_KIND_MAX or len(self._sample) > GROWTH_FACTOR * self._inferred_from:
+            self.is_stale = True
 
     @property
     def sampled(self) -> int:
@@ -113,14 +131,16 @@ class Meaning:
     def note_roles(self) -> None:
         """Take note that the roles of the hosts have been inferred again."""
         roles = [(host.role, host.name, host.alias) for host in self._hosts.all]
-        self._roles, self.is_stale = roles, self.is_stale or roles != self._roles
+        if roles != self._roles:
+            self._roles = roles
+            self.is_stale = True
 
     def infer(self, *, is_last: bool = False) -> None:
         """Bring the conclusions up to date. `is_last`: take everything into account, however little is new."""
         has_grown = len(self._sample) > GROWTH_FACTOR * self._inferred_from
-        if not (
-            (self.is_stale and (has_grown or self._messages_inferred_from < EAGER_MAX)) or (is_last and (self._has_new_samples or self.is_stale))
-        ):
+        is_due = self.is_stale and (has_grown or self._messages_inferred_from < EAGER_MAX)
+        is_forced = is_last and (self._has_new_samples or self.is_stale)
+        if not (is_due or is_forced):
             return
         self.is_stale = self._has_new_samples = False
         self.inferences += 1
@@ -131,12 +151,19 @@ class Meaning:
             lanes[self.lane(exchange.wire)].append(exchange)
         names = server_names(self._hosts.all, lanes["reference"])
         groups = self._find_kinds_and_group(lanes, {*names, *(exchange.wire.topic for exchange in lanes["post"])})
-        chat = self._client_protocol = ClientProtocol({shape: group for shape, group in groups.items() if shape[0] == "client"}, lanes["post"])
-        time_counts = [sum(not leaf.is_listed for leaf in answer.times) for exchange in lanes["client"] if (answer := exchange.answer)]
+        client_groups = {shape: group for shape, group in groups.items() if shape.lane == "client"}
+        chat = self._client_protocol = ClientProtocol(client_groups, lanes["post"])
+        time_counts = [
+            sum(not leaf.is_listed for leaf in answer.times)
+            for exchange in lanes["client"]
+            if (answer := exchange.answer)
+        ]
         # A bot may chat a word of the protocol, such as "ok".
         client_data = (chat.channels | chat.users | {text for text in chat.texts if not text.isalpha()}) - {self.topic}
         coordinator_key = key_of(self._corrections.coordinator_field)
-        self._server_protocol = ServerProtocol(groups, names, client_data, max(median_low(time_counts or [1]), 1), coordinator_key)
+        self._server_protocol = ServerProtocol(
+            groups, names, client_data, max(median_low(time_counts or [1]), 1), coordinator_key
+        )
         self._forms = chat.forms | self._server_protocol.forms
         self._correct(groups)
         self._counters = Counters(list(self._sample.values()))
@@ -155,8 +182,12 @@ class Meaning:
         if (path := self._usual_kind_path) is not None:
             inner = value.get(path[0]) if len(path) == 1 and type(value) is dict else content_of(wire).fields.get(path)
             hint = inner if type(inner) in (str, int) else hint
-        keys = 0 if hint else tuple(value)[:8] if type(value) is dict else len(value) if type(value) is list else 0
-        return wire.sender, payload.route, wire.topic == self.topic, hint, keys
+        outline: Hashable = 0  # without a kind, the keys or the length tell messages apart
+        if not hint and type(value) is dict:
+            outline = tuple(value)[:8]
+        elif not hint and type(value) is list:
+            outline = len(value)
+        return wire.sender, payload.route, wire.topic == self.topic, hint, outline
 
     def _is_rare(self, wire: WireMessage) -> bool:
         return self._counts.get(self._sampling_key(wire), 0) <= NEW_KIND_MAX
@@ -169,19 +200,32 @@ class Meaning:
         }
         usual_path = next((path for path in self._kind_paths.values() if path is not None), None)
         is_worded = any(
-            exchange.wire.payload.kind == str(exchange.content.fields.get(usual_path or ())) for exchange in lanes["client"][:1]
+            exchange.wire.payload.kind == str(exchange.content.fields.get(usual_path or ()))
+            for exchange in lanes["client"][:1]
         )
         self._usual_kind_path = None if is_worded else usual_path
         for lane in order:
             path = self._kind_paths[lane]
-            if lane in ("peer", "topic") and path and path != self._kind_paths["client"] and is_epoch(lanes[lane], path):
+            if (
+                lane in ("peer", "topic")
+                and path
+                and path != self._kind_paths["client"]
+                and is_epoch(lanes[lane], path)
+            ):
                 self._kind_paths[lane] = None
-            if self._kind_paths[lane] is None and usual_path and usual_path != path and has_kinds(lanes[lane], usual_path, names):
+            if (
+                self._kind_paths[lane] is None
+                and usual_path
+                and usual_path != path
+                and has_kinds(lanes[lane], usual_path, names)
+            ):
                 self._kind_paths[lane] = usual_path
         return self._group({lane: lanes[lane] for lane in order})
 
     def _group(self, lanes: dict[Lane, list[Exchange]]) -> Groups:
-        self._client_kinds = {exchange.wire.payload.kind for exchange in lanes["client"] if exchange.wire.format != "protobuf"}
+        self._client_kinds = {
+            exchange.wire.payload.kind for exchange in lanes["client"] if exchange.wire.format != "protobuf"
+        }
         ports: dict[tuple[Shape, str], set[int]] = defaultdict(set)
         for exchange in lanes["peer"]:
             shape = shape_of("peer", kind_of(exchange.wire, self._kind_paths["peer"]), exchange.content)
@@ -192,7 +236,9 @@ class Meaning:
             for exchange in sample:
                 exchange.kind = self._kind_of(lane, exchange.wire)
                 shape = self._shape_of(lane, exchange.kind, exchange.wire)
-                exchange.corrected_act = self._corrections.kinds.get(shape[1], self._corrections.kinds.get(exchange.kind))
+                exchange.corrected_act = self._corrections.kinds.get(
+                    shape.name, self._corrections.kinds.get(exchange.kind)
+                )
                 exchange.names = [leaf for leaf in exchange.content.names if leaf.value != exchange.kind]
                 groups[shape].append(exchange)
         return groups
@@ -207,7 +253,7 @@ class Meaning:
     def _shape_of(self, lane: Lane, kind: str, wire: WireMessage) -> Shape:
         """A server that takes one kind of request at two ports may use it for two purposes."""
         shape = shape_of(lane, kind, content_of(wire))
-        return (lane, f"{shape[1]}:{wire.port}") if shape in self._at_several_ports else shape
+        return Shape(lane, f"{shape.name}:{wire.port}") if shape in self._at_several_ports else shape
 
     def _correct(self, groups: Groups) -> None:
         for shape, group in groups.items():
@@ -224,7 +270,8 @@ class Meaning:
         if wire.pattern == "publication":
             return "topic" if wire.topic.startswith(self.topic) else "post"
         wire = first_hop(wire.request or wire)
-        sender, receiver = wire.sender.role, wire.receiver.role
+        sender = wire.sender.role
+        receiver = wire.receiver.role
         if wire.pattern in ("subscription", "reply") or sender in ("broker", "proxy", "reference"):
             return ""
         if receiver == "reference":
@@ -236,11 +283,13 @@ class Meaning:
     def act(self, wire: WireMessage) -> Act:
         """Return what a message is for, or an empty string if that is not known."""
         classification = self._classify(wire)
-        if classification.shape[0] == "post" and (wire.topic in self._client_protocol.channels or wire.topic in self._client_protocol.users):
+        if classification.shape.lane == "post" and (
+            wire.topic in self._client_protocol.channels or wire.topic in self._client_protocol.users
+        ):
             return "post"
         if (
             classification.form.reason != "corrected"
-            and classification.shape[0] in ("post", "topic")
+            and classification.shape.lane in ("post", "topic")
             and self._server_protocol.has_data(content_of(wire), classification.kind)
         ):
             return "copy"
@@ -276,7 +325,7 @@ class Meaning:
 
     def _form_on_topic(self, wire: WireMessage, kind: str, shape: Shape) -> Form:
         """Servers may also coordinate on topics of their own."""
-        if (act := self._corrections.kinds.get(shape[1])) is not None:
+        if (act := self._corrections.kinds.get(shape.name)) is not None:
             return Form(act, "corrected")
         return Form("time", "named") if says("time request", f"{kind} {wire.topic}") else _UNKNOWN
 
@@ -310,11 +359,15 @@ class Meaning:
         return {name: host.name for name, host in self._server_protocol.names.items()}
 
     def announcement(self, wire: WireMessage) -> Announcement | None:
-        announced = self._server_protocol.announced_coordinator(wire, content_of(wire)) if self.act(wire) == "announcement" else None
+        if self.act(wire) != "announcement":
+            return None
+        announced = self._server_protocol.announced_coordinator(wire, content_of(wire))
         if announced is None:
             return None
-        host = self._hosts.find(announced[0], wire.sender) if isinstance(announced[0], str) else None
-        return Announcement(wire.time, wire.id, wire.sender, host or announced[0], announced[1])
+        coordinator, how = announced
+        if isinstance(coordinator, str):
+            coordinator = self._hosts.find(coordinator, wire.sender) or coordinator
+        return Announcement(wire.time, wire.id, wire.sender, coordinator, how)
 
     def coordinator(self, wire: WireMessage) -> str:
         """Return the server that a message of any kind names as the coordinator, or an empty string."""
@@ -340,22 +393,31 @@ class Meaning:
         """
         if reply.request is None or self.lane(reply) != "reference":
             return None
-        content, request_fields = content_of(reply), content_of(reply.request).fields
-        if rank_leaves := [leaf for leaf in content.counters if says("rank", leaf.key) and not says("coordinator", leaf.key)]:
+        content = content_of(reply)
+        request_fields = content_of(reply.request).fields
+        if rank_leaves := [
+            leaf for leaf in content.counters if says("rank", leaf.key) and not says("coordinator", leaf.key)
+        ]:
             return int(rank_leaves[0].value)  # type: ignore[call-overload,no-any-return]
         clock = self.clock(reply)
+        rising_paths = {
+            path
+            for (role, _pattern, _structure), paths in self._counters.rising.items()
+            if role == "reference"
+            for path in paths
+        }
         candidates = [
             int(leaf.value)  # type: ignore[call-overload]
             for leaf in content.counters
             if leaf != clock
             and request_fields.get(leaf.path) != leaf.value
             and leaf.path != self._kind_paths.get("reference")
-            and not any(leaf.path in paths for message_class, paths in self._counters.rising.items() if message_class[0] == "reference")
+            and leaf.path not in rising_paths
         ]
+        if len(candidates) != 1 or candidates[0] > RANK_MAX:
+            return None
         is_first = self._sample.get(reply.request.number) in self._server_protocol.first_requests
-        return (
-            candidates[0] if len(candidates) == 1 and candidates[0] <= RANK_MAX and (is_first or self.act(reply) == "rank") else None
-        )
+        return candidates[0] if is_first or self.act(reply) == "rank" else None
 
     def is_refusal(self, reply: WireMessage) -> bool:
         """Whether a reply says in words that its request failed. What it has brought about says more."""
@@ -364,8 +426,9 @@ class Meaning:
 
     def revises_clock(self, wire: WireMessage) -> bool:
         """Whether `clock` finds another number than the quick choice on which the tap's findings rest."""
-        quick_stamp, leaf = self._lamport.read(wire.payload), self.clock(wire)
-        return quick_stamp is not None and leaf is not None and leaf.key.isdigit() and leaf.value != quick_stamp[1]
+        quick_stamp = self._lamport.read(wire.payload)
+        leaf = self.clock(wire)
+        return quick_stamp is not None and leaf is not None and leaf.key.isdigit() and leaf.value != quick_stamp.value
 
     def clock(self, wire: WireMessage) -> Leaf | None:
         """Return the logical clock in a message, or None if it has none that is certain.
@@ -375,12 +438,14 @@ class Meaning:
         """
         content = content_of(wire)
         stamp = self._lamport.read(wire.payload)
-        stamp_leaves = [leaf for leaf in content.counters if stamp and stamp[0] in (leaf.key, ".".join(leaf.path))]
+        stamp_leaves = [leaf for leaf in content.counters if stamp and stamp.key in (leaf.key, ".".join(leaf.path))]
         if self._lamport.reason == "corrected" or (stamp_leaves and not stamp_leaves[0].key.isdigit()):
             return stamp_leaves[0] if stamp_leaves else None
         if named_leaves := [leaf for leaf in content.counters if names_logical_clock(leaf.key)]:
             return named_leaves[0]
-        return self._counters.clock(wire, next(iter(stamp_leaves), None), self._kind_paths.get(self._classify(wire).shape[0]))
+        return self._counters.clock(
+            wire, next(iter(stamp_leaves), None), self._kind_paths.get(self._classify(wire).shape.lane)
+        )
 
 
 def _text_at(wire: WireMessage, path: Path | None) -> str:

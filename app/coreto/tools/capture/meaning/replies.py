@@ -23,7 +23,11 @@ def status_of(fields: Iterable[tuple[str, object]]) -> Status | None:
     """Return the status among the keys and values of a reply. A word that is known counts first, and a field for the
     status counts before one for an error, which many programs send in every reply."""
     fields = list(fields)
-    statuses = [status for read in (_from_status_field, _from_error_field, _from_kind_field) for key, value in fields if (status := read(key, value))]
+    statuses = []
+    for read_status in (_from_status_field, _from_error_field, _from_kind_field):
+        for key, value in fields:
+            if status := read_status(key, value):
+                statuses.append(status)
     return min(statuses, key=lambda status: status.is_success is None, default=None)
 
 

@@ -9,9 +9,28 @@ from functools import lru_cache
 LETTERS_MAX = 200
 """Only the beginning of a longer text is searched."""
 
-KIND_KEYS = ("service", "type", "action", "op", "operation", "cmd", "command", "method", "kind", "event", "func",
-             "function", "msg_type", "message_type", "tipo", "acao", "servico", "operacao", "comando",
-             "funcao")  # fmt: skip
+KIND_KEYS = (
+    "service",
+    "type",
+    "action",
+    "op",
+    "operation",
+    "cmd",
+    "command",
+    "method",
+    "kind",
+    "event",
+    "func",
+    "function",
+    "msg_type",
+    "message_type",
+    "tipo",
+    "acao",
+    "servico",
+    "operacao",
+    "comando",
+    "funcao",
+)
 DIRECTIONS = ("request", "req", "response", "reply", "rep", "res", "requisicao", "pedido", "resposta")
 """Kinds that say only which way a message goes."""
 _PRIVATE = r"privad|private|diret|direct|\b(dm|pm|msg)\b|usu[áa]rio|user|\bmessage <"

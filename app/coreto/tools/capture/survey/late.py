@@ -71,17 +71,20 @@ class _LateSurvey:
 
     def on_socket(self, stream: Stream) -> None:
         if stream.connects is False and not stream.is_late and len(self._listening) < CONNECTIONS_MAX:
-            self._listening[stream.flow[:2]] = stream.zmtp.socket
+            self._listening[stream.flow.source_endpoint] = stream.zmtp.socket
 
     def on_message(self, stream: Stream, frames: list[bytes], size: int) -> None:
         connection = self._late_connections.get(stream.number)
         if connection is None and stream.is_late and len(self._late_connections) < CONNECTIONS_MAX:
             connection = self._late_connections[stream.number] = _LateConnection(stream)
-        sender, body_hash = stream.flow[:2], hash(frames[-1])
+        sender = stream.flow.source_endpoint
+        body_hash = hash(frames[-1])
         if connection is not None and len(connection.samples) < SAMPLE_MAX:
             connection.samples.append(_make_sample(self.connections.now, sender, frames))
-            self._forwarding_pairs |= {(port, sender) for recent_hash, port in self._recent if recent_hash == body_hash and port[0] == sender[0]}
-        self._recent.append((body_hash, stream.flow[2:]))
+            for recent_hash, (address, port) in self._recent:
+                if recent_hash == body_hash and address == stream.flow.source:
+                    self._forwarding_pairs.add(((address, port), sender))
+        self._recent.append((body_hash, stream.flow.target_endpoint))
 
     def on_refused(self, flow: Flow) -> None:
         pass
@@ -94,43 +97,76 @@ class _LateSurvey:
             connection.is_broken = error == "malformed"
 
     def sockets(self) -> dict[Flow, LateSocket]:
-        zeromq_connections = [connection for connection in self._late_connections.values() if _is_zeromq(connection)]
-        uses = Counter(port for connection in zeromq_connections for port in (connection.stream.flow[:2], connection.stream.flow[2:]))
-        flows = [self._from_listener(connection.stream.flow, uses) for connection in zeromq_connections]
-        listeners = {flow[:2] for flow in flows} | self._listening.keys()
-        forwarding_ports = {port for pair in self._forwarding_pairs if pair[0] != pair[1] and listeners.issuperset(pair) for port in pair}
-        guesses = [
-            _guess_socket_types(connection.samples, flow[:2], forwards=flow[:2] in forwarding_ports) for connection, flow in zip(zeromq_connections, flows, strict=True)
-        ]
-        types = dict(self._listening)
-        # All connections to a port reach the same socket, and a ROUTER can do whatever a REP does.
-        for flow, (listener_type, _client_type) in sorted(zip(flows, guesses, strict=True), key=lambda pair: pair[1][0] != "ROUTER"):
-            if listener_type != UNKNOWN_SOCKET:
-                types.setdefault(flow[:2], listener_type)
+        connections = [connection for connection in self._late_connections.values() if _is_zeromq(connection)]
+        use_counts: Counter[Endpoint] = Counter()
+        for connection in connections:
+            use_counts.update((connection.stream.flow.source_endpoint, connection.stream.flow.target_endpoint))
+        flows = [self._from_listener(connection.stream.flow, use_counts) for connection in connections]
+        forwarding_ends = self._forwarding_ends({flow.source_endpoint for flow in flows} | self._listening.keys())
+        guesses = []
+        for connection, flow in zip(connections, flows, strict=True):
+            listener = flow.source_endpoint
+            guesses.append(_guess_socket_types(connection.samples, listener, forwards=listener in forwarding_ends))
+        listener_types = self._listener_types(flows, guesses)
         sockets = {}
-        for flow, (_listener_type, client_type) in zip(flows, guesses, strict=True):
-            listener_type = types.get(flow[:2], UNKNOWN_SOCKET)
-            peer = _USUAL_PEERS.get(listener_type, client_type) if client_type == UNKNOWN_SOCKET else client_type
+        for flow, (_guessed_type, client_type) in zip(flows, guesses, strict=True):
+            listener_type = listener_types.get(flow.source_endpoint, UNKNOWN_SOCKET)
+            usual_type = _USUAL_PEERS.get(listener_type, UNKNOWN_SOCKET)
             sockets[flow] = LateSocket(listener_type, connects=False)
-            sockets[flow[2], flow[3], flow[0], flow[1]] = LateSocket(peer, connects=True)
+            sockets[flow.reversed()] = LateSocket(
+                usual_type if client_type == UNKNOWN_SOCKET else client_type, connects=True
+            )
         return sockets
 
-    def _from_listener(self, flow: Flow, uses: Counter[Endpoint]) -> Flow:
-        """Systems take the ports of outgoing connections from the top of the range, and each for one connection."""
-        back = flow[2], flow[3], flow[0], flow[1]
-        return max(flow, back, key=lambda sample: (sample[:2] in self._listening, uses[sample[:2]] > 1, -sample[1]))
+    def _forwarding_ends(self, listeners: set[Endpoint]) -> set[Endpoint]:
+        """Return the listeners that belong to a broker or a proxy."""
+        ends = set()
+        for inlet, outlet in self._forwarding_pairs:
+            if inlet != outlet and inlet in listeners and outlet in listeners:
+                ends |= {inlet, outlet}
+        return ends
+
+    def _listener_types(self, flows: list[Flow], guesses: list[tuple[str, str]]) -> dict[Endpoint, str]:
+        """All connections to a port reach the same socket, and a ROUTER can do whatever a REP does."""
+        types: dict[Endpoint, str] = {}
+        for flow, (listener_type, _client_type) in zip(flows, guesses, strict=True):
+            if listener_type == "ROUTER":
+                types[flow.source_endpoint] = listener_type
+            elif listener_type != UNKNOWN_SOCKET:
+                types.setdefault(flow.source_endpoint, listener_type)
+        return types | self._listening  # a handshake counts more than a guess
+
+    def _from_listener(self, flow: Flow, use_counts: Counter[Endpoint]) -> Flow:
+        """Return the direction of a connection whose sender listens. Systems take the ports of outgoing connections
+        from the top of the range, and each for one connection."""
+
+        def likelihood(candidate: Flow) -> tuple[bool, bool, int]:
+            source = candidate.source_endpoint
+            return source in self._listening, use_counts[source] > 1, -candidate.source_port
+
+        return max(flow, flow.reversed(), key=likelihood)
 
 
-_USUAL_PEERS = {"ROUTER": "DEALER", "PULL": "PUSH", "PUSH": "PULL", "PAIR": "PAIR", "PUB": "SUB", "XPUB": "SUB",
-               "SUB": "PUB", "XSUB": "PUB"}  # fmt: skip
+_USUAL_PEERS = {
+    "ROUTER": "DEALER",
+    "PULL": "PUSH",
+    "PUSH": "PULL",
+    "PAIR": "PAIR",
+    "PUB": "SUB",
+    "XPUB": "SUB",
+    "SUB": "PUB",
+    "XSUB": "PUB",
+}
 """The usual peer of a socket, for messages without an empty frame."""
 
 
 def _make_sample(time: float, sender: Endpoint, frames: list[bytes]) -> _MessageSample:
-    first, body = frames[0], frames[-1]
+    first = frames[0]
+    body = frames[-1]
     envelope = frames.index(b"") + 1 if b"" in frames[:-1] else 0
     topic, rest = (first, body) if len(frames) > 1 else split_topic(first)
-    has_topic = bool(topic and rest and as_printable(topic[:256])) and (len(frames) > 1 or first[len(topic)] == 32)
+    is_set_apart = len(frames) > 1 or first.startswith(b" ", len(topic))
+    has_topic = bool(topic and rest and as_printable(topic[:256])) and is_set_apart
     is_data = bool(body) and (len(frames) > 1 or body[0] in _MAPS or has_topic or bool(as_printable(body[:256])))
     is_subscription = len(frames) == 1 and first[:1] == b"\x01" and as_printable(first[1:]) is not None
     return _MessageSample(time, sender, len(frames), envelope, has_topic, is_data, is_subscription)
@@ -140,7 +176,9 @@ def _is_zeromq(connection: _LateConnection) -> bool:
     if connection.is_broken or "malformed" in (connection.stream.zmtp.error, connection.stream.reverse.zmtp.error):
         return False
     data_samples = [sample for sample in connection.samples if sample.is_data]
-    return any(sample.frames > 1 for sample in data_samples) or len(data_samples) >= max(DATA_MIN, len(connection.samples) * 0.6)
+    return any(sample.frames > 1 for sample in data_samples) or len(data_samples) >= max(
+        DATA_MIN, len(connection.samples) * 0.6
+    )
 
 
 def _guess_socket_types(samples: list[_MessageSample], listener: Endpoint, *, forwards: bool) -> tuple[str, str]:
@@ -151,15 +189,19 @@ def _guess_socket_types(samples: list[_MessageSample], listener: Endpoint, *, fo
         is_addressed = any(sample.envelope > 1 for sample in messages)
         if is_addressed and _requesting_end(messages) == listener:
             return "DEALER", "REP"
-        is_strict = not is_addressed and all(sample.sender != following.sender for sample, following in pairwise(messages))
-        return "REP" if is_strict and not forwards else "ROUTER", "REQ" if is_strict else "DEALER"
+        is_strict = not is_addressed and all(
+            sample.sender != following.sender for sample, following in pairwise(messages)
+        )
+        if not is_strict:
+            return "ROUTER", "DEALER"
+        return ("ROUTER", "REQ") if forwards else ("REP", "REQ")
     if len(senders) > 1:
         return ("DEALER", "ROUTER") if forwards and _requesting_end(messages) == listener else ("ROUTER", "DEALER")
     if len(messages) == len(samples) and not all(sample.has_topic for sample in messages):
         return UNKNOWN_SOCKET, UNKNOWN_SOCKET
     if listener in senders:
-        return "XPUB" if forwards else "PUB", "SUB"
-    return "XSUB" if forwards else "SUB", "PUB"
+        return ("XPUB", "SUB") if forwards else ("PUB", "SUB")
+    return ("XSUB", "PUB") if forwards else ("SUB", "PUB")
 
 
 def _requesting_end(messages: list[_MessageSample]) -> Endpoint:

@@ -12,17 +12,20 @@ from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from dataclasses import dataclass, field
 from itertools import combinations
+from typing import NamedTuple
 
 from coreto.tools.capture.hosts import is_own_name
-from coreto.tools.capture.layout import SocketId, Program, write_endpoint
+from coreto.tools.capture.layout import Program, SocketId, write_endpoint
 from coreto.tools.capture.meaning.words import says
 from coreto.tools.capture.message import Host
 from coreto.tools.capture.survey.sockets import ObservedSocket
 
-START_SECONDS, END_SECONDS = 0.06, 0.005
+START_SECONDS = 0.06
+END_SECONDS = 0.005
 """The sockets of a program connect, and are closed, with no longer pause than this between them."""
-VOTES_SHARE, VOTES_SURE = 0.6, 3
-"""The share of a socket's tries that must vote for another one, and the votes that count more than a name."""
+VOTES_SHARE = 0.6
+VOTES_SURE = 3
+"""The share of a socket's ballots that must vote for another one, and the votes that count more than a name."""
 CONFLICTS_SHARE = 0.15
 """Threads may send their values a little out of order."""
 TOGETHER_MAX = 40
@@ -31,6 +34,15 @@ TOGETHER_MAX = 40
 _PORT = re.compile(r"(?:.*:)?(\d{2,5})")
 _SINGLE = ("REP", "SUB")
 """A program has at most one of each of these, for one port and one purpose."""
+
+
+class _Purpose(NamedTuple):
+    """Equal for the sockets that do the same job in different programs."""
+
+    socket_type: str
+    target: Hashable
+    """The host that it connects to, or the socket itself if it listens."""
+    follows_elections: bool
 
 
 @dataclass(eq=False, slots=True)
@@ -68,8 +80,16 @@ class _SocketJoiner:
         self._join_by_votes(VOTES_SURE)
         self._join_by_name(names)
         self._join_by_ports()
-        self._join_simultaneous([candidate for candidate in self._sockets if candidate.shows_start], lambda candidate: candidate.began, START_SECONDS)
-        self._join_simultaneous([candidate for candidate in self._sockets if candidate.closes], lambda candidate: candidate.ended, END_SECONDS)
+        self._join_simultaneous(
+            [candidate for candidate in self._sockets if candidate.shows_start],
+            lambda candidate: candidate.began,
+            START_SECONDS,
+        )
+        self._join_simultaneous(
+            [candidate for candidate in self._sockets if candidate.closes],
+            lambda candidate: candidate.ended,
+            END_SECONDS,
+        )
         self._join_by_mention(names)
         self._join_by_votes(1)
         self._distribute_leftovers()
@@ -90,19 +110,27 @@ class _SocketJoiner:
         # A broker or a proxy that has passed nothing on.
         for kinds in (("ROUTER", "DEALER"), ("XSUB", "XPUB")):
             idle_listeners = [
-                listener for listener in listeners if listener.kind in kinds and len(self._groups[listener].sockets) == 1 and not listener.sent
+                listener
+                for listener in listeners
+                if listener.kind in kinds and len(self._groups[listener].sockets) == 1 and not listener.sent
             ]
             if sorted(listener.kind for listener in idle_listeners) == sorted(kinds):
                 self._join(*idle_listeners)
         # Other programs bind a plain SUB or PUB too, so these must also have neighbouring ports.
-        outlets = {listener.id[:2]: listener for listener in listeners if listener.kind == "PUB" and self._is_unjoined(listener)}
-        for inlet in (listener for listener in listeners if listener.kind == "SUB" and self._is_unjoined(listener)):
-            if (outlet := outlets.get((inlet.id[0], inlet.id[1] + 1))) and not outlet.sent:
+        unjoined = [listener for listener in listeners if self._is_unjoined(listener)]
+        outlets = {(outlet.id.machine, outlet.id.port): outlet for outlet in unjoined if outlet.kind == "PUB"}
+        for inlet in unjoined:
+            outlet = outlets.get((inlet.id.machine, inlet.id.port + 1))
+            if inlet.kind == "SUB" and outlet and not outlet.sent:
                 self._join(inlet, outlet)
         for group in self._distinct_groups():
             group.is_relay = len(group.sockets) > 1
         self._broker_frontends = {
-            listener for listener in listeners if listener.kind == "ROUTER" and (listener.relays or listener.owes_reply) and not self._is_broker_backend(listener)
+            listener
+            for listener in listeners
+            if listener.kind == "ROUTER"
+            and (listener.relays or listener.owes_reply)
+            and not self._is_broker_backend(listener)
         }
 
     def _find_names(self) -> dict[ObservedSocket, list[str]]:
@@ -111,11 +139,17 @@ class _SocketJoiner:
         names: dict[ObservedSocket, list[str]] = defaultdict(list)
         for purpose, same_purpose in self._by_purpose.items():
             senders = [socket for socket in same_purpose if socket.field_values]
-            concurrent = [socket for socket in senders[:TOGETHER_MAX] if socket.sent > 1 and _overlap(socket, senders[0])]
+            concurrent = [
+                socket for socket in senders[:TOGETHER_MAX] if socket.sent > 1 and _overlap(socket, senders[0])
+            ]
             for key in sorted({key for socket in senders for key in socket.field_values}):
                 values = [socket.field_values[key] for socket in concurrent if key in socket.field_values]
-                is_telling = len(set(values)) == len(values) > 1 and all(value and not value.isdigit() for value in values)
-                for socket in senders if is_own_name(key) or (is_telling and same_purpose[0].kind != "PUB") else ():
+                is_telling = len(set(values)) == len(values) > 1 and all(
+                    value and not value.isdigit() for value in values
+                )
+                if not (is_own_name(key) or (is_telling and purpose.socket_type != "PUB")):
+                    continue
+                for socket in senders:
                     if value := socket.field_values.get(key):
                         names[socket].append(value)
                         self._groups[socket].names[purpose, key] = value
@@ -144,45 +178,67 @@ class _SocketJoiner:
         for sockets in sockets_by_name.values():
             representatives: list[ObservedSocket] = []
             for socket in sockets:
-                if not any(self._may_join_by_name(socket, representative) and self._join(socket, representative) for representative in representatives[:TOGETHER_MAX]):
+                if not any(
+                    self._may_join_by_name(socket, representative) and self._join(socket, representative)
+                    for representative in representatives[:TOGETHER_MAX]
+                ):
                     representatives.append(socket)
 
     def _join_by_ports(self) -> None:
         """A server tells the others where it listens."""
-        listeners = {socket.id[:2]: socket for socket in self._sockets if socket.listens}
+        listeners = {(socket.id.machine, socket.id.port): socket for socket in self._sockets if socket.listens}
         mentions: dict[ObservedSocket, dict[_SocketGroup, ObservedSocket]] = defaultdict(dict)
         for socket in self._sockets:
-            for word in filter(None, () if socket.listens else socket.field_values.values()):
-                if (match := _PORT.fullmatch(word)) and (listener := listeners.get((socket.id[0], int(match[1])))):
+            if socket.listens:
+                continue
+            for value in socket.field_values.values():
+                match = _PORT.fullmatch(value or "")
+                if match and (listener := listeners.get((socket.id.machine, int(match[1])))):
                     mentions[listener][self._groups[socket]] = socket
-        for listener, groups in mentions.items():
-            if len(candidates := [mentioner for group, mentioner in groups.items() if self._may_merge(self._groups[listener], group)]) == 1:
+        for listener, sockets_by_group in mentions.items():
+            own_group = self._groups[listener]
+            candidates = [socket for group, socket in sockets_by_group.items() if self._may_merge(own_group, group)]
+            if len(candidates) == 1:
                 self._join(listener, candidates[0])
 
-    def _join_simultaneous(self, sockets: list[ObservedSocket], time_of: Callable[[ObservedSocket], float], pause: float) -> None:
+    def _join_simultaneous(
+        self, sockets: list[ObservedSocket], time_of: Callable[[ObservedSocket], float], pause: float
+    ) -> None:
         for burst in _bursts(sockets, time_of, pause):
             groups = list(dict.fromkeys(self._groups[socket] for socket in burst))
             has_twins = len({self._purpose(socket) for socket in burst}) < len(burst)
             is_one_program = sum(socket.kind == "REP" for socket in burst) == 1 or not has_twins
-            if is_one_program and len(burst) <= TOGETHER_MAX and all(self._may_merge(*pair) for pair in combinations(groups, 2)):
+            if (
+                is_one_program
+                and len(burst) <= TOGETHER_MAX
+                and all(self._may_merge(*pair) for pair in combinations(groups, 2))
+            ):
                 for socket in burst[1:]:
                     self._join(burst[0], socket)
                 # A socket that is opened for one question is alone at its moment too.
-                self._groups[burst[0]].is_whole |= pause == START_SECONDS and burst[0].kind not in (
-                    "REQ",
-                    "DEALER",
-                    "PUB",
-                )
+                if pause == START_SECONDS and burst[0].kind not in ("REQ", "DEALER", "PUB"):
+                    self._groups[burst[0]].is_whole = True
 
     def _join_by_mention(self, names: dict[ObservedSocket, list[str]]) -> None:
         """Place a socket whose messages always have the name of one program, in whatever field."""
-        socket_by_name = {word: socket for socket, socket_names in names.items() for word in socket_names if not self._is_broker_client(socket)}
+        socket_by_name = {
+            word: socket
+            for socket, socket_names in names.items()
+            for word in socket_names
+            if not self._is_broker_client(socket)
+        }
         for socket in self._sockets:
             if self._is_unjoined(socket) and socket.sent:
                 named_groups = {
-                    self._groups[other]: other for word in socket.field_values.values() if (other := socket_by_name.get(word or ""))
+                    self._groups[other]: other
+                    for word in socket.field_values.values()
+                    if (other := socket_by_name.get(word or ""))
                 }
-                candidates = [named_socket for group, named_socket in named_groups.items() if self._may_merge(self._groups[socket], group)]
+                candidates = [
+                    named_socket
+                    for group, named_socket in named_groups.items()
+                    if self._may_merge(self._groups[socket], group)
+                ]
                 if len(candidates) == 1 and self._may_share_clock(socket, candidates[0]):
                     self._join(socket, candidates[0])
 
@@ -192,18 +248,23 @@ class _SocketJoiner:
             leftovers = [
                 candidate
                 for candidate in same_purpose
-                if self._is_unjoined(candidate) and (candidate.kind in ("PUB", "SUB") or candidate.peer in self._references)
+                if self._is_unjoined(candidate)
+                and (candidate.kind in ("PUB", "SUB") or candidate.peer in self._references)
             ]
             if not leftovers or len({(candidate.sent, *sorted(candidate.topics)) for candidate in leftovers}) > 1:
                 continue
             owners = {self._groups[candidate] for candidate in set(same_purpose).difference(leftovers)}
-            for_clients = any(map(self._is_client, owners)) if owners else purpose[0] == "SUB" and not purpose[2]
+            if owners:
+                for_clients = any(map(self._is_client, owners))
+            else:
+                for_clients = purpose.socket_type == "SUB" and not purpose.follows_elections
+            has_right_role = self._is_client if for_clients else self._is_server
             lacking_groups = [
-                group for group in self._distinct_groups()
-                if group not in owners and (self._is_client(group) if for_clients else self._is_server(group))
-            ]  # fmt: skip
-            for socket, group in zip(leftovers, lacking_groups, strict=True) if len(leftovers) == len(lacking_groups) else ():
-                self._join(socket, group.sockets[0])
+                group for group in self._distinct_groups() if group not in owners and has_right_role(group)
+            ]
+            if len(leftovers) == len(lacking_groups):
+                for socket, group in zip(leftovers, lacking_groups, strict=True):
+                    self._join(socket, group.sockets[0])
 
     def _place_listeners(self) -> None:
         """A port that all servers but one have asked belongs to that one."""
@@ -230,14 +291,14 @@ class _SocketJoiner:
 
     # What may be joined.
 
-    def _purpose(self, socket: ObservedSocket) -> tuple[str, Hashable, bool]:
-        return socket.kind, socket.peer or socket, socket.kind == "SUB" and self._election_topic in socket.topics
+    def _purpose(self, socket: ObservedSocket) -> _Purpose:
+        follows_elections = socket.kind == "SUB" and self._election_topic in socket.topics
+        return _Purpose(socket.kind, socket.peer or socket, follows_elections)
 
     def _is_broker_backend(self, listener: ObservedSocket) -> bool:
         """Whether workers connect to this ROUTER of a broker."""
-        return any(peer.has_replied for peer in listener.in_other_programs if not peer.listens) or not (
-            listener.has_replied or listener.owes_reply
-        )
+        has_workers = any(peer.has_replied for peer in listener.in_other_programs if not peer.listens)
+        return has_workers or not (listener.has_replied or listener.owes_reply)
 
     def _is_broker_client(self, socket: ObservedSocket) -> bool:
         return socket.peer is not None and self._socket_by_host.get(socket.peer) in self._broker_frontends
@@ -256,7 +317,10 @@ class _SocketJoiner:
         )
 
     def _is_client(self, group: _SocketGroup) -> bool:
-        asks = any(self._is_broker_client(socket) or (not self._broker_frontends and socket.kind == "REQ") for socket in group.sockets)
+        asks = any(
+            self._is_broker_client(socket) or (not self._broker_frontends and socket.kind == "REQ")
+            for socket in group.sockets
+        )
         return asks and not group.has("REP", "ROUTER", "PUB")
 
     def _may_share_clock(self, socket: ObservedSocket, other: ObservedSocket) -> bool:
@@ -279,7 +343,9 @@ class _SocketJoiner:
         if first is second:
             return True
         small, large = sorted((first, second), key=lambda group: len(group.sockets))
-        if small.sockets[0].id[0] != large.sockets[0].id[0] or not large.in_other_programs.isdisjoint(small.sockets):
+        if small.sockets[0].id.machine != large.sockets[0].id.machine or not large.in_other_programs.isdisjoint(
+            small.sockets
+        ):
             return False
         if (
             first.is_relay
@@ -316,24 +382,26 @@ class _SocketJoiner:
         first = sockets[0]
         is_partial = len(set(map(self._purpose, sockets))) == 1 and not (group.is_whole or group.names)
         is_socket = is_partial and not first.listens and first.kind != "REP" and not self._is_broker_client(first)
-        addresses = tuple(write_endpoint(member.address, member.id[1]) for member in sockets[:TOGETHER_MAX])
+        addresses = tuple(write_endpoint(member.address, member.id.port) for member in sockets[:TOGETHER_MAX])
         name = min(
             (word for (_purpose, key), word in group.names.items() if is_own_name(key) or key.isdigit()), default=""
         )
         began = min((member.began for member in sockets if member.shows_start), default=0.0)
-        return Program(f"{first.kind}:{first.id[1]}", addresses, name, began, is_socket)
+        return Program(f"{first.kind}:{first.id.port}", addresses, name, began, is_socket)
 
 
 def _grouped(
-    sockets: Iterable[ObservedSocket], key: Callable[[ObservedSocket], tuple[str, Hashable, bool]]
-) -> dict[tuple[str, Hashable, bool], list[ObservedSocket]]:
+    sockets: Iterable[ObservedSocket], key: Callable[[ObservedSocket], _Purpose]
+) -> dict[_Purpose, list[ObservedSocket]]:
     groups = defaultdict(list)
     for socket in sockets:
         groups[key(socket)].append(socket)
     return groups
 
 
-def _bursts(sockets: list[ObservedSocket], time_of: Callable[[ObservedSocket], float], pause: float) -> Iterator[list[ObservedSocket]]:
+def _bursts(
+    sockets: list[ObservedSocket], time_of: Callable[[ObservedSocket], float], pause: float
+) -> Iterator[list[ObservedSocket]]:
     burst: list[ObservedSocket] = []
     for socket in sorted(sockets, key=time_of):
         if burst and time_of(socket) - time_of(burst[-1]) > pause:

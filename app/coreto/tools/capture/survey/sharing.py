@@ -39,14 +39,15 @@ class SharedAddresses:
                 self._with_parallel_connections.add(write_address(source))
 
     def on_closed(self, direction: Direction) -> None:
-        source, _port, target, port = (direction.reverse if direction.listens else direction).stream.flow
+        client_direction = direction.reverse if direction.listens else direction
+        source, _port, target, port = client_direction.stream.flow
         if self._open_counts[source, target, port]:
             self._open_counts[source, target, port] -= 1
 
     def on_attempt(self, flow: Flow, socket: str = "") -> None:
-        source = write_address(flow[0])
+        source = write_address(flow.source)
         if (source in self._targets or len(self._targets) < HOSTS_MAX) and len(self._targets[source]) < LINKS_MAX:
-            self._targets[source].add((write_address(flow[2]), flow[3], socket))
+            self._targets[source].add((write_address(flow.target), flow.target_port, socket))
 
     def survey(
         self,
@@ -58,20 +59,26 @@ class SharedAddresses:
     ) -> bool:
         """If an address may be shared, read the whole capture. Return whether programs were added to the layout."""
         named_addresses = {*names, *corrections.names} - set(LOOPBACK)
-        surely_shared = {address: machine for address, machine in self._surely_shared().items() if address not in named_addresses}
+        surely_shared = {
+            address: machine for address, machine in self._surely_shared().items() if address not in named_addresses
+        }
         machines = {address: address for address in self._with_parallel_connections - named_addresses} | surely_shared
         if not machines:
             return False
         sockets = SocketSurvey(layout, machines, protobuf, corrections)
         sockets.read(pieces)
         programs = join_sockets(sockets.by_host, corrections.election_topic)
-        name_counts = Counter(
-            machine for machine, _name in {(socket_id[0], program.name) for socket_id, program in programs.items() if program.name}
-        )
-        layout.machines = surely_shared | {
-            machine: machine for machine, count in name_counts.items() if count > 1 and machine not in surely_shared
+        machine_and_names = {
+            (socket_id.machine, program.name) for socket_id, program in programs.items() if program.name
         }
-        layout.programs = {socket_id: program for socket_id, program in programs.items() if socket_id[0] in layout.machines}
+        name_counts = Counter(machine for machine, _name in machine_and_names)
+        layout.machines = dict(surely_shared)
+        for machine, count in name_counts.items():
+            if count > 1:
+                layout.machines.setdefault(machine, machine)
+        layout.programs = {
+            socket_id: program for socket_id, program in programs.items() if socket_id.machine in layout.machines
+        }
         return bool(layout.machines)
 
     def _surely_shared(self) -> dict[str, str]:
@@ -79,7 +86,9 @@ class SharedAddresses:
         self_connected = []
         for source, targets in self._targets.items():
             inner_sockets = [socket for target, _port, socket in targets if target == source]
-            if source not in LOOPBACK and (len(inner_sockets) * 2 > len(targets) or {"XSUB", "XPUB", "DEALER"} & set(inner_sockets)):
+            if source not in LOOPBACK and (
+                len(inner_sockets) * 2 > len(targets) or {"XSUB", "XPUB", "DEALER"} & set(inner_sockets)
+            ):
                 self_connected.append(source)
         if not loopback_targets:
             return {address: address for address in self_connected}

@@ -31,7 +31,8 @@ ACTIVE_MAX = 64
 TOPICS_MAX = 16
 CLOCK_STEP = 2
 """The most that a clock rises between two events: by one on receiving, as in textbooks, and by one on sending."""
-WORK_SECONDS, TOPIC_SECONDS = 0.05, 1.0
+WORK_SECONDS = 0.05
+TOPIC_SECONDS = 1.0
 """How long after its reply a socket counts as working, and how long after carrying a topic."""
 RETRY_SECONDS = 0.5
 """A connection that follows a refusal this soon is a retry, and does not show when its program started."""
@@ -79,7 +80,9 @@ class ObservedSocket:
 class SocketSurvey:
     """Stands in for the hosts and for the tap during the survey."""
 
-    def __init__(self, layout: Layout, machines: Mapping[str, str], protobuf: Protobuf, corrections: Corrections) -> None:
+    def __init__(
+        self, layout: Layout, machines: Mapping[str, str], protobuf: Protobuf, corrections: Corrections
+    ) -> None:
         self.by_host: dict[Host, ObservedSocket] = {}
         self._machines = machines
         self._hosts: dict[SocketId, Host] = {}
@@ -102,7 +105,10 @@ class SocketSurvey:
 
     def at(self, address: str, port: int = 0, connection: int = 0) -> Host:
         machine = self._machines.get(address) if len(self.by_host) < SOCKETS_MAX else None
-        socket_id = (machine, port, connection) if machine else (address if len(self._hosts) < SOCKETS_MAX else "", 0, 0)
+        if machine:
+            socket_id = SocketId(machine, port, connection)
+        else:
+            socket_id = SocketId(address if len(self._hosts) < SOCKETS_MAX else "", 0, 0)
         if (host := self._hosts.get(socket_id)) is None:
             host = self._hosts[socket_id] = Host(address, address, is_socket=bool(machine))
             if machine:
@@ -117,7 +123,8 @@ class SocketSurvey:
     def on_connection(self, direction: Direction) -> None:
         client_direction = direction.reverse if direction.listens else direction
         if socket := self.by_host.get(client_direction.sender):
-            socket.peer, socket.began = client_direction.receiver, client_direction.stream.began
+            socket.peer = client_direction.receiver
+            socket.began = client_direction.stream.began
             is_retry = socket.began - self._refused_at.get(direction.port, 0.0) < RETRY_SECONDS
             socket.shows_start = not (is_retry or client_direction.stream.is_late)
             self._mark_as_different_programs(socket, self.by_host.get(client_direction.receiver))
@@ -125,15 +132,18 @@ class SocketSurvey:
     def on_closed(self, direction: Direction) -> None:
         for either_direction in (direction, direction.reverse):
             if not either_direction.listens and (socket := self.by_host.get(either_direction.sender)):
-                socket.ended, socket.closes = self._connections.now, either_direction.stream.closes
+                socket.ended = self._connections.now
+                socket.closes = either_direction.stream.closes
 
     def on_refused(self, flow: Flow) -> None:
-        if write_address(flow[2]) in self._machines:
-            self._refused_at[flow[3]] = self._connections.now
+        if write_address(flow.target) in self._machines:
+            self._refused_at[flow.target_port] = self._connections.now
 
     def on_broken_off(self, client_stream: Stream) -> None:
-        address = write_address(client_stream.flow[2])
-        if client_stream.reverse.zmtp.socket and (socket := self.by_host.get(self.at(address, client_stream.flow[3]))):
+        address = write_address(client_stream.flow.target)
+        if client_stream.reverse.zmtp.socket and (
+            socket := self.by_host.get(self.at(address, client_stream.flow.target_port))
+        ):
             socket.kind = client_stream.reverse.zmtp.socket
 
     def on_message(self, message: WireMessage, direction: Direction) -> None:
@@ -152,19 +162,21 @@ class SocketSurvey:
     # Evidence.
 
     def _process_held_messages(self) -> None:
-        held_messages, self._held = self._held or [], None
+        held_messages = self._held or []
+        self._held = None
         self._lamport.infer()
         for message in held_messages:
             self._collect_evidence(message)
 
     def _collect_evidence(self, message: WireMessage) -> None:
-        sender, receiver = self.by_host.get(message.sender), self.by_host.get(message.receiver)
+        sender = self.by_host.get(message.sender)
+        receiver = self.by_host.get(message.receiver)
         if message.pattern == "subscription":
             if sender is not None and sender.kind == "SUB":
                 self._on_subscription(message, sender)
             return
-        clock_field = self._lamport.read(message.payload)
-        stamp = clock_field[1] if clock_field and clock_field[1] else -1
+        found_stamp = self._lamport.read(message.payload)
+        stamp = found_stamp.value if found_stamp and found_stamp.value else -1
         if sender is not None:
             self._on_sent(message, sender, stamp)
         if receiver is not None:
@@ -190,23 +202,34 @@ class SocketSurvey:
                 self._vote(message, sender, stamp)
                 if sender.listens and len(body := message.body) > 16:  # a broker may wrap what it passes on
                     sender.relays |= {
-                        inlet for inlet, arrived_body in self._arrived if inlet is not sender and body in arrived_body and body != arrived_body
+                        inlet
+                        for inlet, arrived_body in self._arrived
+                        if inlet is not sender and body in arrived_body and body != arrived_body
                     }
             if stamp >= 0:
                 sender.stamp_sent = sender.stamp_known = stamp
         if message.pattern == "reply":
-            sender.owes_reply, sender.has_replied = False, True
+            sender.owes_reply = False
+            sender.has_replied = True
         self._mark_active(sender, message)
 
     def _vote(self, message: WireMessage, sender: ObservedSocket, stamp: int) -> None:
-        others = [other for other in self._active if other is not sender and not other.relays and other.ended >= message.time - 1]
+        others = [
+            other
+            for other in self._active
+            if other is not sender and not other.relays and other.ended >= message.time - 1
+        ]
         if stamp >= 0:
-            sender.conflicts.update(other for other in others if other.stamp_sent >= stamp and other.ended > message.time)
+            sender.conflicts.update(
+                other for other in others if other.stamp_sent >= stamp and other.ended > message.time
+            )
             if stamp - max(sender.stamp_known, 0) <= 1 or (
                 message.pattern == "reply" and stamp - sender.stamp_known <= CLOCK_STEP
             ):
                 return
-            near_sockets = [other for other in others if 0 < stamp - other.stamp_known <= CLOCK_STEP and other.kind != "SUB"]
+            near_sockets = [
+                other for other in others if 0 < stamp - other.stamp_known <= CLOCK_STEP and other.kind != "SUB"
+            ]
             highest_stamp = max((other.stamp_known for other in near_sockets), default=0)
             winners = [other for other in near_sockets if other.stamp_known == highest_stamp]
             winners = [other for other in winners if message.time - other.last_time <= WORK_SECONDS] or winners
@@ -215,7 +238,11 @@ class SocketSurvey:
         else:
             # A client may ask at the very moment at which some port answers another client.
             others = [other for other in others if message.pattern == "publication" or not other.listens]
-            idle_seconds = {other: 0.0 if other.owes_reply else message.time - other.last_time for other in others if other.owes_reply or other.has_replied}
+            idle_seconds = {
+                other: 0.0 if other.owes_reply else message.time - other.last_time
+                for other in others
+                if other.owes_reply or other.has_replied
+            }
             shortest_idle = min(idle_seconds.values(), default=0.0)
             winners = [other for other, seconds in idle_seconds.items() if seconds == shortest_idle <= WORK_SECONDS]
         sender.ballots += 1
@@ -225,7 +252,9 @@ class SocketSurvey:
         if len(sender.topics) < TOPICS_MAX and message.kind == "subscribe":
             sender.topics.add(message.topic)
             topic = message.frames[0][1:]
-            for other in reversed(self._active) if topic else ():
+            if not topic:
+                return
+            for other in reversed(self._active):
                 is_requester = other.kind in ("REQ", "DEALER") and not other.listens
                 if is_requester and message.time - other.last_time <= TOPIC_SECONDS and topic in other.last_body:
                     sender.ballots += 1
@@ -233,7 +262,8 @@ class SocketSurvey:
                     break
 
     def _mark_active(self, socket: ObservedSocket, message: WireMessage) -> None:
-        socket.last_time, socket.last_body = message.time, message.body
+        socket.last_time = message.time
+        socket.last_body = message.body
         self._active.pop(socket, None)
         self._active[socket] = None
         if len(self._active) > ACTIVE_MAX:

@@ -6,8 +6,12 @@ from struct import error as StructError  # noqa: N812
 from struct import unpack_from
 from typing import NamedTuple
 
-_A, _AAAA = 1, 28
+_A = 1
+_AAAA = 28
+_HEADER_BYTES = 12
 _IS_ANSWER = 0x8000
+_RESPONSE_CODE = 0x000F
+_POINTER = 0xC0
 _ADDRESS_BYTES = {_A: 4, _AAAA: 16}
 _FAILURES = (2, 3, 5)
 """Server failure, no such name, refused. Docker answers with the first for a network without a way out."""
@@ -26,13 +30,13 @@ def read_lookup(data: bytes) -> Lookup | None:
     """Return None for any other DNS message, and for a damaged one."""
     try:
         flags, questions, records = unpack_from("!2xHHH", data)
-        labels, offset = read_name(data, 12)
+        labels, offset = read_name(data, _HEADER_BYTES)
         if questions != 1 or not labels or unpack_from("!H", data, offset)[0] not in _ADDRESS_BYTES:
             return None
-        offset += 4
+        offset += 4  # the type and the class of the question
         addresses = []
         for _record in range(records):
-            offset = read_name(data, offset)[1]
+            _labels, offset = read_name(data, offset)
             record_type, length = unpack_from("!H6xH", data, offset)
             offset += 10 + length
             if _ADDRESS_BYTES.get(record_type) == length and offset <= len(data):
@@ -41,14 +45,14 @@ def read_lookup(data: bytes) -> Lookup | None:
         return None
     name = b".".join(labels).decode("ascii", "replace")
     if flags & _IS_ANSWER:
-        return Lookup(name, addresses, flags & 15 in _FAILURES, is_question=False)
+        return Lookup(name, addresses, failed=(flags & _RESPONSE_CODE) in _FAILURES, is_question=False)
     return Lookup(name, [], failed=False, is_question=True)
 
 
 def read_name(data: bytes, offset: int) -> tuple[list[bytes], int]:
     """Return the labels of a name and its end. A pointer ends a name, and is not followed."""
     labels = []
-    while 0 < data[offset] < 0xC0:
+    while 0 < data[offset] < _POINTER:
         labels.append(data[offset + 1 : offset + 1 + data[offset]])
         offset += 1 + data[offset]
     return labels, offset + (2 if data[offset] else 1)

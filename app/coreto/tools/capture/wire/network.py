@@ -7,13 +7,35 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
 from functools import lru_cache
 from struct import Struct
+from typing import NamedTuple
 
 from coreto.tools.capture.wire.packets import PacketReader
 
-Flow = tuple[bytes, int, bytes, int]
-"""The address and port of the sender, and those of the receiver."""
-OnSegment = Callable[[float, Flow, int, int, int, bytes], None]
-"""Gets the time, the way, the sequence number, the acknowledgment number, the flags and the data."""
+
+class Flow(NamedTuple):
+    """Identifies one direction of a TCP connection."""
+
+    source: bytes
+    source_port: int
+    target: bytes
+    target_port: int
+
+    @property
+    def source_endpoint(self) -> tuple[bytes, int]:
+        return self.source, self.source_port
+
+    @property
+    def target_endpoint(self) -> tuple[bytes, int]:
+        return self.target, self.target_port
+
+    def reversed(self) -> Flow:
+        return Flow(self.target, self.target_port, self.source, self.source_port)
+
+
+FourTuple = tuple[bytes, int, bytes, int]
+"""The fields of a `Flow` as a plain tuple, which is cheaper to make for each packet."""
+OnSegment = Callable[[float, FourTuple, int, int, int, bytes], None]
+"""Gets the time, the flow, the sequence number, the acknowledgment number, the flags and the data."""
 OnLookup = Callable[[float, bytes, bytes], None]
 """Gets the time, the address of the host that asked, and the DNS message."""
 
@@ -29,6 +51,10 @@ _WITHOUT_ETHER_TYPE = {0: 4, 108: 4, 12: 0, 14: 0, RAW_IP: 0, 228: 0, 229: 0}
 _IP = (b"\x08\x00", b"\x86\xdd")
 _VLAN = (b"\x81\x00", b"\x88\xa8")
 _TCP, _UDP, _FRAGMENT = 6, 17, 44
+_IPV4 = 0x0800
+_IPV4_WITHOUT_OPTIONS = 0x45
+_FRAGMENT_BITS = 0x3FFF
+"""The flag "more fragments" and the fragment offset."""
 _EXTENSIONS = (0, 43, 60)
 _DNS_PORT = b"\x00\x35"
 _unpack_ipv4 = Struct("!BxHxxHxBxx4s4s").unpack_from
@@ -67,18 +93,34 @@ class Network:
         self._unread = unread
 
     def on_packet(self, time: float, link_type: int, packet: bytes) -> None:
-        self.now, self.began = time, self.began or time
+        self.now = time
+        self.began = self.began or time
         offset = _LINK_HEADER_BYTES.get(link_type, 0)
         if offset and len(packet) >= offset + 40:
             # Nearly all packets are whole TCP segments in IPv4 without options, and half of them have no data.
-            (ether_type, version_and_length, length, fragment, protocol, source, target,
-             source_port, target_port, sequence, acknowledged, data_offset, flags, window) = _UNPACK_USUAL_HEADERS[link_type](packet)  # fmt: skip
-            if ether_type == 0x0800 and version_and_length == 0x45 and protocol == _TCP and not fragment & 0x3FFF and window and (
-                40 <= length <= len(packet) - offset
-            ):  # fmt: skip
+            (
+                ether_type,
+                version_and_length,
+                length,
+                fragment,
+                protocol,
+                source,
+                target,
+                source_port,
+                target_port,
+                sequence,
+                acknowledged,
+                data_offset,
+                flags,
+                window,
+            ) = _UNPACK_USUAL_HEADERS[link_type](packet)
+            is_plain_tcp = ether_type == _IPV4 and version_and_length == _IPV4_WITHOUT_OPTIONS and protocol == _TCP
+            if is_plain_tcp and not fragment & _FRAGMENT_BITS and window and 40 <= length <= len(packet) - offset:
                 data = packet[offset + 20 + (data_offset >> 4) * 4 : offset + length]
                 if data or flags & _NOTABLE_FLAGS:
-                    self._on_segment(time, (source, source_port, target, target_port), sequence, acknowledged, flags, data)
+                    self._on_segment(
+                        time, (source, source_port, target, target_port), sequence, acknowledged, flags, data
+                    )
                 return
         self._read_any_packet(time, link_type, packet)
 
@@ -87,7 +129,8 @@ class Network:
             type_offset, offset = _WITH_ETHER_TYPE[link_type]
             ether_type = packet[type_offset : type_offset + 2]
             while ether_type in _VLAN:
-                ether_type, offset = packet[offset + 2 : offset + 4], offset + 4
+                ether_type = packet[offset + 2 : offset + 4]
+                offset = offset + 4
             if ether_type not in _IP:
                 return
         elif link_type in _WITHOUT_ETHER_TYPE:
@@ -101,24 +144,29 @@ class Network:
             # A network card that cuts large segments itself leaves the length at 0.
             end = offset + length if length else size
             offset += (version_and_length & 15) * 4
-            protocol = _FRAGMENT if fragment & 0x3FFF and protocol == _TCP else protocol
+            if fragment & _FRAGMENT_BITS and protocol == _TCP:
+                protocol = _FRAGMENT
         elif size >= offset + 40 and packet[offset] >> 4 == 6:
             length, protocol, source, target = _unpack_ipv6(packet, offset)
             offset += 40
             end = offset + length if length else size
             while protocol in _EXTENSIONS and offset + 2 <= size:
-                protocol, offset = packet[offset], offset + 8 + packet[offset + 1] * 8
+                protocol = packet[offset]
+                offset = offset + 8 + packet[offset + 1] * 8
         else:
             return
         self._read_transport(time, protocol, source, target, packet[offset:end], is_whole=end <= size)
 
-    def _read_transport(self, time: float, protocol: int, source: bytes, target: bytes, data: bytes, *, is_whole: bool) -> None:
+    def _read_transport(
+        self, time: float, protocol: int, source: bytes, target: bytes, data: bytes, *, is_whole: bool
+    ) -> None:
         if protocol == _TCP:
             if not is_whole:
                 self._unread["shortened"] += 1
             if len(data) >= 20:
                 source_port, target_port, sequence, acknowledged, data_offset, flags, window = _unpack_tcp(data)
-                flags |= STALLED if flags == ACK and not window else 0
+                if flags == ACK and not window:
+                    flags |= STALLED
                 data = data[(data_offset >> 4) * 4 :]
                 if data or flags & _NOTABLE_FLAGS:
                     self._on_segment(

@@ -28,7 +28,8 @@ _PCAP = {
 _PCAPNG = b"\x0a\x0d\x0d\x0a"
 _ORDERS = {b"\x4d\x3c\x2b\x1a": "<", b"\x1a\x2b\x3c\x4d": ">"}
 _INTERFACE, _OLD_PACKET, _SIMPLE_PACKET, _NAMES, _PACKET = 1, 2, 3, 4, 6
-_RESOLUTION, _OFFSET = 9, 14
+_RESOLUTION = 9
+_OFFSET = 14
 _FAMILIES = {1: (socket.AF_INET, 4), 2: (socket.AF_INET6, 16)}
 
 
@@ -88,22 +89,30 @@ class PacketReader:
 
     def _read_magic(self, data: bytes) -> int:
         if data[:4] == _PCAPNG:
-            self._read, self._bytes_needed = self._read_blocks, 12
+            self._read = self._read_blocks
+            self._bytes_needed = 12
         elif data[:4] in _PCAP:
             self._byte_order, self._time_unit = _PCAP[data[:4]]
-            self._read, self._bytes_needed = self._read_header, 24
+            self._read = self._read_header
+            self._bytes_needed = 24
         else:
             self.error = "no_capture"
         return 0
 
     def _read_header(self, data: bytes) -> int:
         self._link_type = unpack_from(self._byte_order + "I", data, 20)[0] & 0xFFFF
-        self._read, self._bytes_needed = self._read_records, 16
+        self._read = self._read_records
+        self._bytes_needed = 16
         return 24
 
     def _read_records(self, data: bytes) -> int:
-        unpack, position, size = Struct(self._byte_order + "IIII").unpack_from, 0, len(data)
-        self._bytes_needed, unit, link_type, on_packet = 16, self._time_unit, self._link_type, self._on_packet
+        unpack = Struct(self._byte_order + "IIII").unpack_from
+        position = 0
+        size = len(data)
+        self._bytes_needed = 16
+        unit = self._time_unit
+        link_type = self._link_type
+        on_packet = self._on_packet
         while position + 16 <= size:
             seconds, fraction, length, on_wire = unpack(data, position)
             if not 0 < length <= PACKET_BYTES_MAX or not on_wire:
@@ -124,11 +133,13 @@ class PacketReader:
         return position
 
     def _read_blocks(self, data: bytes) -> int:
-        position, self._bytes_needed = 0, 12
+        position = 0
+        self._bytes_needed = 12
         try:
             while position + 12 <= len(data):
                 if data.startswith(_PCAPNG, position):
-                    self._byte_order, self._interfaces = _ORDERS[data[position + 8 : position + 12]], []
+                    self._byte_order = _ORDERS[data[position + 8 : position + 12]]
+                    self._interfaces = []
                 kind, length = unpack_from(self._byte_order + "II", data, position)
                 if not 12 <= length <= BLOCK_BYTES_MAX or length % 4:
                     raise _DamagedError

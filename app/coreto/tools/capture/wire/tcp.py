@@ -14,7 +14,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import NamedTuple, Protocol
 
-from coreto.tools.capture.wire.network import ACK, FIN, RST, STALLED, SYN, Flow
+from coreto.tools.capture.wire.network import ACK, FIN, RST, STALLED, SYN, Flow, FourTuple
 from coreto.tools.capture.wire.zmtp import ZmtpReader, begins_greeting, is_whole_frames
 
 CONNECTIONS_MAX = 10_000
@@ -30,8 +30,10 @@ BUFFERED_BYTES_MAX = 48 << 20
 SEGMENT_BYTES = 120
 """What a held segment costs in memory besides its data."""
 
-_ACK_OR_RST, _ENDS = ACK | RST, FIN | RST
-_WRAP, _HALF = 0xFFFF_FFFF, 0x8000_0000
+_ACK_OR_RST = ACK | RST
+_ENDS = FIN | RST
+_WRAP = 0xFFFF_FFFF
+_HALF = 0x8000_0000
 
 
 class LateSocket(NamedTuple):
@@ -58,8 +60,25 @@ class ConnectionListener(Protocol):
 class Stream:
     """One direction of a connection."""
 
-    __slots__ = ("_held", "_held_bytes", "_delivered_bytes", "acknowledged", "reverse", "began", "closes", "connects", "ended",
-                 "first_sequence", "is_ended", "is_late", "buffered_bytes", "number", "stalls", "flow", "zmtp")  # fmt: skip
+    __slots__ = (
+        "_delivered_bytes",
+        "_held",
+        "_held_bytes",
+        "acknowledged",
+        "began",
+        "buffered_bytes",
+        "closes",
+        "connects",
+        "ended",
+        "first_sequence",
+        "flow",
+        "is_ended",
+        "is_late",
+        "number",
+        "reverse",
+        "stalls",
+        "zmtp",
+    )
     reverse: Stream
     """The other direction."""
 
@@ -97,29 +116,42 @@ class Stream:
         if self.first_sequence is None:
             return "midstream" if self._held else ""
         # A FIN counts as one byte.
-        is_behind = self.acknowledged is not None and 1 < (self.acknowledged - self.first_sequence - self._delivered_bytes) & _WRAP < _HALF
+        is_behind = (
+            self.acknowledged is not None
+            and 1 < (self.acknowledged - self.first_sequence - self._delivered_bytes) & _WRAP < _HALF
+        )
         return "gap" if self._held or is_behind else ""
 
     def may_begin_at(self, first_sequence: int) -> bool:
         """Whether a SYN can belong to this direction: as a copy, or because it was captured late."""
         if self.first_sequence is not None:
             return self.first_sequence == first_sequence
-        return not self.zmtp.error and all((sequence - first_sequence) & _WRAP < HELD_BYTES_MAX for sequence, _ in self._held)
+        return not self.zmtp.error and all(
+            (sequence - first_sequence) & _WRAP < HELD_BYTES_MAX for sequence, _ in self._held
+        )
 
     def begin(self, first_sequence: int) -> None:
         if self.first_sequence is None:
             self.first_sequence = first_sequence & _WRAP
-            held_segments, self._held, self._held_bytes = self._held, [], 0
+            held_segments = self._held
+            self._held = []
+            self._held_bytes = 0
             for sequence, data in held_segments:
                 self.add(sequence, data)
 
     def resume(self, first_sequence: int) -> None:
         """Begin in the middle, and drop the rest of a message that came before."""
-        self.first_sequence, self._held, self._held_bytes = first_sequence, [], 0
+        self.first_sequence = first_sequence
+        self._held = []
+        self._held_bytes = 0
 
     def add(self, sequence: int, data: bytes) -> bool:
         """Take a segment; return whether bytes may wait in memory now."""
-        if self.first_sequence is not None and sequence == (self.first_sequence + self._delivered_bytes) & _WRAP and not self._held:
+        if (
+            self.first_sequence is not None
+            and sequence == (self.first_sequence + self._delivered_bytes) & _WRAP
+            and not self._held
+        ):
             self._delivered_bytes += len(data)
             return self.zmtp.feed(data)
         self._add_out_of_order(sequence, data)
@@ -145,12 +177,14 @@ class Stream:
 
     def update_buffered_bytes(self) -> int:
         """Update `buffered_bytes`; return by how much it grew."""
-        before, self.buffered_bytes = self.buffered_bytes, self._held_bytes + self.zmtp.buffered_bytes
+        before = self.buffered_bytes
+        self.buffered_bytes = self._held_bytes + self.zmtp.buffered_bytes
         return self.buffered_bytes - before
 
     def give_up(self, error: str) -> None:
         self.zmtp.stop(self.error or error)
-        self._held, self._held_bytes = [], 0
+        self._held = []
+        self._held_bytes = 0
 
     def _deliver(self, data: bytes) -> None:
         if data:
@@ -167,7 +201,9 @@ class Stream:
 class Connections:
     """The table of connections."""
 
-    def __init__(self, listener: ConnectionListener, late_socket_of: Callable[[Flow], LateSocket | None] = lambda _flow: None) -> None:
+    def __init__(
+        self, listener: ConnectionListener, late_socket_of: Callable[[Flow], LateSocket | None] = lambda _flow: None
+    ) -> None:
         self.now = 0.0
         """The time of the latest segment."""
         self.may_resume = False
@@ -176,23 +212,25 @@ class Connections:
         """The connections whose SYN has had no answer."""
         self._late_socket_of = late_socket_of
         self._listener = listener
-        self._streams: dict[Flow, Stream] = {}
+        self._streams: dict[FourTuple, Stream] = {}
         self._open: OrderedDict[int, Stream] = OrderedDict()
         self._ended: OrderedDict[int, Stream] = OrderedDict()
         self._connection_count = 0
         self._buffered_bytes = 0
         self._forgotten: Counter[str] = Counter()
 
-    def on_segment(self, time: float, flow: Flow, sequence: int, acknowledged: int, flags: int, data: bytes) -> None:
+    def on_segment(
+        self, time: float, flow: FourTuple, sequence: int, acknowledged: int, flags: int, data: bytes
+    ) -> None:
         self.now = time
         stream = self._streams.get(flow)
         if flags & SYN:
             sequence += 1
-            stream = self._on_syn(stream, flow, sequence & _WRAP, connects=not flags & ACK)
+            stream = self._on_syn(stream, Flow(*flow), sequence & _WRAP, connects=not flags & ACK)
         elif stream is None:
             if not data:
                 return
-            stream = self._add_connection(flow)
+            stream = self._add_connection(Flow(*flow))
         if stream.first_sequence is None and data:
             self._try_to_resume(stream, sequence, data)
         if flags & _ACK_OR_RST == ACK:
@@ -225,13 +263,15 @@ class Connections:
         if not is_old or stream.zmtp.error or not is_whole_frames(data):
             return
         if not stream.is_late:
-            sender, receiver = self._late_socket_of(stream.flow), self._late_socket_of(stream.reverse.flow)
+            sender = self._late_socket_of(stream.flow)
+            receiver = self._late_socket_of(stream.reverse.flow)
             if sender is None or receiver is None:
                 self.may_resume = True
                 return
             for either_stream, (socket, connects) in ((stream, sender), (stream.reverse, receiver)):
                 either_stream.zmtp.resume(socket)
-                either_stream.connects, either_stream.is_late = connects, True
+                either_stream.connects = connects
+                either_stream.is_late = True
             self._listener.on_socket(stream)
         stream.resume(sequence)
 
@@ -240,7 +280,8 @@ class Connections:
             self._forget(stream)  # a new connection between the same ports
             stream = None
         stream = stream or self._add_connection(flow)
-        stream.connects, stream.reverse.connects = connects, not connects
+        stream.connects = connects
+        stream.reverse.connects = not connects
         stream.begin(first_sequence)
         if connects and stream.reverse.first_sequence is None and not stream.is_ended:
             self.unanswered[stream.number] = stream
@@ -253,10 +294,12 @@ class Connections:
             self._make_room()
         self._connection_count += 1
         stream = Stream(flow, self._connection_count, self._listener)
-        back = Stream((flow[2], flow[3], flow[0], flow[1]), self._connection_count, self._listener)
-        stream.reverse, back.reverse = back, stream
-        stream.began = back.began = self.now
-        self._streams[back.flow], self._streams[flow] = back, stream
+        reverse = Stream(flow.reversed(), self._connection_count, self._listener)
+        stream.reverse = reverse
+        reverse.reverse = stream
+        stream.began = reverse.began = self.now
+        self._streams[reverse.flow] = reverse
+        self._streams[flow] = stream
         self._open[stream.number] = stream
         return stream
 
@@ -284,7 +327,8 @@ class Connections:
         self._forgotten[error] += 1
         self.unanswered.pop(stream.number, None)
         self._listener.on_forgotten(stream, error)
-        (self._ended if stream.is_ended else self._open).pop(stream.number)
+        table = self._ended if stream.is_ended else self._open
+        del table[stream.number]
         for either_stream in (stream, stream.reverse):
             self._streams.pop(either_stream.flow, None)
             self._buffered_bytes -= either_stream.buffered_bytes

@@ -19,18 +19,48 @@ CLAIM_BYTES_MAX = 1 << 30
 FRAMES_MAX = 256
 """Maximum frames of a message that are kept."""
 GREETING_BYTES = 64
-SOCKETS = frozenset({"REQ", "REP", "DEALER", "ROUTER", "PUB", "XPUB", "SUB", "XSUB", "PUSH", "PULL", "PAIR",
-                     "CLIENT", "SERVER", "RADIO", "DISH", "SCATTER", "GATHER", "PEER", "CHANNEL"})  # fmt: skip
+SOCKETS = frozenset(
+    {
+        "REQ",
+        "REP",
+        "DEALER",
+        "ROUTER",
+        "PUB",
+        "XPUB",
+        "SUB",
+        "XSUB",
+        "PUSH",
+        "PULL",
+        "PAIR",
+        "CLIENT",
+        "SERVER",
+        "RADIO",
+        "DISH",
+        "SCATTER",
+        "GATHER",
+        "PEER",
+        "CHANNEL",
+    }
+)
 UNKNOWN_SOCKET = "?"
 """The type of a socket whose handshake was not captured, and whose messages do not tell."""
 COMPATIBLE_TYPES = {
-    "REQ": ("REP", "ROUTER"), "REP": ("REQ", "DEALER"), "DEALER": ("REP", "DEALER", "ROUTER"),
-    "ROUTER": ("REQ", "DEALER", "ROUTER"), "PUB": ("SUB", "XSUB"), "XPUB": ("SUB", "XSUB"), "SUB": ("PUB", "XPUB"),
-    "XSUB": ("PUB", "XPUB"), "PUSH": ("PULL",), "PULL": ("PUSH",), "PAIR": ("PAIR",),
-}  # fmt: skip
+    "REQ": ("REP", "ROUTER"),
+    "REP": ("REQ", "DEALER"),
+    "DEALER": ("REP", "DEALER", "ROUTER"),
+    "ROUTER": ("REQ", "DEALER", "ROUTER"),
+    "PUB": ("SUB", "XSUB"),
+    "XPUB": ("SUB", "XSUB"),
+    "SUB": ("PUB", "XPUB"),
+    "XSUB": ("PUB", "XPUB"),
+    "PUSH": ("PULL",),
+    "PULL": ("PUSH",),
+    "PAIR": ("PAIR",),
+}
 """The types that each type may be connected to (RFC 23, "The Socket-Type Property")."""
 
 _MORE, _LONG, _COMMAND = 1, 2, 4
+_FLAGS_MAX = _LONG | _COMMAND
 _SUBSCRIPTIONS = {b"SUBSCRIBE": b"\x01", b"CANCEL": b"\x00"}
 """The commands of version 3.1, and the first byte of the message that means the same in version 3.0."""
 
@@ -46,20 +76,37 @@ def are_compatible(socket: str, other: str) -> bool:
 
 def is_whole_frames(data: bytes) -> bool:
     """Whether the bytes are frames, and end with the end of a message."""
-    position, flags = 0, _MORE
+    position = 0
+    flags = _MORE
     while position + 2 <= len(data):
         flags = data[position]
-        if flags > 6 or flags == _MORE | _COMMAND:
+        if flags > _FLAGS_MAX or flags == _MORE | _COMMAND:
             return False
-        position += 9 + int.from_bytes(data[position + 1 : position + 9]) if flags & _LONG else 2 + data[position + 1]
+        if flags & _LONG:
+            position += 9 + int.from_bytes(data[position + 1 : position + 9])
+        else:
+            position += 2 + data[position + 1]
     return position == len(data) and not flags & _MORE
 
 
 class ZmtpReader:
     """Turns the bytes of one direction into messages."""
 
-    __slots__ = ("_beginning", "_buffer", "_frames", "_frames_bytes", "_bytes_needed", "_on_message", "_on_socket", "_size",
-                 "_bytes_to_skip", "is_greeted", "routing_id", "socket", "error")  # fmt: skip
+    __slots__ = (
+        "_beginning",
+        "_buffer",
+        "_bytes_needed",
+        "_bytes_to_skip",
+        "_frames",
+        "_frames_bytes",
+        "_on_message",
+        "_on_socket",
+        "_size",
+        "error",
+        "is_greeted",
+        "routing_id",
+        "socket",
+    )
 
     def __init__(self, on_socket: Callable[[], None], on_message: Callable[[list[bytes], int], None]) -> None:
         """`on_message` gets the frames and their true size in bytes."""
@@ -97,11 +144,14 @@ class ZmtpReader:
 
     def resume(self, socket: str) -> None:
         """Go on as if greeting and handshake had been read."""
-        self.is_greeted, self.socket = True, socket
+        self.is_greeted = True
+        self.socket = socket
 
     def stop(self, error: str) -> None:
         self.error = error
-        self._buffer, self._frames, self._frames_bytes = bytearray(), [], 0
+        self._buffer = bytearray()
+        self._frames = []
+        self._frames_bytes = 0
 
     def feed(self, data: bytes) -> bool:
         """Read the next bytes; return whether some wait in memory now."""
@@ -111,7 +161,8 @@ class ZmtpReader:
             self._buffer += data
             if len(self._buffer) < self._bytes_needed:
                 return True
-            data, self._buffer = bytes(self._buffer), bytearray()
+            data = bytes(self._buffer)
+            self._buffer = bytearray()
         position = 0 if self.is_greeted else self._read_greeting(data)
         if self.socket and not self._frames and not self._bytes_to_skip:
             position = self._read_short_messages(data, position)
@@ -137,7 +188,8 @@ class ZmtpReader:
         return 0
 
     def _read_frames(self, data: bytes, position: int) -> int:
-        size, self._bytes_needed = len(data), 0
+        size = len(data)
+        self._bytes_needed = 0
         while position < size and not self.error:
             if self._bytes_to_skip:
                 position = self._skip_rest_of_frame(position, size)
@@ -147,8 +199,8 @@ class ZmtpReader:
             if start > size:
                 break
             length = int.from_bytes(data[position + 1 : start]) if flags & _LONG else data[position + 1]
-            if flags > 6 or flags == _MORE | _COMMAND or length > CLAIM_BYTES_MAX:
-                self.stop("oversized" if flags <= 6 and length > CLAIM_BYTES_MAX else "malformed")
+            if flags > _FLAGS_MAX or flags == _MORE | _COMMAND or length > CLAIM_BYTES_MAX:
+                self.stop("oversized" if flags <= _FLAGS_MAX and length > CLAIM_BYTES_MAX else "malformed")
                 break
             kept_length = length if length + self._frames_bytes <= FRAME_BYTES_MAX else min(length, BEGINNING_BYTES)
             if start + kept_length > size:
@@ -164,7 +216,8 @@ class ZmtpReader:
 
     def _read_short_messages(self, data: bytes, position: int) -> int:
         """Read whole messages of short frames, which is the usual case, with few steps."""
-        size, start = len(data), position
+        size = len(data)
+        start = position
         frames: list[bytes] = []
         while position + 2 <= size and (flags := data[position]) <= _MORE and len(frames) < FRAMES_MAX - 1:
             end = position + 2 + data[position + 1]
@@ -174,7 +227,8 @@ class ZmtpReader:
             position = end
             if not flags:
                 self._on_message(frames, position - start - 2 * len(frames))
-                start, frames = position, []
+                start = position
+                frames = []
         return start
 
     def _skip_rest_of_frame(self, position: int, size: int) -> int:
@@ -190,9 +244,12 @@ class ZmtpReader:
         elif not self.socket:
             self.stop("malformed")
         elif not flags & _MORE:
-            frames, size = self._frames, self._size
+            frames = self._frames
+            size = self._size
             frames.append(frame)
-            self._frames, self._frames_bytes, self._size = [], 0, 0
+            self._frames = []
+            self._frames_bytes = 0
+            self._size = 0
             self._on_message(frames, size)
         elif len(self._frames) < FRAMES_MAX - 1:
             self._frames.append(frame)
@@ -201,11 +258,13 @@ class ZmtpReader:
     def _on_command(self, frame: bytes) -> None:
         """PING, PONG, ERROR and the password of PLAIN are left out."""
         end = 1 + frame[0] if frame else 0
-        name, rest = frame[1:end], frame[end:]
+        name = frame[1:end]
+        rest = frame[end:]
         if name in (b"READY", b"INITIATE") and not self.socket:
             socket = _read_property(rest, b"socket-type").decode("ascii", "replace")
             if socket in SOCKETS:
-                self.socket, self.routing_id = socket, _read_property(rest, b"identity")[:BEGINNING_BYTES]
+                self.socket = socket
+                self.routing_id = _read_property(rest, b"identity")[:BEGINNING_BYTES]
                 self._on_socket()
             else:
                 self.stop("malformed")

@@ -169,7 +169,9 @@ class CheckNetwork:
             if protocol == _IPV4 and direction != _OUTGOING and device != "hub":
                 reader.on_packet(0.0, wire.RAW_IP, raw)
 
-    def _on_segment(self, _time: float, flow: wire.Flow, _sequence: int, _ack: int, flags: int, data: bytes) -> None:
+    def _on_segment(
+        self, _time: float, flow: wire.FourTuple, _sequence: int, _ack: int, flags: int, data: bytes
+    ) -> None:
         source, source_port, target, port = flow
         is_opening = flags & (wire.SYN | wire.ACK) == wire.SYN
         for watcher in self.watchers:

@@ -36,7 +36,9 @@ def scope_of(facts: Facts, demanded: list[Message]) -> MessageScope:
     for message in facts.all_messages:
         if message.number in demanded_numbers or message.wire.origin is not None or message.sender == VISITOR:
             continue
-        stays_at_relay = message.receiver in relays and message.pattern != "publication" and not message.wire.was_forwarded
+        stays_at_relay = (
+            message.receiver in relays and message.pattern != "publication" and not message.wire.was_forwarded
+        )
         has_fields = any(leaf.path for leaf in message.leaves)
         if (message.sender in relays or stays_at_relay) and not has_fields:
             scope.signals.append(message)

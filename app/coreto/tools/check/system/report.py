@@ -213,7 +213,9 @@ def _findings(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> tuple[s
 def _evidence_message(message: Message, facts: Facts) -> EvidenceMessage:
     wire = message.wire
     try:
-        content = "" if wire.format == "bytes" else json.dumps(wire.displayed_value, ensure_ascii=False, default=_as_text)
+        content = (
+            "" if wire.format == "bytes" else json.dumps(wire.displayed_value, ensure_ascii=False, default=_as_text)
+        )
     except (TypeError, ValueError, RecursionError):
         content = repr(wire.value)
     octets = message.body[:BYTES_SHOWN].hex(" ") + (" …" if len(message.body) > BYTES_SHOWN else "")
