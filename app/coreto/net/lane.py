@@ -19,6 +19,8 @@ DELAYED_MAX = QUEUE_MESSAGES
 OVERTAKEN_SECONDS = 0.15
 """Maximum seconds that a message waits for the next one to overtake it. This is longer than the time between two
 heartbeats."""
+REFERENCE_OVERTAKEN_SECONDS = 1.5
+"""The same between a server and the reference, which exchange only one heartbeat a second."""
 
 
 class _DelayedMessage(NamedTuple):
@@ -46,6 +48,7 @@ class Lane:
         self._source = source
         self._target = target
         self._random = random.Random(f"{SEED} {source} {target}")
+        self._overtaken_seconds = REFERENCE_OVERTAKEN_SECONDS if "reference" in (source, target) else OVERTAKEN_SECONDS
         self._delayed: deque[_DelayedMessage] = deque()
         self._reordered: _ReorderedMessage | None = None
 
@@ -62,7 +65,7 @@ class Lane:
         if not delivery.delays or len(self._delayed) >= DELAYED_MAX:
             return
         if delivery.overtaken and self._reordered is None:
-            self._reordered = _ReorderedMessage(now + OVERTAKEN_SECONDS, delivery, frames)
+            self._reordered = _ReorderedMessage(now + self._overtaken_seconds, delivery, frames)
             return
         self._delay(delivery, frames, now)
         self._release_reordered(now)

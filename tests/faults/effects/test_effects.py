@@ -1,0 +1,87 @@
+"""Every command that changes a cluster does what it says, until its cure. The rows are in `table.py`."""
+
+import itertools
+import typing
+
+import pytest
+
+from coreto.faults.links import LINK_FAULTS
+from coreto.faults.roles import ROLE_FAULTS
+from coreto.launcher.config.role_config import RoleConfig
+from coreto.prompt.commands import COMMANDS
+from tests.faults.effects.observed_cluster import COORDINATOR, FOLLOWER, JOINED, SERVERS, observed_cluster
+from tests.faults.effects.table import LINKS, ROLES, TABLE, TARGETS
+
+pytestmark = pytest.mark.long
+
+READING_COMMANDS = {
+    *("servers", "top", "status", "members", "clocks", "election", "log", "why", "trace", "diagram", "faults"),
+    *("learn", "page"),
+}
+"""The commands for the cluster that only show something."""
+NETWORK_COMMANDS = {"invite"}
+"""Their effect is seen from another machine, in `tests/networks`."""
+SETUPS = ("threads", "processes", "joined")
+SERVER_ROWS = [row for row in TABLE if not row.targets or set(row.targets) & set(JOINED)]
+OTHER_ROWS = [row for row in TABLE if row not in SERVER_ROWS]
+"""No server takes part in these, so joined servers add nothing to them."""
+
+
+def name_of(row):
+    return " ".join(filter(None, (row.command, *row.targets, row.variant)))
+
+
+@pytest.fixture(scope="module")
+def shared_cluster(request, context, tmp_path_factory):
+    with observed_cluster(request.param, context, tmp_path_factory.mktemp(request.param)) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def observed(shared_cluster):
+    earlier_crashes = shared_cluster.crash_reports()
+    yield shared_cluster
+    shared_cluster.reset()
+    assert shared_cluster.crash_reports() == earlier_crashes
+
+
+@pytest.mark.parametrize("row", SERVER_ROWS, ids=name_of)
+@pytest.mark.parametrize("shared_cluster", SETUPS, indirect=True)
+def test_command_for_servers_has_its_effect_until_the_cure(observed, row):
+    row.check(observed, *row.targets)
+
+
+@pytest.mark.parametrize("row", OTHER_ROWS, ids=name_of)
+@pytest.mark.parametrize("shared_cluster", SETUPS[:2], indirect=True)
+def test_command_for_other_roles_has_its_effect_until_the_cure(observed, row):
+    row.check(observed, *row.targets)
+
+
+# Nothing escapes the table.
+
+
+def test_every_command_that_changes_the_cluster_has_a_row():
+    commands = {command.name for command in COMMANDS if command.group in ("lab", "cluster", "teach")}
+    assert commands - READING_COMMANDS - NETWORK_COMMANDS == {row.command for row in TABLE}
+
+
+def test_every_kind_of_role_is_a_target():
+    assert set(TARGETS) == set(typing.get_args(RoleConfig))
+
+
+@pytest.mark.parametrize("shared_cluster", ["threads"], indirect=True)
+def test_targets_without_a_row_are_refused(observed):
+    running_roles = observed.attempt("/pause nobody")["error"].partition("choose from ")[2].rstrip(".").split(", ")
+    assert set(running_roles) == {*ROLES, *SERVERS}
+    covered = {(row.command, frozenset(row.targets)) for row in TABLE}
+    for fault, role in itertools.product(ROLE_FAULTS, ROLES):
+        if (fault.command(), frozenset([role])) not in covered:
+            _command, _role, *arguments = fault.example.split()
+            line = " ".join([fault.command(), role, *arguments])
+            assert observed.attempt(line).get("code") == "no_server", line
+    for fault, link in itertools.product(LINK_FAULTS, LINKS):
+        assert (fault.command(), frozenset(link)) in covered
+    kinds_of_links = {frozenset(FOLLOWER if name == COORDINATOR else name for name in link) for link in LINKS}
+    for first, second in itertools.combinations({*ROLES, "clients"} - {COORDINATOR}, 2):
+        if frozenset([first, second]) not in kinds_of_links:
+            assert observed.attempt(f"/partition {first} | {second}").get("code") == "no_link", (first, second)
