@@ -80,6 +80,17 @@ def test_endless_bot_stops_after_a_signal(village, tmp_path, number):
     assert "Traceback" not in bot.errors()
 
 
+def test_second_bot_skips_the_name_of_a_running_one(village, tmp_path):
+    flags = ("bot", "--broker", village.frontend, "--prefix", "robo", "--rate", "10")
+    first = Role(tmp_path, "robo", *flags)
+    try:
+        wait_until(lambda: "robo1" in village.chat(commands("/users")).stdout, "the first bot")
+        assert run(*flags, "--messages", "1").returncode == 0
+    finally:
+        first.close()
+    assert "robo2" in village.chat(commands("/users")).stdout
+
+
 # Publications.
 
 

@@ -62,6 +62,11 @@ def test_invalid_time_gives_a_clear_error(run, chat, line):
     assert chat.clock_set is None
 
 
+def test_jump_in_place_of_a_time_points_to_skew(run):
+    with pytest.raises(ChatError, match=r"type /skew s1 \+5s"):
+        run("/set-clock s1 +5s")
+
+
 @pytest.mark.parametrize("line", ["/set-clock", "/set-clock s1"])
 def test_missing_argument_shows_the_usage_line(run, line):
     with pytest.raises(ChatError, match="/set-clock"):
