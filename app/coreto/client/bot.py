@@ -5,12 +5,12 @@ from __future__ import annotations
 import itertools
 import random
 import threading
-import time
 from collections.abc import Collection, Sequence
 
 from coreto.client.client import Client
 from coreto.client.errors import ClientError, RefusedError
 from coreto.client.refusals import translated_refusal
+from coreto.net import cancellation
 from coreto.texts import _
 from coreto.wire.limits import HISTORY_ROWS_MAX
 
@@ -35,7 +35,7 @@ def current_writers(client: Client) -> set[str]:
     last_seqs = {}
     for channel in set(CHANNELS) & set(client.channels()):
         last_seqs[channel] = max((row.seq or 0 for row in client.history(channel=channel, limit=1)), default=0)
-    time.sleep(WATCH_SECONDS)
+    cancellation.sleep(WATCH_SECONDS)
     writers = set()
     for channel in set(CHANNELS) & set(client.channels()):  # a bot that has just started may have created one
         rows = client.history(channel=channel, after=last_seqs.get(channel, 0), limit=HISTORY_ROWS_MAX)
