@@ -14,10 +14,13 @@ import zmq
 from coreto.cli import main
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.data.key_file import own_key
+from coreto.wire.request_readers import read_address
 from tests.faults.effects.traffic import (
     CHANNEL,
+    LOST_SECONDS,
     USER,
     InnerMessages,
+    PlainTexts,
     Publications,
     Requests,
     Traffic,
@@ -39,7 +42,7 @@ ANSWER_SECONDS = 2.0
 
 
 class ObservedCluster:
-    """`setup` is `threads`, `processes` or `joined`."""
+    """`setup` is `threads`, `processes`, `joined` or `nats`."""
 
     def __init__(self, setup: str, context: Context, folder: Path, cluster: Cluster) -> None:
         self.setup = setup
@@ -53,6 +56,7 @@ class ObservedCluster:
             "broker": self._address(ports.BROKER),
             "proxy": self._address(ports.XPUB),
             "reference": self._address(ports.REFERENCE),
+            "n1": self._address(ports.NATS),
             "view-text": self._address(ports.VIEWS["text"]),
             **{server.name: server.address for server in cluster.servers},
         }
@@ -103,9 +107,20 @@ class ObservedCluster:
         return self.test_resources.enter_context(connected(self.context, socket_type, self.addresses[role]))
 
     def accepts_connections(self, role: str) -> bool:
-        host, _colon, port = self.addresses[role].removeprefix("tcp://").rpartition(":")
         with socket.socket() as probe:
-            return probe.connect_ex((host, int(port))) == 0
+            return probe.connect_ex(self._host_and_port(role)) == 0
+
+    def greets(self, role: str) -> bool:
+        """Whether a role sends something on a new connection, as a NATS server does."""
+        try:
+            with socket.create_connection(self._host_and_port(role), LOST_SECONDS) as probe:
+                return bool(probe.recv(1))
+        except OSError:
+            return False
+
+    def _host_and_port(self, role: str) -> tuple[str, int]:
+        host, _colon, port = self.addresses[role].removeprefix("tcp://").rpartition(":")
+        return host, int(port)
 
     def reaches(self, server: str) -> bool:
         if server in self.joined_servers:
@@ -120,12 +135,14 @@ class ObservedCluster:
             return server_time - time.time(), server_time - asked_at
 
     def listed_servers(self) -> dict[str, str]:
-        return {row["name"]: row["address"] for row in self.ask("reference", "list").get("list", ())}
+        return {row["name"]: read_address(row) for row in self.ask("reference", "list").get("list", ())}
 
     def traffic_through(self, role: str) -> Traffic:
         """Return messages that need the role, once they pass."""
-        if role in ("proxy", "view-text"):
+        if role == "proxy":
             traffic: Traffic = Publications(self.context, self.addresses[COORDINATOR], self.addresses[role])
+        elif role == "view-text":
+            traffic = PlainTexts(self.context, self._address(ports.XSUB), self.addresses[role])
         else:
             traffic = Requests(self.context, self.addresses[role], "list" if role == "reference" else "status")
         self.test_resources.callback(traffic.close)
@@ -179,6 +196,7 @@ def observed_cluster(setup: str, context: Context, folder: Path) -> Iterator[Obs
     flags = {
         "threads": (),
         "processes": ("--processes",),
+        "nats": ("--log", "jetstream"),
         "joined": ("--servers", "1", "--listen", "0.0.0.0", "--advertise", "127.0.0.1", "--client-rate", "0"),
     }[setup]
     with ExitStack() as stack:

@@ -11,6 +11,8 @@ from coreto.launcher.config.role_config import RoleConfig
 from coreto.prompt.commands import COMMANDS
 from tests.faults.effects.observed_cluster import COORDINATOR, FOLLOWER, JOINED, SERVERS, observed_cluster
 from tests.faults.effects.table import LINKS, ROLES, TABLE, TARGETS
+from tests.support.tools import needs
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.long
 
@@ -55,6 +57,18 @@ def test_command_for_servers_has_its_effect_until_the_cure(observed, row):
 @pytest.mark.parametrize("shared_cluster", SETUPS[:2], indirect=True)
 def test_command_for_other_roles_has_its_effect_until_the_cure(observed, row):
     row.check(observed, *row.targets)
+
+
+@needs("nats-server")
+def test_commands_for_a_nats_server_have_their_effect_until_the_cure(context, tmp_path):
+    with observed_cluster("nats", context, tmp_path) as cluster:
+        for command, cure, keeps_its_port in (("pause", "resume", True), ("kill", "restart", False)):
+            cluster.run(f"/{command} n1")
+            wait_until(lambda: not cluster.greets("n1"), f"silence after /{command}")
+            assert cluster.accepts_connections("n1") == keeps_its_port
+            cluster.run(f"/{cure} n1")
+            wait_until(lambda: cluster.greets("n1"), f"a greeting after /{cure}")
+        assert not cluster.crash_reports()
 
 
 # Nothing escapes the table.

@@ -120,7 +120,7 @@ class Requests(Traffic):
 
 
 class Publications(Traffic):
-    """Messages that are written at a server, and reach a subscriber of the proxy or of a view."""
+    """Messages that are written at a server, and reach a subscriber of the proxy."""
 
     def __init__(self, context: Context, server: str, publisher: str) -> None:
         self._writer = connected(context, zmq.DEALER, server)
@@ -131,6 +131,21 @@ class Publications(Traffic):
     def poll(self) -> None:
         request = course_request("publish", user=USER, channel=CHANNEL, message=self._new_message_id())
         self._writer.send_multipart([b"", request])
+        self._receive_from(self._subscriber)
+
+
+class PlainTexts(Traffic):
+    """Texts that are published at the proxy, and reach a subscriber of a view. A view would drop the second copy of a
+    stored message."""
+
+    def __init__(self, context: Context, proxy: str, view: str) -> None:
+        self._publisher = connected(context, zmq.PUB, proxy)
+        self._subscriber = connected(context, zmq.SUB, view)
+        self._subscriber.subscribe(CHANNEL)
+        super().__init__(self._publisher, self._subscriber)
+
+    def poll(self) -> None:
+        self._publisher.send_multipart([CHANNEL.encode(), self._new_message_id().encode()])
         self._receive_from(self._subscriber)
 
 
