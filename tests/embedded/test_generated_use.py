@@ -72,16 +72,20 @@ class Programs(RuleBasedStateMachine):
 
     @rule(kind=KINDS, back=st.none() | st.integers(0, 9))
     def subscribe(self, kind, back):
+        # A new client that knows only the broker cannot find the servers while the broker is down.
+        # Exempt by lab.md: "Without lab-01, phones and the students' own programs stop."
         client = self.cluster.client() if self.down == "broker" else Client(self.cluster.broker)
         stored = len(self.history(kind))
         after = None if back is None else max(0, stored - back)
         messages = client.subscribe(**{kind: self.names[kind]}, after=after)
+        # Exempt by python.md: "if it had left already, it may still take effect"
         starts = range(stored, len(self.history(kind)) + 1) if after is None else range(after, after + 1)
         self.readers.append(Reader(client, messages, kind, starts))
 
     @rule(step=st.just(0) | STEPS)
     def read_or_be_interrupted(self, step):
         for reader in self.readers:
+            # Exempt by python.md: "You can call it again."
             with suppress(TimedOutError):
                 self.interruptions.append(interrupted(lambda reader=reader: reader.read(0.02), step))
 
@@ -143,6 +147,8 @@ class Programs(RuleBasedStateMachine):
 
     @rule(role=st.sampled_from(["coordinator", "proxy", "broker", "s1"]))
     def kill(self, role):
+        # One role is down at a time, because two could be a majority of the servers.
+        # Exempt by lab.md: "A message is acknowledged once a majority of the *voters* has written it to disk."
         self.restart()
         self.down = (self.writer.election()["coordinator"] or "s3") if role == "coordinator" else role
         self.cluster.execute(f"kill {self.down}")

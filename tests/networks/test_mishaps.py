@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from tests.networks.mishaps.campaign import ISOLATED, Outcome, generate, replay, shorten
+from tests.networks.mishaps.campaign import ISOLATED, QUICK_STEP, Outcome, generate, replay, shorten
 from tests.support.repetitions import repetitions
 from tests.support.tools import missing
 
@@ -24,7 +24,8 @@ def test_lab_keeps_its_promises_through_mishaps(tmp_path):
     if not shutil.which("unshare") or subprocess.run([*ISOLATED, "true"], check=False).returncode:
         missing("namespaces for mounts and processes (they need Linux, root and unshare)")
     with ThreadPoolExecutor(3) as pool:  # a lab mostly waits
-        trials = [pool.submit(generate, tmp_path, seed) for seed in range(min(SEEDS_MAX, repetitions(1)))]
+        seeds = range(min(SEEDS_MAX, repetitions(1)))
+        trials = [pool.submit(generate, tmp_path, seed, placeholder=QUICK_STEP) for seed in seeds]
         trials += [pool.submit(replay, tmp_path, plan.split(", ")) for plan in ONCE_FAILED]
     outcomes = [trial.result() for trial in trials]
     if reports := [outcome.report() for outcome in outcomes if outcome.promise]:

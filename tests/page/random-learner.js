@@ -124,6 +124,7 @@ class World {
   /** A fault that comes while the player works may get into the picture; one that comes between two inputs must not. */
   inject() {
     this.record([...this.cluster, this.effect ? "hasty fault" : "fault"]);
+    // Exempt by lessons/README.md: "the card shows what happened instead"
     this.isDisturbed ||= Boolean(this.effect);
   }
 

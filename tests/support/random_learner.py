@@ -192,6 +192,7 @@ class RandomLearner:
         for line in (typed["line"] for typed in self._typed):
             if HARM.match(line) and line.split()[0] not in asked and not before["hasFaultKeys"]:
                 self.report("unasked fault", line)
+        # Exempt by lessons/README.md: "the card shows what happened instead"
         if "open" in screen["looks"] or screen["surprise"]:
             self._pictures = {place: seen for place, seen in self._pictures.items() if place < number}
         elif number < len(lesson.cards) and "stepping" not in screen["looks"]:
@@ -219,6 +220,7 @@ class RandomLearner:
             if "challenge" in screen["looks"]:
                 return True
             failures += [screen["number"]] if screen["surprise"] else []
+            # Exempt by running.md: "When it returns after a failure, it takes over once it has been up to date"
             if failures.count(screen["number"]) == TRIES_MAX:
                 break
             is_beyond = screen["number"] == len(lesson_of(screen).cards) and "summary" not in screen["looks"]

@@ -33,11 +33,13 @@ def free_space(lab, machine, _found):
 
 @advice(r"wipe (?:it|this server|this copy) with `coreto (reset[^`]*)`")
 def wipe(lab, machine, found):
+    # Exempt by lab.md: "Wipe no other server until `/status` says that all have the whole log."
     if not lab.keeps_majority() or ("NAME" in found[1] and not lab.coordinator()):
         return False
     speaker = re.findall(r"\b(?:s|lab-)\d+(?=/server.db| stopped for good)", found.string[: found.start()])
     words = shlex.split(found[1].replace("FOLDER", machine.data).replace("NAME", "".join(speaker[-1:])))
     is_done, said = lab.run_offline(machine, *words)
+    # Exempt by lab.md: "its servers stop, and commands on its folder fail"
     require(is_done or machine.is_full, "an advised command works", said)
     lab.wiped |= {words[1]} if machine.has_prompt else {machine.name}
     require(lab.keeps_majority(), "no advice gives up messages without need", found[0])
@@ -59,7 +61,7 @@ def join_again(lab, machine, _found):
 def new_invitation(lab, machine, _found):
     if not lab.has_teacher or lab.statuses().get(machine.name, {}).get("quorum"):
         return False
-    is_current = lab.first.address in machine.command and f"--join {lab.join_codes[machine]}" in lab.codes
+    is_current = lab.first.address in machine.command and f"--join {machine.join_code}" in lab.codes
     return not is_current and lab.join(machine)
 
 
@@ -125,6 +127,7 @@ def _replace_lost_machines(lab):
 
 def make_whole(lab):
     """Switch every machine on, and follow advice until all servers work."""
+    lab.heal()
     for machine in lab.members:
         if not machine.runs:
             lab.start(machine)

@@ -15,6 +15,8 @@ from typing import NamedTuple
 
 ISOLATED = ("unshare", "--net", "--pid", "--mount-proc", "--kill-child")
 STEPS = 12
+ANY_STEP, QUICK_STEP = "", "quick"
+"""In a plan, these stand for a step that is drawn from the seed: from all steps, or without the slow ones."""
 TRIAL_SECONDS = 1200
 
 
@@ -42,8 +44,8 @@ def replay(folder, plan, seed="replay"):
     return Outcome(*json.loads(done.stdout))
 
 
-def generate(folder, seed, steps=STEPS):
-    return replay(folder, ["lab" if seed % 4 else "laptop", *[""] * steps], seed)
+def generate(folder, seed, steps=STEPS, placeholder=ANY_STEP):
+    return replay(folder, ["lab" if seed % 4 else "laptop", *[placeholder] * steps], seed)
 
 
 def shorten(failure, run_all):

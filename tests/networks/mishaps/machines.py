@@ -65,7 +65,9 @@ class Machine:
         """What its user types in the morning, without --data. Empty if the machine is not in the lab."""
         self.data = ""
         """The data folder of that command."""
-        self.is_full = self.is_slow = False
+        self.join_code = ""
+        """The code with which its program was started last: from --join, or else from the data folder."""
+        self.is_full = self.is_slow = self.has_delays = False
 
     def note(self, line):
         self._transcript.append(f"{self.name}{line}")
@@ -98,6 +100,8 @@ class Machine:
         """Start the usual command, and wait until it listens or has ended."""
         self.stop()
         self.mark_read()
+        self.has_delays = False
+        self.join_code = flags[flags.index("--join") + 1] if "--join" in flags else self.stored_code()
         self._process = self._spawn((*self.command, "--data", self.data, *flags), self._answers, self._screen)
         started = "is listening on|Leave: /quit|has replaced this machine"
         require(eventually(lambda: not self.runs or re.search(started, self.unread)), "no hang", self.unread)
@@ -171,14 +175,24 @@ class Machine:
     def server_file(self, name):
         return self.home / self.data / (f"servers/{name}" if self.has_prompt else "") / "server.db"
 
+    def stored_code(self):
+        file = self.home / self.data / "cluster.key"
+        return file.read_text().strip() if file.exists() else ""
+
     def fingerprint(self):
         """Return a hash of each server's rows and of each key. Merely opening a database may change its bytes."""
+        # Exempt by running.md: "A refusal changes no data"
         keys = {file: hashlib.sha256(file.read_bytes()).digest() for file in self.home.rglob("*.key")}
         return keys | {file: hashlib.sha256(_rows(file)).digest() for file in self.home.rglob("server.db")}
 
     def require_unchanged(self, before):
         changed = {str(file) for file, _hash in before.items() ^ self.fingerprint().items()}
         require(not changed, "a refused command changes nothing", sorted(changed))
+
+    def require_same_keys(self, before):
+        now = self.fingerprint()
+        changed = [str(file) for file, digest in before.items() if file.suffix == ".key" and now.get(file) != digest]
+        require(not changed, "a refused command changes nothing", changed)
 
     def set_full(self, is_full):
         self.note(": the disk fills up" if is_full else ": free some space")

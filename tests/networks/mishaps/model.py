@@ -73,7 +73,7 @@ class Model:
         return found
 
     def _allow_automatic_votes(self, status):
-        """A cluster that starts on loopback refills its voters with its new replicas (replication.md M1)."""
+        # Exempt by running.md: "the coordinator also promotes a new learner by itself"
         if self.voters < set(status["voters"]) <= self.servers_on(self.first):
             self.voters |= self.wiped.intersection(status["voters"])
 
@@ -86,6 +86,10 @@ class Model:
                 return status | {"address": address}
         self._coordinator = next(filter(_coordinates, self.statuses(without).values()), None)
         return self._coordinator
+
+    def log_end(self):
+        """Return the index of the coordinator's last entry, or None if there is no coordinator."""
+        return (self.coordinator() or {}).get("last")
 
     def _ask(self, service, without=None, **data):
         status = self.coordinator(without)
@@ -117,6 +121,8 @@ class Model:
         if "messages" not in page:
             return False
         stored = [row["message"] for row in page["messages"] if row["message"].startswith("text-")]
+        # A write that was not acknowledged may be there too.
+        # Exempt by protocol.md: "it may have been stored or not"
         kept = [text for text in stored if text in self.acknowledged]
         promise = "every acknowledged message is there once"
         require(kept == self.acknowledged and len(set(stored)) == len(stored), promise, (self.acknowledged, stored))
@@ -131,6 +137,9 @@ class Model:
 
     def check(self):
         """Check what holds after every step. Also write, so that a server that is off falls behind."""
+        # Running voters may have no coordinator either, until somebody follows the advice. `make_whole` insists on one.
+        # Exempt by lab.md: "Until a majority of the voters runs, the prompt and the page name those that are missing."
+        # Exempt by lab.md: "If those have changed too, start each server with the `--host`"
         if self.is_majority(self.statuses()) and eventually(self.check_history, SETTLE_SECONDS):
             self.write()
             if self.wiped & self.voters:

@@ -1,17 +1,25 @@
 """What can happen to a lab. A step is a line of words: the name of a function here, and its arguments."""
 
+import itertools
 import random
 import re
+import shutil
+import time
 from collections.abc import Callable
 from typing import NamedTuple
 
 from coreto.net.security import make_key
 from tests.networks.mishaps.advice import ADVICE, follow_advice, make_whole
-from tests.networks.mishaps.machines import BROKER_PORT, eventually, require
+from tests.networks.mishaps.machines import BROKER_PORT, SECONDS, eventually, require
 from tests.networks.mishaps.model import SETTLE_SECONDS
-from tests.networks.mishaps.teacher import DONE
+from tests.networks.mishaps.teacher import DONE, UP
 
 PAGE_BYTES = 4096
+REPEATABLE = ("blank_disk", "reset", "damage", "reimage", "promote", "remove")
+"""The steps whose work goes on in the cluster after the command has returned."""
+POLL_SECONDS = 0.02
+SLOW_STEPS = ("lose_majority", "copy_folder", "repeat", "delay")
+"""The steps that can take half a minute each. `scripts/mishaps` draws them, and the test of every commit does not."""
 
 
 class Kind(NamedTuple):
@@ -28,9 +36,10 @@ def step(weight, choices):
     return lambda perform: KINDS.setdefault(perform.__name__, Kind(weight, choices, perform))
 
 
-def draw(lab, seed):
+def draw(lab, seed, left_out=()):
     """Choose a step. Each candidate has its own random number, so a seed rarely depends on the timing of a run."""
-    possible = {name: choices for name, kind in KINDS.items() if (choices := kind.choices(lab))}
+    kinds = {name: kind for name, kind in KINDS.items() if name not in left_out}
+    possible = {name: choices for name, kind in kinds.items() if (choices := kind.choices(lab))}
     name = min(possible, key=lambda name: random.Random(f"{seed} {name}").expovariate(KINDS[name].weight))
     return f"{name} {min(possible[name], key=lambda words: random.Random(f'{seed} {words}').random())}".strip()
 
@@ -57,7 +66,8 @@ def _crossed(choices, *variants):
 
 
 def _expendable(lab):
-    """The servers without whose data a majority is left. Only `recover` and `restore` give up more."""
+    """The servers without whose data a majority is left. Only `lose_majority` wipes more."""
+    # Exempt by lab.md: "Wipe no other server until `/status` says that all have the whole log."
     names = [name for name, machine in sorted(lab.places.items()) if machine.server_file(name).exists()]
     return [name for name in names if lab.keeps_majority([name])]
 
@@ -109,14 +119,21 @@ def join(lab, name):
 
 @step(1.5, _crossed(_may_join, "mistyped", "foreign"))
 def wrong_code(lab, name, how):
+    """Afterwards the machine goes on with its usual command, as if nothing had happened."""
     machine, code = lab.machines[name], make_key().code
-    former, before = (machine.command, machine.data, dict(lab.join_codes)), machine.fingerprint()
-    if lab.join(machine, code if how == "foreign" else code[:-1]):
-        require(not lab.statuses().get(name, {}).get("quorum"), "only the join code admits a server", name)
-        if how == "mistyped":
-            machine.require_unchanged(before)
-            machine.command, machine.data, lab.join_codes = former
-            machine.mark_read()
+    former_command, former_data, before = machine.command, machine.data, machine.fingerprint()
+    if not lab.join(machine, code if how == "foreign" else code[:-1]):
+        return
+    require(not lab.statuses().get(name, {}).get("quorum"), "only the join code admits a server", name)
+    machine.stop()
+    if how == "mistyped":
+        machine.require_unchanged(before)
+    else:
+        # A well-formed code is not refused: the server runs, and counts that start in its file. Its keys must stay.
+        # Exempt by lab.md: "is cut off: it has had no contact with a coordinator"
+        machine.require_same_keys(before)
+    machine.command, machine.data = former_command, former_data
+    machine.mark_read()
 
 
 @step(5, lambda lab: sorted(lab.places.keys() - (lab.voters - lab.wiped)) if lab.has_teacher else [])
@@ -131,6 +148,7 @@ def remove(lab, name):
 
 def _may_take_over(lab):
     running = [name for name, machine in lab.places.items() if machine.runs and machine is not lab.first]
+    # Exempt by lab.md: "A take-over needs a coordinator."
     if not lab.codes or not lab.is_majority(running):
         return []
     return [name for name, one in lab.machines.items() if not one.runs and (one.has_prompt or not one.command)]
@@ -153,6 +171,8 @@ def take_over_from_running(lab, name):
 
 @step(1.5, lambda lab: _expendable(lab) if lab.has_teacher else [])
 def blank_disk(lab, name):
+    # The command is refused for a server on another machine.
+    # Exempt by lab.md: "A fault affects only the server, and nothing else on its machine."
     if "done" in lab.first.type(f"/restart {name} --blank-disk") or lab.places[name] is lab.first:
         lab.wiped.add(name)
 
@@ -178,18 +198,102 @@ def full_disk(lab, name):
     lab.machines[name].set_full(True)
 
 
-@step(2.5, _crossed(_members(lambda lab, one: lab.keeps_majority(lab.servers_on(one))), "same-address", "new-address"))
-def reimage(lab, name, where):
-    machine = lab.machines[name]
+def _forget_machine(lab, machine):
     machine.reimage()
     for server in lab.servers_on(machine):
         lab.wiped.add(server)
         del lab.places[server]
+
+
+@step(2.5, _crossed(_members(lambda lab, one: lab.keeps_majority(lab.servers_on(one))), "same-address", "new-address"))
+def reimage(lab, name, where):
+    machine = lab.machines[name]
+    _forget_machine(lab, machine)
     if where == "new-address":
         machine.readdress()
     if machine is lab.first:
         lab.first = None
     lab.join(machine)
+
+
+def _may_lose_majority(lab):
+    """Whether the first machine has a voter with its data, and at least half of the voters are joined servers."""
+    joined_voters = lab.voters & lab.machines.keys()
+    own_voters = (lab.servers_on(lab.first) & lab.voters) - lab.wiped
+    return lab.has_teacher and own_voters and 2 * len(joined_voters) >= len(lab.voters)
+
+
+@step(0.7, _when(_may_lose_majority))
+def lose_majority(lab):
+    """Reimage all other machines of a whole lab, start them as the manual says, and do what /status advises."""
+    make_whole(lab)
+    if not _may_lose_majority(lab):
+        return
+    first = lab.first
+    for machine in lab.members:
+        if machine is not first:
+            _forget_machine(lab, machine)
+    for name in sorted(lab.voters & lab.machines.keys()):
+        lab.join(lab.machines[name])
+    advice_pattern = "came back without their data.*coreto recover"
+    is_advised = eventually(lambda: re.search(advice_pattern, str(first.type("/status"))), SECONDS / 3)
+    require(is_advised, "a machine that knows why nobody can write says so", "/status names no lost disks")
+    require(lab.recover(first), "an advised command works", "recover")
+
+
+def _machines_for_a_copy(lab):
+    if not lab.has_teacher or not lab.codes or not lab.keeps_majority(lab.servers_on(lab.first)):
+        return []
+    return [name for name, machine in lab.machines.items() if not machine.command and not machine.is_full]
+
+
+@step(1, _machines_for_a_copy)
+def copy_folder(lab, name):
+    """Copy the first machine's data folder, and run both. The machine that is then replaced leaves the lab."""
+    make_whole(lab)
+    if name not in _machines_for_a_copy(lab):
+        return
+    original, copy = lab.first, lab.machines[name]
+    original.stop()
+    copy.command, copy.data = UP, lab.new_folder("first")
+    copy.note(f": {copy.data} is a copy of {original.data} on {original.name}")
+    shutil.copytree(original.home / original.data, copy.home / copy.data)
+    copy.start()
+    original.start()
+
+    def replaced_machines():
+        return [machine for machine in (original, copy) if "has replaced this machine" in machine.unread]
+
+    losers = eventually(replaced_machines, SECONDS / 3)
+    # Without its own server, the original finds no other server, and so never meets the copy.
+    # Exempt by running.md: "A server with old files has forgotten votes and writes that it acknowledged, so it stops"
+    if not losers and "This folder is an older copy" in original.unread:
+        losers = [original]
+    require(len(losers) == 1, "a lab has one first machine", f"replaced: {[machine.name for machine in losers]}")
+    copied_servers = lab.servers_on(original)  # either twin may have stopped, and must then be wiped
+    lab.wiped |= copied_servers
+    losers[0].reimage()
+    lab.first = copy if losers[0] is original else original
+    lab.places |= dict.fromkeys(copied_servers, lab.first)
+
+
+# Haste.
+
+
+def _repeatable_steps(lab):
+    return [f"{name} {words}" for name in REPEATABLE for words in KINDS[name].choices(lab)]
+
+
+@step(3, _repeatable_steps)
+def repeat(lab, name, *words):
+    """Do a step, and do it again as soon as the coordinator has appended an entry because of it."""
+    former_end = lab.log_end()
+    KINDS[name].perform(lab, *words)
+    deadline = time.monotonic() + 2 * SETTLE_SECONDS
+    while lab.log_end() in (None, former_end) and time.monotonic() < deadline:
+        time.sleep(POLL_SECONDS)  # the pauses of `eventually` would miss the moment
+    if " ".join(words) in KINDS[name].choices(lab):
+        KINDS[name].perform(lab, *words)
 
 
 # The network.
@@ -216,6 +320,16 @@ def slow_link(lab, name):
     lab.machines[name].set_slow(not lab.machines[name].is_slow)
 
 
+def _pairs_of_voters(lab):
+    return [" ".join(pair) for pair in itertools.combinations(sorted(lab.voters), 2)] if lab.has_teacher else []
+
+
+@step(1.5, _pairs_of_voters)
+def delay(lab, source, target):
+    lab.first.type(f"/delay {source} {target} 1s")
+    lab.first.has_delays = True
+
+
 # Commands on stopped servers.
 
 
@@ -235,6 +349,7 @@ def backup(lab, name):
     is_done, said = lab.run_offline(machine, "backup", folder)
     if is_done:
         held = lab.texts_in((machine.home / folder).glob("servers/*"))
+        # Exempt by lab.md: "both commands warn that later messages may be missing"
         if is_current or not re.search("may lack|are missing", said):
             require(held == lab.acknowledged, "a backup has what it claims", f"{len(held)} of {len(lab.acknowledged)}")
         lab.backup = machine, folder, held
@@ -246,6 +361,7 @@ def restore(lab):
     (machine, folder, held), data = lab.backup, lab.new_folder("restored")
     lab.stop_all()
     is_done, said = machine.run("restore", folder, "--new-cluster", "--data", data)
+    # Exempt by lab.md: "its servers stop, and commands on its folder fail"
     require(is_done or machine.is_full, "a backup has what it claims", said)
     if is_done:
         lab.acknowledged, lab.erased = list(held), []
@@ -262,6 +378,7 @@ def erase(lab):
     text = lab.acknowledged[0]
     lab.stop_all()
     is_done, said = lab.run_offline(lab.first, "erase", text)
+    # Exempt by running.md: "So `erase` lists the `/promote` and `/remove` commands that bring all votes"
     if changes := re.findall(r"/(promote|remove) ([\w-]+)", said):
         first, voters = lab.first, set(lab.voters)
         make_whole(lab)

@@ -18,8 +18,6 @@ class Teacher(Model):
         super().__init__(machines)
         self.codes = []
         """The flags that /invite teacher has shown."""
-        self.join_codes = {}
-        """The code that each machine was given last."""
         self.needless_advice = set()
         self.backup = None
         """The machine and the folder of the latest backup, and the texts that it has."""
@@ -37,6 +35,12 @@ class Teacher(Model):
         is_closed = self.voters <= self.servers_on(machine)
         if machine is self.first and machine.runs and is_closed and len(self.members) > 1:
             self.invitation()
+
+    def heal(self):
+        for machine in self.members:
+            if machine.has_delays and machine.runs:
+                machine.type("/heal")
+            machine.has_delays = False
 
     def found_cluster(self, first, data):
         """Start a new cluster. The other machines keep their files, but are no longer in the lab."""
@@ -63,8 +67,7 @@ class Teacher(Model):
             return False
         machine.data = data or (machine.data if machine.command else "server")
         machine.command = ("server", "--host", invitation[0], "--name", machine.name)
-        self.join_codes[machine] = code or invitation[1]
-        machine.start("--join", self.join_codes[machine])
+        machine.start("--join", code or invitation[1])
         eventually(lambda: not machine.runs or self.statuses().get(machine.name, {}).get("quorum"), SETTLE_SECONDS)
         return True
 
@@ -73,6 +76,8 @@ class Teacher(Model):
         answer = self.first.type(f"/{verb} {name}")
         wanted = self.voters | {name} if verb == "promote" else self.voters - {name}
         if "error" in answer:
+            # A step may be refused; at the end, `insist` requires the change. Only a refusal promises no effect.
+            # Exempt by protocol.md: "it may have been stored or not"
             is_refusal = answer.get("code") in ("refused", "no_coordinator", "no_quorum", "bad_request")
             if not is_refusal and eventually(lambda: self._has_voters(wanted), SETTLE_SECONDS):
                 self.voters = wanted
@@ -82,7 +87,8 @@ class Teacher(Model):
         def is_done():
             return votes(self.statuses().get(name, {})) == (verb == "promote") and self._has_voters(wanted)
 
-        if not any(machine.is_full for machine in self.members):  # the change itself may stop a server there
+        # Exempt by lab.md: "its servers stop, and commands on its folder fail"
+        if not any(machine.is_full for machine in self.members):
             require(eventually(is_done, VOTE_SECONDS), DONE, f"/{verb} {name}: {answer['done']}")
         return True
 
@@ -105,6 +111,7 @@ class Teacher(Model):
         if "This is the first machine of the lab now" in machine.unread:
             self.first = machine
             return True
+        # Exempt by lab.md: "A take-over needs a coordinator."
         machine.note(f"  # {machine.unread.strip()}")
         machine.require_unchanged(before)
         machine.command = former
@@ -133,6 +140,7 @@ class Teacher(Model):
         held = self.texts_in(machine.server_file(name).parent for name in self.servers_on(machine) - self.wiped)
         is_done, said = self.run_offline(machine, "recover", "--new-cluster")
         if is_done:
+            # Exempt by running.md: "a majority of the disks is lost: go on with what one server has"
             self.acknowledged = held if "are LOST" in said else self.acknowledged
             self.found_cluster(machine, machine.data)
         return is_done

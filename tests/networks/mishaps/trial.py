@@ -10,15 +10,16 @@ from pathlib import Path
 
 from tests.networks.hosts import NAMESPACES, Hosts
 from tests.networks.mishaps.advice import lose_each_machine, make_whole, spread_votes
+from tests.networks.mishaps.campaign import ANY_STEP, QUICK_STEP
 from tests.networks.mishaps.machines import Machine, ViolationError
-from tests.networks.mishaps.steps import draw, perform
+from tests.networks.mishaps.steps import SLOW_STEPS, draw, perform
 from tests.networks.mishaps.teacher import Teacher
 
 MACHINES = 4
 
 
 def run_trial(hosts, folder, plan, seed):
-    """`plan`: "laptop" or "lab", and then the steps; an empty one is drawn from the seed."""
+    """`plan`: "laptop" or "lab", and then the steps, or placeholders for them."""
     transcript, steps, violation = [], plan[:1], ("", "")
     lab = Teacher([Machine(hosts, host, folder, transcript) for host in hosts.names])
     try:
@@ -26,7 +27,8 @@ def run_trial(hosts, folder, plan, seed):
         if plan[0] == "lab":
             spread_votes(lab)
         for number, line in enumerate(plan[1:]):
-            steps.append(line or draw(lab, f"{seed} {number}"))
+            left_out = SLOW_STEPS if line == QUICK_STEP else ()
+            steps.append(draw(lab, f"{seed} {number}", left_out) if line in (ANY_STEP, QUICK_STEP) else line)
             transcript.append(f"--- {steps[-1]}")
             perform(lab, steps[-1])
         transcript.append("--- the end: follow the advice, give each machine one vote, and lose each in turn")
