@@ -307,3 +307,12 @@ def test_files_of_the_user_in_our_folder_keep_their_paths_through_every_wipe(fol
     folder.wipe_role(folder.reference)
     folder.wipe()
     assert {path for path in folder.path.rglob("*") if path.is_file()} == {*own_files, folder.path / "lock"}
+
+
+def test_wipe_deletes_the_nats_stream_whatever_its_files_are_called(folder):
+    assert folder.take()
+    for path in ("addresses", "n1/settings.conf", "n2/jetstream/account/streams/log/msgs/1.blk"):
+        (folder.stream / path).parent.mkdir(parents=True, exist_ok=True)
+        (folder.stream / path).write_text("of NATS")
+    folder.wipe()
+    assert [entry.name for entry in folder.path.iterdir()] == ["lock"]

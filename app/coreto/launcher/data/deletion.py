@@ -30,6 +30,7 @@ _OWN_PATH = re.compile(
     .*/
     (   (server|reference)\.db(-wal|-shm|-journal)?
     |   (server|reference)\.lock(\.machine)?
+    |   lock\.machine
     |   (cluster|teacher)(\.\d+)?\.key(\.next)?
     |   lab\.json
     |   people/[0-9a-f]{32}\.(json|lock|code)
