@@ -4,14 +4,14 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.roles import Village
+from tests.support.roles import ProcessCluster
 from tests.support.waiting import wait_until
 
 
 @pytest.fixture(scope="module")
-def village(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Village]:
+def village(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ProcessCluster]:
     """Nine processes of one cluster, with a bot; each must stop normally."""
-    with Village(tmp_path_factory.mktemp("village"), has_views=True) as made:
+    with ProcessCluster(tmp_path_factory.mktemp("village"), has_views=True) as made:
         wait_until(made.coordinator, "a coordinator", 60.0)
         made.start("bot", "bot", "--broker", made.frontend, "--rate", "2")
         yield made

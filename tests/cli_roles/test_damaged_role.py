@@ -5,7 +5,7 @@ import re
 import pytest
 
 from tests.support.plain import PlainClient
-from tests.support.roles import Village
+from tests.support.roles import ProcessCluster
 from tests.support.waiting import wait_applied, wait_until
 
 SECRET = "a message with a bit to flip"
@@ -38,7 +38,7 @@ def address(role):
 @pytest.mark.parametrize("moved", ["a", "abc"])
 def test_server_repairs_its_damaged_log_if_server_addresses_have_changed(tmp_path, context, moved):
     """No server knows an address beforehand: the genesis has none, and every start uses a different port."""
-    with Village(tmp_path) as village:
+    with ProcessCluster(tmp_path) as village:
         wait_until(
             lambda: all("is listening on" in village.roles[name].errors() for name in "abc"), "they listen", PATIENCE
         )

@@ -1,14 +1,14 @@
 """Two servers with the same name, as on copied machines: the second one stops (replication.md M5)."""
 
 from tests.support.plain import PlainClient
-from tests.support.roles import Village
+from tests.support.roles import ProcessCluster
 from tests.support.waiting import wait_until
 
 PATIENCE = 60.0
 
 
 def test_new_server_with_the_name_of_a_running_voter_stops(tmp_path, context):
-    with Village(tmp_path) as village, PlainClient(context, village.reference, PATIENCE) as reference:
+    with ProcessCluster(tmp_path) as village, PlainClient(context, village.reference, PATIENCE) as reference:
         wait_until(village.coordinator, "a coordinator", PATIENCE)
         coordinator = village.coordinator()
         taken, other, *_rest = (name for name in village.servers if name != coordinator)

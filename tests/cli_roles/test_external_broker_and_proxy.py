@@ -9,7 +9,7 @@ import zmq
 from tests.support.foreign import BareProxy, ForeignReference
 from tests.support.plain import NoAnswerError, PlainClient
 from tests.support.program import run
-from tests.support.roles import Role, Village
+from tests.support.roles import Role, ProcessCluster
 from tests.support.sockets import free_address
 from tests.support.subscriber import Subscriber
 from tests.support.waiting import wait_until
@@ -128,7 +128,7 @@ def test_a_cluster_of_one_needs_no_reference(tmp_path, connect):
 
 def test_three_of_our_servers_form_a_cluster_with_an_external_reference(tmp_path, context):
     reference = free_address()
-    with ForeignReference(reference), Village(tmp_path, ()) as village:
+    with ForeignReference(reference), ProcessCluster(tmp_path, ()) as village:
         for name in ("a", "b", "c"):
             village.start_server(name, "--genesis", "3", "--reference", reference)
         with PlainClient(context, village.frontend) as client:
@@ -145,7 +145,7 @@ def test_three_of_our_servers_form_a_cluster_with_an_external_reference(tmp_path
 
 def test_two_of_our_servers_form_a_cluster_behind_an_external_broker(tmp_path, context):
     clients, servers = free_address(), free_address()
-    with BareProxy((zmq.ROUTER, clients), (zmq.DEALER, servers)), Village(tmp_path, ()) as village:
+    with BareProxy((zmq.ROUTER, clients), (zmq.DEALER, servers)), ProcessCluster(tmp_path, ()) as village:
         for name in ("a", "b"):
             village.start(
                 name, "server", "--name", name, "--broker-rep", servers, "--proxy", village.xsub, "--genesis", "2",

@@ -11,7 +11,7 @@ from coreto.wire.timestamps import timestamp_kind
 from tests.support.foreign import FOREIGN_OFFSET, Dialect, ForeignReference, ForeignServer
 from tests.support.plain import PlainClient
 from tests.support.program import run
-from tests.support.roles import Village
+from tests.support.roles import ProcessCluster
 from tests.support.sockets import free_address
 from tests.support.waiting import wait_until
 
@@ -23,7 +23,7 @@ THEIRS = ("f1", "f2")
 def mixed(tmp_path_factory):
     """Two of our servers and two foreign ones that the reference knows."""
     with ExitStack() as stack:
-        village = stack.enter_context(Village(tmp_path_factory.mktemp("mixed"), OURS))
+        village = stack.enter_context(ProcessCluster(tmp_path_factory.mktemp("mixed"), OURS))
         backend = free_address()
         wait_until(lambda: {row["name"] for row in village.listed()} == set(OURS), "our servers on the list")
         theirs = [
@@ -146,7 +146,7 @@ def abroad(tmp_path_factory):
     """A broker for foreign servers, and where they connect."""
     folder = tmp_path_factory.mktemp("abroad")
     front, back = free_address(), free_address()
-    with Village(folder, ()) as village:
+    with ProcessCluster(folder, ()) as village:
         village.start("foreign", "broker", "--foreign-servers", "--frontend", front, "--foreign-backend", back)
         village.roles["foreign"].wait_said(back)
         yield village, front, back

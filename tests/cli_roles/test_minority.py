@@ -7,7 +7,7 @@ import zmq
 
 from tests.support.plain import PlainClient
 from tests.support.program import run
-from tests.support.roles import Village
+from tests.support.roles import ProcessCluster
 from tests.support.waiting import wait_until
 
 PATIENCE = 60.0
@@ -21,7 +21,7 @@ SENTENCES = {
 def minority(tmp_path_factory):
     """One server of three is left, and has noticed it."""
     context = zmq.Context()
-    with Village(tmp_path_factory.mktemp("minority")) as village:
+    with ProcessCluster(tmp_path_factory.mktemp("minority")) as village:
         wait_until(
             lambda: all("is listening on" in village.roles[name].errors() for name in "abc"), "they listen", PATIENCE
         )

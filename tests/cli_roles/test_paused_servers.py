@@ -9,8 +9,8 @@ import msgpack
 import pytest
 import zmq
 
-from tests.support.foreign import Tap
-from tests.support.roles import Village
+from tests.support.foreign import RecordingRelay
+from tests.support.roles import ProcessCluster
 from tests.support.sockets import free_address
 from tests.support.waiting import wait_until
 
@@ -19,12 +19,12 @@ COORDINATOR_SECONDS = 5.0
 ATTEMPTS = 5
 
 
-class TappedVillage(Village):
+class TappedVillage(ProcessCluster):
     """Each server connects to the broker through its own relay, which shows the traffic."""
 
     def __init__(self, folder):
         super().__init__(folder)
-        self.taps = {name: Tap(self.backend) for name in self.servers}
+        self.taps = {name: RecordingRelay(self.backend) for name in self.servers}
         # Fixed ports, because a restarted server would take its usual port, which another run may use.
         self.binds = {name: free_address() for name in self.servers}
 

@@ -6,7 +6,7 @@ from typing import NamedTuple
 import pytest
 
 from tests.support.cluster import Cluster, Server
-from tests.support.roles import Village
+from tests.support.roles import ProcessCluster
 from tests.support.waiting import wait_until
 
 FORMED_SECONDS = 60.0
@@ -29,7 +29,7 @@ def cluster(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
             yield running
             assert running.end() == 0
         return
-    with Village(folder, has_views=True) as village:
+    with ProcessCluster(folder, has_views=True) as village:
         wait_until(village.coordinator, "a coordinator", FORMED_SECONDS)
         servers = [Server(row["name"], row["rank"], row["addr"]) for row in village.listed()]
         village.start("bot", "bot", "--broker", village.frontend, "--rate", "1")

@@ -23,7 +23,7 @@ from tests.interop.jvm import JAVA_OPTIONS, JAVAC_OPTIONS
 from tests.support.cluster import Cluster
 from tests.support.plain import PlainClient
 from tests.support.program import END_SECONDS, environment
-from tests.support.roles import Role, Village
+from tests.support.roles import Role, ProcessCluster
 from tests.support.sockets import free_address
 from tests.support.subscriber import PROBE_CHANNEL, Subscriber
 from tests.support.waiting import wait_until
@@ -255,7 +255,7 @@ def both_wrote(folder, name):
 @pytest.mark.parametrize("kind", KINDS)
 def test_two_starter_servers_replicate_writes_and_keep_them_after_a_restart(commands, tmp_path, context, kind):
     servers = free_address()
-    with Village(tmp_path, ()) as village:
+    with ProcessCluster(tmp_path, ()) as village:
         village.roles["broker"].end()
         places = ["--frontend", village.frontend, "--foreign-servers", "--foreign-backend", servers]
         village.start("broker", "broker", *places).wait_said("is listening on")
@@ -303,7 +303,7 @@ def test_go_server_answers_while_signals_interrupt_its_threads(commands, tmp_pat
                 for thread in Path(f"/proc/{server.process.pid}/task").iterdir():
                     os.kill(int(thread.name), signal.SIGURG)
 
-    with Village(tmp_path, ()) as village, bound_socket(context, zmq.DEALER, [address], "--backend") as broker:
+    with ProcessCluster(tmp_path, ()) as village, bound_socket(context, zmq.DEALER, [address], "--backend") as broker:
         command = [*commands("go", "server"), "a", address, village.xsub, village.reference]
         with closing(Role(tmp_path, "a", command=command, cwd=tmp_path)) as server, ThreadPoolExecutor() as pool:
             wait_until(partial(broker.poll, 0, zmq.POLLOUT), "it has connected")

@@ -6,7 +6,7 @@ from playwright.sync_api import expect
 from tests.networks.hosts import Hosts, NoNamespacesError
 from tests.support.browser import chromium
 from tests.support.classroom import PROJECTOR, windows
-from tests.support.lesson_cards import LESSONS, give_lesson, look_at, press
+from tests.support.lesson_cards import LESSONS, give_lesson, photograph, press
 from tests.support.lesson_room import lesson_room
 from tests.support.students import noisy_class
 from tests.support.tools import needs
@@ -87,7 +87,7 @@ def test_student_can_pull_the_cable_of_the_coordinator_that_a_card_would_kill(tm
             if card.action:
                 press(page, "n")
             expect(shown.locator(".lesson-result")).to_be_visible()
-            look_at(prof, f"cable-{number + 1}")
+            photograph(prof, f"cable-{number + 1}")
             press(page, "n")
         assert {event["name"] for event in room.journal.events("role_ended")} == {"lab-02"}
 

@@ -9,7 +9,7 @@ from playwright.sync_api import expect
 from tests.networks.hosts import Hosts, NoNamespacesError
 from tests.support.browser import chromium
 from tests.support.classroom import PROJECTOR, windows
-from tests.support.lesson_cards import look_at
+from tests.support.lesson_cards import photograph
 from tests.support.lesson_room import SECONDS, lesson_room
 from tests.support.repetitions import repetitions
 from tests.support.tools import needs
@@ -87,7 +87,7 @@ def check_lenses(prof, unplugged, label):
             check(page, name, most)
             assert not page.locator(f"[data-server={name}] .roof, [data-role={name}] .roof").count()
         check_counts(page, ".health", most)
-        look_at(prof, f"{label}-{lens}")
+        photograph(prof, f"{label}-{lens}")
 
 
 def break_and_mend(seed, hosts, room, prof):

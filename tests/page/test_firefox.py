@@ -11,7 +11,7 @@ import pytest
 
 from coreto.net.own_address import LOOPBACK
 from coreto.page.hosting.journal_page import serve_recording
-from tests.support.lenses import TALK, exported, scripted
+from tests.support.lenses import CHAT_SCRIPT, exported, scripted
 from tests.support.tools import needs, require
 
 pytestmark = [needs("firefox"), pytest.mark.timeout(400)]
@@ -98,7 +98,7 @@ async def visit(remote, addresses):
 
 
 def test_served_and_exported_page_work_in_firefox(tmp_path):
-    events, _ = scripted(3, TALK, "clock s1 5", "run 6", "crash s3", "run 4")
+    events, _ = scripted(3, CHAT_SCRIPT, "clock s1 5", "run 6", "crash s3", "run 4")
     server, address = serve_recording(events, LOOPBACK, 0)
     try:
         with firefox(tmp_path / "profile") as remote:

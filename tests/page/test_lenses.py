@@ -10,7 +10,7 @@ from coreto.journal.events import ClockRound, FaultChanged, Promised, RoleChange
 from coreto.journal.traffic_events import LogChanged
 from tests.support.browser import serious_accessibility_problems
 from tests.support.lenses import (
-    TALK,
+    CHAT_SCRIPT,
     check_log,
     exported,
     go_to_end,
@@ -95,7 +95,7 @@ def check_shading(events):
 
 def test_every_lamport_sum_and_the_shading_follow_from_the_lanes(browser, tmp_path):
     more = "publish ana geral a", "publish caio geral b", "run 0.2"
-    with tab(browser, exported(scripted(3, TALK, *more)[0], tmp_path)) as page:
+    with tab(browser, exported(scripted(3, CHAT_SCRIPT, *more)[0], tmp_path)) as page:
         press(page, "t")
         events = events_on_screen(page)
         receipts = [event["who"] for event in events if "receive" in event["looks"]]
@@ -308,7 +308,7 @@ def disks_of(stage):
     ],
 )
 def test_log_shows_what_is_on_each_disk(browser, tmp_path, servers, commands, headline):
-    events, stage = scripted(servers, TALK, *commands)
+    events, stage = scripted(servers, CHAT_SCRIPT, *commands)
     with tab(browser, exported(events, tmp_path)) as page:
         go_to_end(page)
         press(page, "d")
@@ -320,7 +320,7 @@ def test_entries_that_only_say_who_has_read_do_not_push_messages_out_of_the_log(
     def as_read(entry):
         return replace(entry, kind="place") if entry.kind == "message" else entry
 
-    events, _ = scripted(3, TALK, *["message ana bia oi", "run 0.2"] * 6)
+    events, _ = scripted(3, CHAT_SCRIPT, *["message ana bia oi", "run 0.2"] * 6)
     events = [replace(e, entries=tuple(map(as_read, e.entries))) if isinstance(e, LogChanged) else e for e in events]
     with tab(browser, exported(events, tmp_path)) as page:
         go_to_end(page)

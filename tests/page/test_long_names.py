@@ -5,7 +5,7 @@ import re
 import msgspec
 
 from tests.support.browser import unreadable_texts
-from tests.support.lenses import TALK, exported, go_to_end, press, scripted, tab
+from tests.support.lenses import CHAT_SCRIPT, exported, go_to_end, press, scripted, tab
 
 NAMES = [f"lab-0{number}" for number in range(1, 6)]
 MESSAGE = "quem manda agora?"
@@ -23,7 +23,7 @@ def with_long_names(event):
 
 
 def test_names_labels_and_the_message_of_a_card_are_whole_in_every_lens(browser, tmp_path):
-    commands = (TALK, "clock s1 5", "run 6", "crash s5", "run 4", "publish bia geral a", "run 0.5")
+    commands = (CHAT_SCRIPT, "clock s1 5", "run 6", "crash s5", "run 4", "publish bia geral a", "run 0.5")
     events = [with_long_names(event) for event in scripted(5, *commands)[0]]
     problems = set()
     with tab(browser, exported(events, tmp_path), locale="pt-BR") as page:

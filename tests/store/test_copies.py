@@ -10,7 +10,7 @@ from coreto.store.copies import copy_file, enter_new_cluster, epoch_above, has_w
 from coreto.store.database import StoreError
 from coreto.store.server import FILE_NAME, BootstrapRecord, ServerStore, opened
 from coreto.wire.log import Config, Epoch, Voter
-from tests.support.logs import after, batches, born, config_entry, entry, logged
+from tests.support.logs import after, batches, bootstrapped_store, config_entry, entry, logged
 
 PROMISED = 9
 NEW = BootstrapRecord("n1", "new-1", "new cluster", Config((Voter("new-1", "n1"), Voter("new-2", "n2"))), 1)
@@ -24,7 +24,7 @@ def silent(share):
 def old(tmp_path):
     """A server with a promise newer than its log, and with changed voters."""
     one = after(batches(2)[0], [config_entry("s1", "s2", "s4"), entry("after")], Epoch(4, "id-s1"))
-    with closing(born(tmp_path / "old", "s1", "s2", "s3")) as store:
+    with closing(bootstrapped_store(tmp_path / "old", "s1", "s2", "s3")) as store:
         store.begin_incarnation()
         meta = (("promised", (PROMISED, "id-s2")), ("commit", (3,)), ("published", (2,)), ("checkpoint", (3, 77)))
         rows = (TableWrite("messages", ("geral", 1), (2,)),)
@@ -86,7 +86,7 @@ def test_copied_server_keeps_derived_tables_but_no_data_about_its_peers(new):
 
 
 def test_copied_server_with_an_empty_log_gets_a_configuration(tmp_path):
-    born(tmp_path / "old").close()
+    bootstrapped_store(tmp_path / "old").close()
     copy_file(tmp_path / "old" / FILE_NAME, tmp_path / "new" / FILE_NAME, silent)
     enter_new_cluster(tmp_path / "new", NEW, epoch_above(tmp_path / "old", NEW.cluster))
     with closing(ServerStore(tmp_path / "new")) as store:
@@ -95,12 +95,12 @@ def test_copied_server_with_an_empty_log_gets_a_configuration(tmp_path):
 
 
 def test_copy_is_refused_if_the_file_is_still_open(tmp_path):
-    with closing(born(tmp_path / "old")), pytest.raises(StoreError, match="locked"):
+    with closing(bootstrapped_store(tmp_path / "old")), pytest.raises(StoreError, match="locked"):
         copy_file(tmp_path / "old" / FILE_NAME, tmp_path / "new" / FILE_NAME, silent)
 
 
 def test_copy_includes_a_write_ahead_log_that_was_left_behind(tmp_path):
-    with closing(born(tmp_path / "running")) as store:
+    with closing(bootstrapped_store(tmp_path / "running")) as store:
         store.persist(logged(*batches(2, 3)))
         shutil.copytree(tmp_path / "running", tmp_path / "killed")
     assert has_wal(tmp_path / "killed" / FILE_NAME)
@@ -111,7 +111,7 @@ def test_copy_includes_a_write_ahead_log_that_was_left_behind(tmp_path):
 
 
 def test_copy_that_fails_gives_a_clear_error(tmp_path):
-    born(tmp_path / "old").close()
+    bootstrapped_store(tmp_path / "old").close()
     (tmp_path / "file").write_text("no folder")
     with pytest.raises(StoreError, match="cannot be copied"):
         copy_file(tmp_path / "old" / FILE_NAME, tmp_path / "file" / FILE_NAME, silent)

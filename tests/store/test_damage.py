@@ -7,14 +7,14 @@ import pytest
 
 from coreto.core.interfaces import DamageError
 from coreto.store.server import FILE_NAME, ServerStore
-from tests.support.logs import after, batches, born, config_entry, entry, logged
+from tests.support.logs import after, batches, bootstrapped_store, config_entry, entry, logged
 
 
 @pytest.fixture
 def folder(tmp_path):
     """The folder of a server with two batches in its log."""
     one = after(None, [config_entry("s1"), entry("two"), entry("three")])
-    with closing(born(tmp_path)) as store:
+    with closing(bootstrapped_store(tmp_path)) as store:
         store.persist(logged(one, after(one, [entry("four"), config_entry("s1", "s2")])))
     return tmp_path
 

@@ -13,7 +13,7 @@ from coreto.store.damage import chain_before
 from coreto.store.log import LOG_SCHEMA, SCRUB_BYTES, TAIL_ROWS, StoredLog
 from coreto.store.server import ServerStore
 from coreto.wire.log import Batch
-from tests.support.logs import after, batches, born, config_entry, entry, logged
+from tests.support.logs import after, batches, bootstrapped_store, config_entry, entry, logged
 
 COLUMNS = ["count", "counter", "replica", "chain", "checksum", "has_config", "body"]
 
@@ -282,7 +282,7 @@ def test_repair_that_overlaps_an_intact_row_keeps_the_other_entries_of_that_row(
 @pytest.mark.parametrize(("first", "last"), [(1, 3), (4, 4)])
 def test_repair_with_entries_that_do_not_match_the_log_changes_nothing(tmp_path, first, last):
     one, two, three = batches(3, 1, 4)
-    with closing(born(tmp_path)) as store:
+    with closing(bootstrapped_store(tmp_path)) as store:
         store.persist(logged(one, two, three))
         before = None if first == 1 else one
         wrong = after(before, [entry("wrong")] * (last - first + 1))

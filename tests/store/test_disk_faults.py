@@ -13,7 +13,7 @@ from coreto.core.interfaces import DamageError
 from coreto.store.database import DiskError, StoreError
 from coreto.store.server import FILE_NAME, MovedError, ServerStore, read_bootstrap_record
 from coreto.wire.log import Batch
-from tests.support.logs import after, batches, born, config_entry, logged
+from tests.support.logs import after, batches, bootstrapped_store, config_entry, logged
 from tests.support.systems import deletes_open_files
 
 SIZES = (3, 40, 1, 60, 2, 80)
@@ -25,7 +25,7 @@ def whole(tmp_path_factory):
     """The folder of a server that was stopped normally."""
     folder = tmp_path_factory.mktemp("servers") / "whole"
     made = batches(*SIZES)
-    with closing(born(folder)) as store:
+    with closing(bootstrapped_store(folder)) as store:
         store.persist(logged(*made, after(made[-1], [config_entry("s1", "s2")])))
         rows = tuple(TableWrite("messages", ("geral", n), (n,)) for n in range(300))
         store.persist(Persist(2, meta=(("promised", PROMISED),), tables=rows))
@@ -100,7 +100,7 @@ def test_reading_the_identity_in_a_damaged_file_gives_a_clear_error(whole, tmp_p
 @pytest.mark.parametrize("use", [lambda store: store.persist(logged(batches(1)[0])), lambda store: store.scrub(1)])
 @deletes_open_files
 def test_deleted_file_is_noticed_at_the_next_use(tmp_path, suffix, use):
-    with closing(born(tmp_path / "s1")) as store:
+    with closing(bootstrapped_store(tmp_path / "s1")) as store:
         (tmp_path / "s1" / f"{FILE_NAME}{suffix}").unlink()
         with pytest.raises(MovedError):
             use(store)
@@ -108,7 +108,7 @@ def test_deleted_file_is_noticed_at_the_next_use(tmp_path, suffix, use):
 
 @deletes_open_files
 def test_folder_replaced_by_a_copy_is_noticed(tmp_path):
-    with closing(born(tmp_path / "s1")) as store:
+    with closing(bootstrapped_store(tmp_path / "s1")) as store:
         shutil.copytree(tmp_path / "s1", tmp_path / "copy")
         shutil.rmtree(tmp_path / "s1")
         (tmp_path / "copy").rename(tmp_path / "s1")

@@ -9,7 +9,7 @@ from coreto.store.database import StoreError, open_database
 from coreto.store.log import LOG_SCHEMA, StoredLog
 from coreto.store.migrations import Migration, newest_format
 from coreto.store.server import FILE_NAME, SCHEMA, ServerStore
-from tests.support.logs import batches, bootstrap_record, born, logged
+from tests.support.logs import batches, bootstrap_record, bootstrapped_store, logged
 
 OLD = ("CREATE TABLE things (name)",)
 NEW = ("CREATE TABLE things (name, size)", "CREATE TABLE places (name)")
@@ -91,7 +91,7 @@ def make_old(folder):
 
 def test_migrated_server_detects_a_missing_end_of_its_log(tmp_path):
     one, two = batches(2, 1)
-    with closing(born(tmp_path)) as store:
+    with closing(bootstrapped_store(tmp_path)) as store:
         store.persist(logged(one))
     make_old(tmp_path)
     with closing(ServerStore(tmp_path)) as store:

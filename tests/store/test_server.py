@@ -9,7 +9,7 @@ import pytest
 from coreto.core.effects import Persist, TableWrite
 from coreto.store.server import FILE_NAME, ServerStore, read_bootstrap_record
 from coreto.wire.log import Epoch
-from tests.support.logs import batches, bootstrap_record, born, logged
+from tests.support.logs import batches, bootstrap_record, bootstrapped_store, logged
 
 WAL_HEADER, FRAME_HEADER = 32, 24
 EVERYTHING = Persist(
@@ -22,7 +22,7 @@ EVERYTHING = Persist(
 
 @pytest.fixture
 def store(tmp_path):
-    with closing(born(tmp_path / "s1", "s1", "s2")) as opened:
+    with closing(bootstrapped_store(tmp_path / "s1", "s1", "s2")) as opened:
         yield opened
 
 
@@ -62,7 +62,7 @@ def assert_nothing(store):
 
 
 def test_persisted_data_survives_reopening(tmp_path):
-    with closing(born(tmp_path)) as store:
+    with closing(bootstrapped_store(tmp_path)) as store:
         store.persist(EVERYTHING)
     with reopened(tmp_path) as store:
         assert_everything(store)
@@ -90,7 +90,7 @@ def test_a_disk_write_is_one_transaction(store, tmp_path):
     ids=["log", "tables", "meta"],
 )
 def test_disk_write_that_fails_changes_nothing(tmp_path, broken):
-    with closing(born(tmp_path)) as store, pytest.raises(Exception):  # noqa: B017 -- whatever fails
+    with closing(bootstrapped_store(tmp_path)) as store, pytest.raises(Exception):  # noqa: B017 -- whatever fails
         store.persist(broken)
     with reopened(tmp_path) as store:
         assert_nothing(store)
@@ -105,7 +105,7 @@ def test_successive_disk_writes_extend_and_truncate_the_log(store):
 
 
 def test_each_start_increases_the_incarnation_number(tmp_path):
-    born(tmp_path).close()
+    bootstrapped_store(tmp_path).close()
     lives = []
     for _ in range(3):
         with reopened(tmp_path) as store:
@@ -157,5 +157,5 @@ def test_identity_of_a_server_can_be_read_from_its_folder(tmp_path):
     assert read_bootstrap_record(tmp_path) is None
     (tmp_path / FILE_NAME).touch()
     assert read_bootstrap_record(tmp_path) is None
-    born(tmp_path).close()
+    bootstrapped_store(tmp_path).close()
     assert read_bootstrap_record(tmp_path) == bootstrap_record()

@@ -17,7 +17,7 @@ from tests.support.waiting import wait_until
 CATALOGUE = Path(texts.__file__).parent / "locale/pt/LC_MESSAGES/coreto.po"
 COMMAND = re.compile(r"`coreto ([^`]+)`|(?<=: )coreto ([a-z].*)$")
 """A command stands in backquotes, or at the end of a message after a colon."""
-ASKING = ("reset", "recover", "erase")
+NEED_CONFIRMATION = ("reset", "recover", "erase")
 MESSAGES = ["one", "two", "three"]
 SECONDS = 60.0
 
@@ -28,23 +28,23 @@ def messages_with_commands():
         return [message.id for message in read_po(file) if COMMAND.search(message.id)]
 
 
-def advised(said, words, **chosen):
-    """Find a message in `said`, and return its commands as lists of arguments.
+def advised(output, literal, **substitutes):
+    """Find a message in `output`, and return its commands as lists of arguments.
 
-    `words`: a literal that only this message of the catalogue contains. `test_advice_list` looks for these calls.
-    `chosen`: what the reader puts in place of a word in capitals, such as FOLDER.
+    `literal`: a literal that only this message of the catalogue contains. `test_advice_list` looks for these calls.
+    `substitutes`: what the reader puts in place of a word in capitals, such as FOLDER.
     """
-    (message,) = [each for each in messages_with_commands() if words in each]
+    (message,) = [candidate for candidate in messages_with_commands() if literal in candidate]
     pattern = "".join(re.escape(text) + (".*?" if field else "") for text, field, *_ in Formatter().parse(message))
-    found = re.search(pattern, said)
-    assert found, f"not said: {message}\nbut: {said}"
-    commands = [shlex.split(quoted or last) for quoted, last in COMMAND.findall(found[0])]
-    return [[str(chosen[word]) if re.fullmatch("[A-Z]+", word) else word for word in each] for each in commands]
+    match = re.search(pattern, output)
+    assert match, f"not said: {message}\nbut: {output}"
+    commands = [shlex.split(quoted or trailing) for quoted, trailing in COMMAND.findall(match[0])]
+    return [[str(substitutes[word]) if re.fullmatch("[A-Z]+", word) else word for word in command] for command in commands]
 
 
 def follow(call, command):
     """Run a command that ends by itself, and agree if it asks."""
-    finished = call(*command, *(["--yes"] if command[0] in ASKING else []))
+    finished = call(*command, *(["--yes"] if command[0] in NEED_CONFIRMATION else []))
     assert finished.returncode == 0, finished.stderr
     return finished
 

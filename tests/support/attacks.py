@@ -43,15 +43,15 @@ def connect(port: int) -> socket.socket:
 def greet(port: int, kind: bytes) -> socket.socket:
     """Open a connection and complete its handshake as this type of socket; raise `OSError` if it is refused."""
     with ExitStack() as stack:
-        made = stack.enter_context(connect(port))
-        made.sendall(GREETING + ready(kind))
-        heard = b""
-        while b"READY" not in heard:
-            heard += (new := made.recv(1000))
-            if not new:
+        connection = stack.enter_context(connect(port))
+        connection.sendall(GREETING + ready(kind))
+        received = b""
+        while b"READY" not in received:
+            received += (chunk := connection.recv(1000))
+            if not chunk:
                 raise ConnectionError("refused in the handshake")
         stack.pop_all()
-    return made
+    return connection
 
 
 def ready(kind: bytes) -> bytes:
@@ -62,30 +62,30 @@ def ready(kind: bytes) -> bytes:
 
 def endless(port: int, kind: bytes, seconds: float, bytes_per_second: int | None = None) -> int:
     """Send frames of an endless message until disconnected; return the MiB sent, -1 if it was never disconnected."""
-    sent, rest, began = 0, b"", time.monotonic()
-    with contextlib.suppress(ConnectionError), greet(port, kind) as made:
-        while time.monotonic() < began + seconds:
-            _readable, writable, _ = select.select([made], [made], [], CONNECT_SECONDS)
-            if is_ended(made):
+    sent, unsent, started_at = 0, b"", time.monotonic()
+    with contextlib.suppress(ConnectionError), greet(port, kind) as connection:
+        while time.monotonic() < started_at + seconds:
+            _readable, writable, _ = select.select([connection], [connection], [], CONNECT_SECONDS)
+            if is_ended(connection):
                 return sent // 1024**2
             if writable:
-                rest = rest or MORE * 100
-                written = made.send(rest)
-                sent, rest = sent + written, rest[written:]
+                unsent = unsent or MORE * 100
+                written = connection.send(unsent)
+                sent, unsent = sent + written, unsent[written:]
             if bytes_per_second:
-                time.sleep(max(0.0, began + sent / bytes_per_second - time.monotonic()))
+                time.sleep(max(0.0, started_at + sent / bytes_per_second - time.monotonic()))
         return -1
     return sent // 1024**2
 
 
 def half_open(port: int, count: int) -> list[socket.socket]:
     """Begin this many handshakes, and complete none."""
-    made = []
+    connections = []
     for _ in range(count):
         with contextlib.suppress(OSError):
-            made.append(connect(port))
-            made[-1].sendall(GREETING[:20])
-    return made
+            connections.append(connect(port))
+            connections[-1].sendall(GREETING[:20])
+    return connections
 
 
 def is_ended(connection: socket.socket) -> bool:
@@ -103,6 +103,6 @@ def is_ended(connection: socket.socket) -> bool:
 
 def say(port: int, kind: bytes, *bodies: bytes) -> None:
     """Send messages of one frame, each after an empty delimiter, as a REQ socket does."""
-    with contextlib.suppress(ConnectionError), greet(port, kind) as made:
+    with contextlib.suppress(ConnectionError), greet(port, kind) as connection:
         for body in bodies:
-            made.sendall(b"\x01\x00" + b"\x02" + struct.pack(">Q", len(body)) + body)
+            connection.sendall(b"\x01\x00" + b"\x02" + struct.pack(">Q", len(body)) + body)

@@ -50,15 +50,15 @@ class FakeServer:
     def ready(self, incarnation: int = 1) -> None:
         """Send a heartbeat."""
         role = "coordinator" if self._epoch else "follower"
-        place = {"role": role, "epoch": Epoch(self._epoch, self._name), "commit": 0, "applied": 0}
-        who = {"name": self._name, "replica": f"id-{self._name}", "cluster": "cluster", "incarnation": incarnation}
-        self.send_raw(write(Ready(**who, **place)))  # type: ignore[arg-type]  # the keys are known
+        state = {"role": role, "epoch": Epoch(self._epoch, self._name), "commit": 0, "applied": 0}
+        identity = {"name": self._name, "replica": f"id-{self._name}", "cluster": "cluster", "incarnation": incarnation}
+        self.send_raw(write(Ready(**identity, **state)))  # type: ignore[arg-type]  # the keys are known
 
     def open(self, start: int) -> RegisterSession:
         """Wait until the broker asks for its start, and answer."""
-        asked = self.receive(RegisterSession)
-        self.send_raw(write(SessionRegistered(nonce=asked.nonce, session_id=start)))
-        return asked
+        registration = self.receive(RegisterSession)
+        self.send_raw(write(SessionRegistered(nonce=registration.nonce, session_id=start)))
+        return registration
 
     def work(self, count: int = 1) -> list[WorkItem]:
         """Receive this many requests."""
@@ -71,7 +71,7 @@ class FakeServer:
 
     def has_work(self) -> bool:
         """Whether a request arrives soon."""
-        self._take(HEARTBEAT_MS)
+        self._receive_waiting(HEARTBEAT_MS)
         return any(isinstance(message, Work) for message in self.waiting)
 
     def answer(self, item: WorkItem, code: str = "ok", index: int = 0, **data: object) -> None:
@@ -91,7 +91,7 @@ class FakeServer:
                     return message
             assert time.monotonic() < deadline, f"{self._name} got no {kind.__name__}"
             self.ready()
-            self._take(HEARTBEAT_MS)
+            self._receive_waiting(HEARTBEAT_MS)
 
     def send_raw(self, *frames: bytes) -> None:
         """Send any frames."""
@@ -101,7 +101,7 @@ class FakeServer:
         """Close the connection."""
         self._socket.close()
 
-    def _take(self, milliseconds: int) -> None:
+    def _receive_waiting(self, milliseconds: int) -> None:
         while self._socket.poll(milliseconds):
             raw = self._socket.recv()
             message = read(raw) if raw != PROBE else None

@@ -74,11 +74,11 @@ class Broken:
 
     def _is_settled(self) -> bool:
         try:
-            told = [self.ask(name, "status") for name in self.servers]
-            leads = [status["name"] for status in told if status["role"] == "coordinator"]
+            statuses = [self.ask(name, "status") for name in self.servers]
+            coordinators = [status["name"] for status in statuses if status["role"] == "coordinator"]
             return (
-                len(leads) == 1
-                and {status["coordinator"] for status in told} == set(leads)
+                len(coordinators) == 1
+                and {status["coordinator"] for status in statuses} == set(coordinators)
                 and all(self.acknowledged <= set(self.ask(name, "users")["users"]) for name in self.servers)
             )
         except ClientError:
@@ -91,13 +91,13 @@ def breaking(kind: str, say: Callable[[str], None] | None = None, *, detailed: b
 
     `detailed`: its journal holds every message.
     """
-    said: list[str] = []
-    wanted = plan("both" if kind == "threads" else "tcp", say=say or said.append)
-    cluster = cluster_of(msgspec.structs.replace(wanted, detailed=detailed, processes=kind != "threads"))
+    notices: list[str] = []
+    cluster_plan = plan("both" if kind == "threads" else "tcp", say=say or notices.append)
+    cluster = cluster_of(msgspec.structs.replace(cluster_plan, detailed=detailed, processes=kind != "threads"))
     try:
         assert cluster.take_folder()
         within(START_SECONDS, cluster.start, "the start of the cluster")
-        broken = Broken(cluster, said)
+        broken = Broken(cluster, notices)
         try:
             yield broken
         finally:

@@ -39,8 +39,8 @@ def accessibility_problems(page, impacts=("minor", "moderate", "serious", "criti
         missing("axe-core (npm install)")
     if not page.evaluate("'axe' in globalThis"):
         page.evaluate(AXE.read_text("utf-8"))  # a script element would be refused by the page's content policy
-    found = page.evaluate("axe.run({ resultTypes: ['violations'] }).then(result => result.violations)")
-    return [(one["id"], [node["html"] for node in one["nodes"]]) for one in found if one["impact"] in impacts]
+    violations = page.evaluate("axe.run({ resultTypes: ['violations'] }).then(result => result.violations)")
+    return [(violation["id"], [node["html"] for node in violation["nodes"]]) for violation in violations if violation["impact"] in impacts]
 
 
 def unreadable_texts(page, scrolling="", whole=()):

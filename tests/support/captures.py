@@ -91,7 +91,7 @@ def pcapng(packets, order="<", names=None):
             block(6, struct.pack(order + "5I", number % 2, *divmod(ticks, 2**32), len(frame), len(frame)) + frame)
         )
     records = [
-        option(1, ipaddress.ip_address(one).packed + name.encode() + b"\0") for one, name in (names or {}).items()
+        option(1, ipaddress.ip_address(address).packed + name.encode() + b"\0") for address, name in (names or {}).items()
     ]
     return b"".join([*parts, block(4, b"".join(records) + bytes(4))])
 
@@ -115,7 +115,7 @@ def handshake(socket, routing_id=b""):
 
 
 def message(*frames):
-    return b"".join(frame(body, place < len(frames) - 1) for place, body in enumerate(frames))
+    return b"".join(frame(body, index < len(frames) - 1) for index, body in enumerate(frames))
 
 
 def varint(number):
@@ -144,8 +144,8 @@ class End:
 
     peer: End
 
-    def __init__(self, wire, place, sequence):
-        self.wire, self.place, self.sequence = wire, place, sequence
+    def __init__(self, wire, endpoint, sequence):
+        self.wire, self.place, self.sequence = wire, endpoint, sequence
 
     def write(self, data=b"", flags=ACK):
         for begin in range(0, len(data) or 1, 60_000):
@@ -171,33 +171,33 @@ class Wire:
         self.packets = []
         self.now = BEGAN
         self._port = 40_000
-        self._first = first_sequence
+        self._first_sequence = first_sequence
 
     def wait(self, seconds):
         self.now += seconds
 
     def ends(self, source, target, port):
         self._port += 1
-        near, far = End(self, (source, self._port), self._first), End(self, (target, port), self._first + 77)
-        near.peer, far.peer = far, near
-        return near, far
+        client_end, listener_end = End(self, (source, self._port), self._first_sequence), End(self, (target, port), self._first_sequence + 77)
+        client_end.peer, listener_end.peer = listener_end, client_end
+        return client_end, listener_end
 
     def tcp(self, source, target, port):
-        near, far = self.ends(source, target, port)
-        near.write(flags=SYN)
-        far.write(flags=SYN | ACK)
-        return near, far
+        client_end, listener_end = self.ends(source, target, port)
+        client_end.write(flags=SYN)
+        listener_end.write(flags=SYN | ACK)
+        return client_end, listener_end
 
     def connect(self, source, socket, target, its_socket, port=5555, routing_id=b""):
-        near, far = self.tcp(source, target, port)
-        near.write(handshake(socket, routing_id))
-        far.write(handshake(its_socket))
-        return near, far
+        client_end, listener_end = self.tcp(source, target, port)
+        client_end.write(handshake(socket, routing_id))
+        listener_end.write(handshake(its_socket))
+        return client_end, listener_end
 
     def dns(self, asker, name, address=None, *, answered=True):
         question = b"".join(bytes([len(label)]) + label.encode() for label in name.split(".")) + b"\0\0\1\0\1"
-        asking = struct.pack("!6H", 1, 0x0100, 1, 0, 0, 0) + question
-        self.packets.append(Packet(self.now, (asker, 33_000), ("10.0.0.53", 53), 0, 0, 0, asking, is_udp=True))
+        query = struct.pack("!6H", 1, 0x0100, 1, 0, 0, 0) + question
+        self.packets.append(Packet(self.now, (asker, 33_000), ("10.0.0.53", 53), 0, 0, 0, query, is_udp=True))
         if not answered:
             return
         answer = b"\xc0\x0c\0\1\0\1\0\0\0\x3c\0\4" + ipaddress.ip_address(address).packed if address else b""
@@ -255,9 +255,9 @@ class System:
     def chat(self, rounds=10, beating=tuple(SERVERS)):
         for number in range(rounds):
             self.wire.wait(0.2)
-            for place, client in enumerate(CLIENTS):
+            for index, client in enumerate(CLIENTS):
                 servers = list(self.work)
-                self.request(client, servers[(number + place) % len(servers)], "publish", "oi")
+                self.request(client, servers[(number + index) % len(servers)], "publish", "oi")
             for name in self.work.keys() & set(beating) if number % 3 == 2 else ():
                 self.ask_reference(name, "heartbeat")
         return self
@@ -287,9 +287,9 @@ class System:
     def publish(self, server, topic, **fields):
         raw = self._encode(server, fields, 6)
         self.publishing[server][0].send(topic, raw)
-        for name, (_near, far) in self.listening.items():
+        for name, (_client_end, listener_end) in self.listening.items():
             if topic == (b"servers" if name in SERVERS else b"geral"):
-                far.send(topic, raw)
+                listener_end.send(topic, raw)
 
     def _subscribe(self, name, address, topic):
         self.listening[name] = self.wire.connect(address, "SUB", PROXY, "XPUB", 5558)
@@ -333,6 +333,6 @@ def tapped(capture, **options):
 
 
 def messages_of(capture, **options):
-    found = []
-    tapped(capture, on_message=found.append, **options)
-    return found
+    messages = []
+    tapped(capture, on_message=messages.append, **options)
+    return messages

@@ -35,19 +35,19 @@ class OpenToPhones(Addresses, frozen=True):
 
 
 @contextmanager
-def taught_cluster(views=(), **wanted):
+def taught_cluster(views=(), **plan_options):
     """Yield a running cluster with its page, and the page's address for phones."""
-    page, owner, troubles = LivePage(), OwnerSecret(secrets.token_bytes(32)), list[str]()
-    planned = replace(plan(**wanted), sink=page.record, page=page, owner=owner, detailed=True, views=views)
-    with running(planned) as cluster:
+    page, owner, errors = LivePage(), OwnerSecret(secrets.token_bytes(32)), list[str]()
+    cluster_plan = replace(plan(**plan_options), sink=page.record, page=page, owner=owner, detailed=True, views=views)
+    with running(cluster_plan) as cluster:
         try:
-            addresses = OpenToPhones("both", planned.addresses.host, planned.addresses.base_port)
-            address = page.open(cluster, addresses, owner, troubles.append)
+            addresses = OpenToPhones("both", cluster_plan.addresses.host, cluster_plan.addresses.base_port)
+            address = page.open(cluster, addresses, owner, errors.append)
             phones = ControlClient(cluster.folder.control).ask(ShowPage(share=True))["phones"]
             yield ShownCluster(address, cluster.broker, cluster.folder.path, os.getpid()), phones
         finally:
             page.close()
-    assert troubles == []
+    assert errors == []
 
 
 class Window:
@@ -96,10 +96,10 @@ class Window:
         if self.page.locator(".chat-back").is_visible():
             self.page.click(".chat-back")
 
-    def open(self, place):
+    def open(self, conversation):
         self.show_places()
-        self.page.click(f'[data-place="{place}"]')
-        self.is_in(f"@ {place[1:]}" if place.startswith("@") else f"# {place}")
+        self.page.click(f'[data-place="{conversation}"]')
+        self.is_in(f"@ {conversation[1:]}" if conversation.startswith("@") else f"# {conversation}")
 
     def texts(self):
         return self.page.locator("[data-index] .chat-text").all_text_contents()
@@ -122,7 +122,7 @@ class Window:
 @contextmanager
 def windows(browser):
     """Yield a function that opens an address in a new window. No window may have an error in its console."""
-    opened = []
+    open_windows = []
     with ExitStack() as stack:
 
         def open_window(address, size=PHONE, before="", **options):
@@ -131,9 +131,9 @@ def windows(browser):
             context = browser.new_context(**{"viewport": viewport, "locale": "en", **touch, **options})
             stack.callback(context.close)
             context.add_init_script(before)
-            opened.append(Window(context.new_page()))
-            opened[-1].page.goto(address)
-            return opened[-1]
+            open_windows.append(Window(context.new_page()))
+            open_windows[-1].page.goto(address)
+            return open_windows[-1]
 
         yield open_window
-    assert [error for window in opened for error in window.errors] == []
+    assert [error for window in open_windows for error in window.errors] == []

@@ -80,8 +80,8 @@ class Cluster:
     @property
     def servers(self) -> list[Server]:
         """The servers in order of rank."""
-        found = [Server(row["name"], row["rank"], row["address"]) for row in self.ready["servers"]]
-        return sorted(found, key=lambda server: server.rank)
+        servers = [Server(row["name"], row["rank"], row["address"]) for row in self.ready["servers"]]
+        return sorted(servers, key=lambda server: server.rank)
 
     # Starting and stopping.
 
@@ -110,7 +110,7 @@ class Cluster:
             line = self._lines.get(timeout=seconds)
         except queue.Empty:
             raise AssertionError(f"not ready within {seconds} s\n{self.errors()}") from None
-        assert line, f"ended before it was ready, status {self._running().wait()}\n{self.errors()}"
+        assert line, f"ended before it was ready, status {self._started_process().wait()}\n{self.errors()}"
         self.ready = json.loads(line)
         assert self.ready["ready"] is True
 
@@ -126,11 +126,11 @@ class Cluster:
     @property
     def pid(self) -> int:
         """The process id."""
-        return self._running().pid
+        return self._started_process().pid
 
     def send(self, number: signal.Signals) -> None:
         """Send the process a signal."""
-        send_signal(self._running(), number)
+        send_signal(self._started_process(), number)
 
     def end(self, number: signal.Signals = signal.SIGTERM, seconds: float = END_SECONDS) -> int:
         """Stop the cluster normally, and return its exit status; fail if it takes too long."""
@@ -140,29 +140,29 @@ class Cluster:
     def wait(self, seconds: float = END_SECONDS) -> int:
         """Return the exit status; fail if the process does not end in time."""
         try:
-            status = self._running().wait(seconds)
+            status = self._started_process().wait(seconds)
         except subprocess.TimeoutExpired:
-            self._tell_where_it_stands()
+            self._dump_stacks()
             raise AssertionError(f"still running {seconds} s later\n{self.errors()}") from None
-        self._forget()
+        self._release()
         return status
 
-    def _tell_where_it_stands(self) -> None:
+    def _dump_stacks(self) -> None:
         with suppress(subprocess.TimeoutExpired):
             self.send(signal.SIGABRT)
-            self._running().wait(DUMP_SECONDS)
+            self._started_process().wait(DUMP_SECONDS)
 
     def kill(self) -> None:
         """End the process at once, as a power cut would (SIGKILL)."""
-        self._running().kill()
-        self._running().wait()
-        self._forget()
+        self._started_process().kill()
+        self._started_process().wait()
+        self._release()
 
     def close(self) -> None:
         """End the process if it still runs."""
         if self.is_running:
             self.kill()
-        self._forget()
+        self._release()
 
     def errors(self) -> str:
         """Return its output on standard error."""
@@ -172,11 +172,11 @@ class Cluster:
         """Return the same without the log of events, whose lines begin with a time."""
         return [line for line in self.errors().splitlines() if not LOGGED.match(line)]
 
-    def _running(self) -> subprocess.Popen[str]:
+    def _started_process(self) -> subprocess.Popen[str]:
         assert self._process is not None, "it was never started"
         return self._process
 
-    def _forget(self) -> None:
+    def _release(self) -> None:
         if self._reader is not None:
             self._reader.join()
             self._reader = None

@@ -42,7 +42,7 @@ def _data(**fields: object) -> dict[str, object]:
     return {"timestamp": float(SECONDS), "clock": CLOCK, **fields}
 
 
-def _both(name: str, envelope: dict[str, Any], request: Request, **expected: Any) -> list[Dialect]:
+def _in_both_encodings(name: str, envelope: dict[str, Any], request: Request, **expected: Any) -> list[Dialect]:
     """The same request in both encodings."""
     return [
         Dialect(f"{name}, msgpack", msgpack.packb(envelope), request, **expected),
@@ -114,7 +114,7 @@ def _aliases() -> list[Dialect]:
     return [
         dialect
         for service, fields, request in ALIASES
-        for dialect in _both(
+        for dialect in _in_both_encodings(
             f"{service} with {' '.join(fields) or 'nothing'}",
             {"service": service, "data": _data(**fields)},
             request,
@@ -124,40 +124,40 @@ def _aliases() -> list[Dialect]:
 
 def _envelopes() -> list[Dialect]:
     data = _data(user="ana")
-    found = [d for key in ("action", "type") for d in _both(f"service as {key}", {key: "login", "data": data}, LOGIN)]
-    found += _both("everything at top level", {"service": "login", **data}, LOGIN)
-    found += _both("no data", {"service": "users"}, USERS, clock=None)
-    found += _both("nil data", {"service": "users", "data": None}, USERS, clock=None)
-    found += _both("keys nobody knows", {"service": "login", "data": {**data, "cor": "azul"}, "versao": 2}, LOGIN)
-    found += _both("proper key nil", {"service": "login", "data": _data(user=None, username="ana")}, LOGIN)
-    found.append(Dialect("JSON after white space", b' \n{"service": "users"}', USERS, "json", clock=None))
-    found.append(Dialect("user as bin", msgpack.packb({"service": "login", "data": _data(user=b"ana")}), LOGIN))
-    found.append(Dialect("service as bin", msgpack.packb({"service": b"login", "data": data}), LOGIN))
+    dialects = [dialect for key in ("action", "type") for dialect in _in_both_encodings(f"service as {key}", {key: "login", "data": data}, LOGIN)]
+    dialects += _in_both_encodings("everything at top level", {"service": "login", **data}, LOGIN)
+    dialects += _in_both_encodings("no data", {"service": "users"}, USERS, clock=None)
+    dialects += _in_both_encodings("nil data", {"service": "users", "data": None}, USERS, clock=None)
+    dialects += _in_both_encodings("keys nobody knows", {"service": "login", "data": {**data, "cor": "azul"}, "versao": 2}, LOGIN)
+    dialects += _in_both_encodings("proper key nil", {"service": "login", "data": _data(user=None, username="ana")}, LOGIN)
+    dialects.append(Dialect("JSON after white space", b' \n{"service": "users"}', USERS, "json", clock=None))
+    dialects.append(Dialect("user as bin", msgpack.packb({"service": "login", "data": _data(user=b"ana")}), LOGIN))
+    dialects.append(Dialect("service as bin", msgpack.packb({"service": b"login", "data": data}), LOGIN))
     numbered: dict[object, object] = {"service": "login", "data": {"user": "ana", "clock": CLOCK, 5: "five"}, 1: "one"}
-    found.append(Dialect("some keys that are numbers", msgpack.packb(numbered), LOGIN))
+    dialects.append(Dialect("some keys that are numbers", msgpack.packb(numbered), LOGIN))
     old = {"service": "login", "data": data}
-    found.append(Dialect("the old msgpack without bin and str8", msgpack.packb(old, use_bin_type=False), LOGIN))
-    return found
+    dialects.append(Dialect("the old msgpack without bin and str8", msgpack.packb(old, use_bin_type=False), LOGIN))
+    return dialects
 
 
 def _timestamps() -> list[Dialect]:
-    found = _both("no timestamp", {"service": "users", "data": {"clock": CLOCK}}, USERS)
+    dialects = _in_both_encodings("no timestamp", {"service": "users", "data": {"clock": CLOCK}}, USERS)
     for name, value, kind in TIMESTAMPS:
         data = {"timestamp": value, "clock": CLOCK}
-        found += _both(f"timestamp: {name}", {"service": "users", "data": data}, USERS, timestamp=kind)
+        dialects += _in_both_encodings(f"timestamp: {name}", {"service": "users", "data": data}, USERS, timestamp=kind)
     top = {"service": "users", "timestamp": SECONDS, "data": {"clock": CLOCK}}
-    return found + _both("timestamp at top level", top, USERS, timestamp="int")
+    return dialects + _in_both_encodings("timestamp at top level", top, USERS, timestamp="int")
 
 
 def _clocks() -> list[Dialect]:
     stamp = {"timestamp": float(SECONDS)}
-    found = _both("clock at top level", {"service": "users", "clock": CLOCK, "data": stamp}, USERS)
+    dialects = _in_both_encodings("clock at top level", {"service": "users", "clock": CLOCK, "data": stamp}, USERS)
     for key in ("lamport_clock", "logical_clock"):
-        found += _both(f"{key} in data", {"service": "users", "data": {**stamp, key: CLOCK}}, USERS)
-        found += _both(f"{key} at top level", {"service": "users", key: CLOCK, "data": stamp}, USERS)
+        dialects += _in_both_encodings(f"{key} in data", {"service": "users", "data": {**stamp, key: CLOCK}}, USERS)
+        dialects += _in_both_encodings(f"{key} at top level", {"service": "users", key: CLOCK, "data": stamp}, USERS)
     for name, value, clock in CLOCKS:
-        found += _both(f"clock: {name}", {"service": "users", "data": {**stamp, "clock": value}}, USERS, clock=clock)
-    return found
+        dialects += _in_both_encodings(f"clock: {name}", {"service": "users", "data": {**stamp, "clock": value}}, USERS, clock=clock)
+    return dialects
 
 
 DIALECTS = [*_aliases(), *_envelopes(), *_timestamps(), *_clocks()]

@@ -11,7 +11,7 @@ PROJECT = Path(__file__).parents[1] / "tools/compose/project"
 
 
 @functools.cache
-def _found():
+def _find_engine():
     try:
         return Engine.find()
     except EngineError:
@@ -20,13 +20,13 @@ def _found():
 
 def require_engine():
     """Return the engine; without one the test is skipped, or fails in CI."""
-    return _found() or missing("a running Docker engine with Compose (scripts/engine starts one)")
+    return _find_engine() or missing("a running Docker engine with Compose (scripts/engine starts one)")
 
 
 def left_behind(engine, run):
     """Return the names of the containers, networks and volumes whose name or label is that of a run."""
-    lists = (
+    list_commands = (
         ("ps", "--all", "--format={{.Names}} {{.Labels}}"),
         *((kind, "ls", "--format={{.Name}} {{.Labels}}") for kind in ("network", "volume")),
     )
-    return [line.split()[0] for one in lists for line in engine.run(*one).splitlines() if run in line]
+    return [line.split()[0] for command in list_commands for line in engine.run(*command).splitlines() if run in line]

@@ -34,10 +34,10 @@ def main() -> None:
     parser.add_argument("rate", type=float)
     parser.add_argument("--past-servers", action="store_true")
     options = parser.parse_args()
-    began = time.monotonic()
+    started_at = time.monotonic()
     flood = past_servers if options.past_servers else through_servers
     stored = flood(options.address, options.user, options.channel, options.count, options.rate)
-    print(f"{stored} messages, {stored / (time.monotonic() - began):.0f} a second", flush=True)
+    print(f"{stored} messages, {stored / (time.monotonic() - started_at):.0f} a second", flush=True)
 
 
 def through_servers(address: str, user: str, channel: str, count: int, rate: float) -> int:
@@ -49,16 +49,16 @@ def through_servers(address: str, user: str, channel: str, count: int, rate: flo
             socket.send_multipart([b"0", b"", request(service, data)])
             receive(socket)  # the channel may exist already
         stored = sent = 0
-        began = time.monotonic()
+        started_at = time.monotonic()
         answered = 0
         while answered < count:
-            due = min(count, int((time.monotonic() - began) * rate) + 1)
-            while sent < due and sent - answered < OUTSTANDING_MAX:
+            due_count = min(count, int((time.monotonic() - started_at) * rate) + 1)
+            while sent < due_count and sent - answered < OUTSTANDING_MAX:
                 sent += 1
                 text = TEXT.format(number=sent)
                 raw = request("publish", {"user": user, "channel": channel, "message": text})
                 socket.send_multipart([str(sent).encode(), b"", raw])
-            if sent > answered and (socket.poll(0) or sent == due or sent - answered >= OUTSTANDING_MAX):
+            if sent > answered and (socket.poll(0) or sent == due_count or sent - answered >= OUTSTANDING_MAX):
                 stored += receive(socket)
                 answered += 1
         return stored
@@ -70,13 +70,13 @@ def past_servers(address: str, user: str, channel: str, count: int, rate: float)
         socket.sndhwm = 0
         socket.connect(address)
         time.sleep(CONNECT_SECONDS)
-        began = time.monotonic()
+        started_at = time.monotonic()
         for number in range(1, count + 1):
             item = Publication(channel, False, user, TEXT.format(number=number), number, number, "", time.time(), 1)
             socket.send_multipart(write_publication(item))
-            ahead = began + number / rate - time.monotonic()
-            if ahead > 0.002:
-                time.sleep(ahead)
+            seconds_ahead = started_at + number / rate - time.monotonic()
+            if seconds_ahead > 0.002:
+                time.sleep(seconds_ahead)
         socket.linger = 1000
         return count
 

@@ -52,7 +52,7 @@ class _Threaded:
     """A thread with a context of its own, from `with` to the end of it."""
 
     def __init__(self) -> None:
-        self._over = threading.Event()
+        self._stopping = threading.Event()
         self._thread = threading.Thread(target=self._run, name=f"foreign {type(self).__name__}", daemon=True)
 
     def __enter__(self) -> Self:
@@ -65,14 +65,14 @@ class _Threaded:
 
     def close(self) -> None:
         """End the thread and its sockets."""
-        self._over.set()
+        self._stopping.set()
         self._thread.join(END_SECONDS)
         within(END_SECONDS, self._context.term, "the end of a foreign context")
 
     def _socket(self, kind: int) -> zmq.Socket[bytes]:
-        made = self._context.socket(kind)
-        made.linger = 0
-        return made
+        new_socket = self._context.socket(kind)
+        new_socket.linger = 0
+        return new_socket
 
     def _run(self) -> None:
         raise NotImplementedError
@@ -121,11 +121,11 @@ class ForeignServer(_Threaded):
                 clocks.bind(self.address)
             if self._reference:
                 reference.connect(self._reference)
-            due = 0.0
-            while not self._over.is_set():
-                if self._reference and self.beats.is_set() and time.monotonic() >= due:
-                    due = time.monotonic() + HEARTBEAT_SECONDS
-                    self._tell(reference, "heartbeat" if self.rank else "rank")
+            next_heartbeat_at = 0.0
+            while not self._stopping.is_set():
+                if self._reference and self.beats.is_set() and time.monotonic() >= next_heartbeat_at:
+                    next_heartbeat_at = time.monotonic() + HEARTBEAT_SECONDS
+                    self._send_to_reference(reference, "heartbeat" if self.rank else "rank")
                 if requests.poll(SLICE_MS):
                     request = msgpack.unpackb(requests.recv())
                     self.asked.append(request)
@@ -133,14 +133,14 @@ class ForeignServer(_Threaded):
                 if clocks.poll(0):
                     clocks.send_multipart(self._answer(msgpack.unpackb(clocks.recv())))
                 while self._reference and reference.poll(0):
-                    self._learn(msgpack.unpackb(reference.recv_multipart()[-1]))
+                    self._on_reference_reply(msgpack.unpackb(reference.recv_multipart()[-1]))
 
-    def _tell(self, reference: zmq.Socket[bytes], service: str) -> None:
+    def _send_to_reference(self, reference: zmq.Socket[bytes], service: str) -> None:
         data = {"user": self.name, "timestamp": time.time(), "clock": 1}
         data |= {"address": self.address} if self.address else {}
         reference.send_multipart((b"", msgpack.packb({"service": service, "data": data})))
 
-    def _learn(self, answer: Map) -> None:
+    def _on_reference_reply(self, answer: Map) -> None:
         if answer["service"] == "rank":
             self.rank = answer["data"]["rank"]
         else:
@@ -187,7 +187,7 @@ class ForeignReference(_Threaded):
     def _run(self) -> None:
         with self._socket(zmq.REP) as requests:
             requests.bind(self._address)
-            while not self._over.is_set():
+            while not self._stopping.is_set():
                 if requests.poll(SLICE_MS):
                     request = msgpack.unpackb(requests.recv())
                     self.asked.append(request)
@@ -218,14 +218,14 @@ class BareProxy(_Threaded):
     def _run(self) -> None:
         sockets = [self._socket(kind) for kind, _address in self._ends]
         try:
-            for made, (_kind, address) in zip(sockets, self._ends, strict=True):
-                made.bind(address)
+            for end, (_kind, address) in zip(sockets, self._ends, strict=True):
+                end.bind(address)
             zmq.proxy(*sockets)
         except zmq.ContextTerminated:
             pass
         finally:
-            for made in sockets:
-                made.close()
+            for end in sockets:
+                end.close()
 
     def close(self) -> None:
         """End the context: nothing else ends `zmq.proxy`."""
@@ -233,7 +233,7 @@ class BareProxy(_Threaded):
         self._thread.join(END_SECONDS)
 
 
-class Tap:
+class RecordingRelay:
     """A TCP relay in front of one address that remembers what went to whoever connected."""
 
     def __init__(self, target: str) -> None:
@@ -241,54 +241,54 @@ class Tap:
         self._target = host, int(port)
         self._listener = socket.create_server(("127.0.0.1", 0))
         self.address = f"tcp://127.0.0.1:{self._listener.getsockname()[1]}"
-        self._passed = bytearray()
+        self._recorded = bytearray()
         self._selector = selectors.DefaultSelector()
-        self._over = threading.Event()
+        self._stopping = threading.Event()
         self._thread = threading.Thread(target=self._run, name="tap", daemon=True)
         self._thread.start()
 
     def passed(self, mark: bytes) -> bool:
         """Whether these bytes were handed to whoever connected."""
-        return mark in bytes(self._passed)
+        return mark in bytes(self._recorded)
 
     def close(self) -> None:
         """Close every connection."""
-        self._over.set()
+        self._stopping.set()
         self._thread.join(END_SECONDS)
 
     def _run(self) -> None:
         self._selector.register(self._listener, selectors.EVENT_READ)
-        while not self._over.is_set():
+        while not self._stopping.is_set():
             for key, _events in self._selector.select(SLICE_MS / 1000):
                 if key.fileobj is self._listener:
                     self._accept()
                 elif key.fd in self._selector.get_map():  # not closed by what came before in this round
-                    goal, noted = key.data
-                    self._relay(key.fileobj, goal, noted=noted)
+                    destination, is_recorded = key.data
+                    self._relay(key.fileobj, destination, is_recorded=is_recorded)
         for key in list(self._selector.get_map().values()):
             end: Any = key.fileobj
             end.close()
         self._selector.close()
 
     def _accept(self) -> None:
-        near, _address = self._listener.accept()
+        client, _address = self._listener.accept()
         try:
-            far = socket.create_connection(self._target)
+            upstream = socket.create_connection(self._target)
         except OSError:
-            near.close()
+            client.close()
             return
-        self._selector.register(near, selectors.EVENT_READ, (far, False))
-        self._selector.register(far, selectors.EVENT_READ, (near, True))
+        self._selector.register(client, selectors.EVENT_READ, (upstream, False))
+        self._selector.register(upstream, selectors.EVENT_READ, (client, True))
 
-    def _relay(self, source: Any, goal: socket.socket, *, noted: bool) -> None:
+    def _relay(self, source: Any, destination: socket.socket, *, is_recorded: bool) -> None:
         try:
             chunk = source.recv(CHUNK)
-            goal.sendall(chunk)
+            destination.sendall(chunk)
         except OSError:
             chunk = b""
-        if noted:
-            self._passed += chunk
+        if is_recorded:
+            self._recorded += chunk
         if not chunk:
-            for end in (source, goal):
+            for end in (source, destination):
                 self._selector.unregister(end)
                 end.close()

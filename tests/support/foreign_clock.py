@@ -23,7 +23,7 @@ class ForeignClock:
         self.asked: list[dict[str, Any]] = []
         """The data of every request."""
         self.silent = False
-        self._over = threading.Event()
+        self._stopping = threading.Event()
         self._socket = context.socket(zmq.ROUTER)
         self._socket.linger = 0
         self._socket.bind("tcp://127.0.0.1:*")
@@ -35,12 +35,12 @@ class ForeignClock:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: object, trace: TracebackType | None) -> None:
-        self._over.set()
+        self._stopping.set()
         self._thread.join(END_SECONDS)
         self._socket.close()
 
     def _run(self) -> None:
-        while not self._over.is_set():
+        while not self._stopping.is_set():
             if self._socket.poll(SLICE_MS):
                 *route, raw = self._socket.recv_multipart()
                 data = msgpack.unpackb(raw)["data"]

@@ -18,12 +18,12 @@ WORKERS_MAX = 8
 
 def group_of(item: pytest.Item) -> str:
     """Return the group that the test's own markers, its fixtures and its programs call for."""
-    needed = {mark.name for mark in item.iter_markers()}
-    needed |= {OF_FIXTURE.get(name) for name in item.fixturenames}
-    needed |= {OF_PROGRAM.get(tool) for mark in item.iter_markers("needs") for tool in mark.args}
+    needs = {mark.name for mark in item.iter_markers()}
+    needs |= {OF_FIXTURE.get(name) for name in item.fixturenames}
+    needs |= {OF_PROGRAM.get(tool) for mark in item.iter_markers("needs") for tool in mark.args}
     if item.nodeid.startswith("tests/networks/") and not is_quick(item):
-        needed.add("namespaces")
-    return next((group for group in GROUPS if group in needed), "compute" if is_quick(item) else "processes")
+        needs.add("namespaces")
+    return next((group for group in GROUPS if group in needs), "compute" if is_quick(item) else "processes")
 
 
 def worker_count(*, only_computing: bool) -> int:

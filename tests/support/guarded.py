@@ -20,7 +20,7 @@ def key() -> ClusterKey:
 @pytest.fixture
 def guarded(context: Context, key: ClusterKey) -> Iterator[Context]:
     """A context whose gatekeeper accepts the key."""
-    keeper = ZapHandler(context, key)
-    keeper.start()
+    zap_handler = ZapHandler(context, key)
+    zap_handler.start()
     yield context
-    keeper.stop()
+    zap_handler.stop()

@@ -19,14 +19,14 @@ STEP = st.sampled_from((0.0, 0.0001, 0.0004, 0.003, 0.2, 30.0))
 """Seconds between two events: none, within one row, more, and a break."""
 
 
-def sent(lane: str, peer: str, kind: str, name: str, at: float, **more: Any) -> Sent:
+def sent(lane: str, peer: str, kind: str, name: str, at: float, **fields: Any) -> Sent:
     """The event of a sent message."""
     return Sent(
-        role="server", lane=lane, peer=peer, kind=kind, message=name, time=BEGUN + at, id=f"{lane}:{name}:s", **more
+        role="server", lane=lane, peer=peer, kind=kind, message=name, time=BEGUN + at, id=f"{lane}:{name}:s", **fields
     )
 
 
-def received(lane: str, peer: str, kind: str, name: str, at: float, **more: Any) -> Received:
+def received(lane: str, peer: str, kind: str, name: str, at: float, **fields: Any) -> Received:
     """The event of a received message."""
     return Received(
         role="server",
@@ -36,7 +36,7 @@ def received(lane: str, peer: str, kind: str, name: str, at: float, **more: Any)
         message=name,
         time=BEGUN + at,
         id=f"{lane}:{name}:r:{at}",
-        **more,
+        **fields,
     )
 
 
@@ -51,22 +51,22 @@ def journals(draw: st.DrawFn, names: tuple[str, ...] = ("s1", "s2", "s3", "broke
     """Return events in a possible order; lost messages never arrive, and some arrive twice."""
     clocks = dict.fromkeys(names, draw(st.integers(0, 10**6)))
     events: list[Event] = []
-    under_way: list[Sent] = []
+    in_flight: list[Sent] = []
     now = 0.0
     for number in range(draw(st.integers(1, 40))):
         now += draw(STEP)
         lane = draw(st.sampled_from(names))
         clocks[lane] += 1
-        what = draw(st.sampled_from(("send", "send", "arrive", "arrive", "decide", "fault")))
-        if what == "send":
+        action = draw(st.sampled_from(("send", "send", "arrive", "arrive", "decide", "fault")))
+        if action == "send":
             peer = draw(st.sampled_from([*(name for name in names if name != lane), "clients"]))
             kind = draw(st.sampled_from(KINDS))
             name = "" if peer == "clients" else f"m{number}"
             event = sent(lane, peer, kind, name, now, stamp=clocks[lane], clock=clocks[lane], first=number, last=number)
             events.append(event)
-            under_way += [event] if name else []
-        elif what == "arrive" and under_way:
-            message = draw(st.sampled_from(under_way))
+            in_flight += [event] if name else []
+        elif action == "arrive" and in_flight:
+            message = draw(st.sampled_from(in_flight))
             clock = clocks[message.peer] = max(clocks[message.peer], message.stamp) + 1
             events.append(
                 received(
@@ -74,11 +74,11 @@ def journals(draw: st.DrawFn, names: tuple[str, ...] = ("s1", "s2", "s3", "broke
                 )
             )
         else:
-            events.append(_happened(draw, lane, names, now, number, clocks[lane], fault=what == "fault"))
+            events.append(_state_event(draw, lane, names, now, number, clocks[lane], fault=action == "fault"))
     return events
 
 
-def _happened(
+def _state_event(
     draw: st.DrawFn, lane: str, names: tuple[str, ...], now: float, number: int, clock: int, *, fault: bool
 ) -> Event:
     other = draw(st.sampled_from(names))

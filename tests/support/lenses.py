@@ -11,7 +11,7 @@ from tests.support.journals import BEGUN
 
 PROJECTOR = {"width": 1280, "height": 720}
 PHONE = {"width": 360, "height": 740}
-TALK = """
+CHAT_SCRIPT = """
 login ana
 run 0.2
 login bia
@@ -59,12 +59,12 @@ def tapped(clients=2, servers=2, *, has_reference=True):
         events.append(Sent(role=roles[source], lane=source, peer=target, time=BEGUN + number, **common))
         events.append(Received(role=roles[target], lane=target, peer=source, time=BEGUN + number, **common))
 
-    def named(name, at):
+    def announcement(name, at):
         return CoordinatorNamed(role="server", lane=name, name=name, coordinator=name, how="named", time=BEGUN + at)
 
     last = f"server-{servers}"
     ended = RoleEnded(role="cluster", lane="cluster", name=last, reason="killed", time=BEGUN + 5)
-    return [*events, named(last, 4), ended, named("server-1", 6)]
+    return [*events, announcement(last, 4), ended, announcement("server-1", 6)]
 
 
 @contextmanager
@@ -126,14 +126,14 @@ def log_on_screen(page):
     }""")
 
 
-def check_log(shown, disks):
+def check_log(screen, disks):
     """Compare the Log lens with what the servers' disks hold: {server: {index: epoch}}."""
-    indexes = [int(index) for index in shown["disks"]]
+    indexes = [int(index) for index in screen["disks"]]
     for name, disk in disks.items():
-        assert shown["rows"][name] == {str(index): disk[index] for index in indexes if index in disk}, name
+        assert screen["rows"][name] == {str(index): disk[index] for index in indexes if index in disk}, name
     copies = {}
     for disk in disks.values():
         for entry in disk.items():
             copies[entry] = copies.get(entry, 0) + 1
-    assert shown["commit"] == shown["line"] == max(index for (index, _), n in copies.items() if 2 * n > len(disks))
-    assert shown["disks"] == {str(at): max(n for (index, _), n in copies.items() if index == at) for at in indexes}
+    assert screen["commit"] == screen["line"] == max(index for (index, _), copy_count in copies.items() if 2 * copy_count > len(disks))
+    assert screen["disks"] == {str(wanted_index): max(copy_count for (index, _), copy_count in copies.items() if index == wanted_index) for wanted_index in indexes}

@@ -72,7 +72,7 @@ def is_before_an_earlier_one(page):
         raise
 
 
-def keeps_the_secret(page):
+def hides_the_rollback(page):
     """Nothing tells yet that x will be rolled back."""
     expect(page.locator("main")).not_to_contain_text(re.compile("but lost|replaced|rolled back"))
 
@@ -86,7 +86,7 @@ def roofs(selector, *servers):
     return lambda page: expect(page.locator(names)).to_have_text(list(servers))
 
 
-def rivals(bully, majority):
+def coordinators_by_rule(bully, majority):
     return roofs("[data-rule=bully]", *bully.split()), roofs("[data-rule=majority]", *majority.split())
 
 
@@ -137,21 +137,21 @@ FIXED_PICTURES = {
         headline("each believe that they coordinate"),
         has(".parted", "s3"),
     ],
-    ("two-coordinators", 1): [marked_on("x", "s3"), headline("“x” is on 1 of 3 disks"), keeps_the_secret],
+    ("two-coordinators", 1): [marked_on("x", "s3"), headline("“x” is on 1 of 3 disks"), hides_the_rollback],
     ("two-coordinators", 2): [
         marked_on("y", "s1", "s2"),
         headline("committed"),
-        keeps_the_secret,
+        hides_the_rollback,
         roofs(".log-grid", "s2", "s3"),
     ],
     ("two-coordinators", 3): [headline("“x” was never committed, and is rolled back"), roofs(".log-grid", "s2")],
     ("two-coordinators", 4): [headline("“x” is on 4 of 5 disks"), marked_on("x", "s1", "s2", "s3", "s4")],
     ("two-coordinators", 5): [headline("“x” is on 2 of 5 disks, but lost"), has(".legend", "epoch 3.s5, under s5")],
-    ("bully", 0): rivals("s2", "s2"),
-    ("bully", 1): rivals("s3", "s3"),
-    ("bully", 2): rivals("s2 s3", "s2"),
-    ("bully", 3): rivals("s2 s3", "s3"),
-    ("bully", 4): rivals("s1", ""),
+    ("bully", 0): coordinators_by_rule("s2", "s2"),
+    ("bully", 1): coordinators_by_rule("s3", "s3"),
+    ("bully", 2): coordinators_by_rule("s2 s3", "s2"),
+    ("bully", 3): coordinators_by_rule("s2 s3", "s3"),
+    ("bully", 4): coordinators_by_rule("s1", ""),
     ("bully", 6): [has(".health", "Healthy")],
     ("vector-clocks", 0): [has(".cards", "The 1 of ana is less than 3, but it cannot have caused")],
     ("vector-clocks", 1): [numbers("1,0,0", "0,0,1", "0,0,2", "0,0,3")],
@@ -270,16 +270,16 @@ def _give_lesson(name, room, prof, students, phones):
         expect(page.locator(".invitation-code")).to_be_visible()
     for number, card in enumerate(lesson.cards):
         run.since = time.time()
-        shown = page.locator(f'[data-card="{number}"]')
-        expect(shown).to_contain_text(with_any_names(card.sentence))
+        card_element = page.locator(f'[data-card="{number}"]')
+        expect(card_element).to_contain_text(with_any_names(card.sentence))
         if card.choices:
             expect(page.locator(".lesson-invitation")).to_contain_text(f"{students.count} of {students.count} voted")
             expect(page.locator(".lesson-bar, .lesson-tally")).to_have_count(0)
         if card.choices or card.action:
-            expect(shown.locator(".lesson-result")).to_have_count(0)
-            look_at(prof, f"{label}-{number + 1}-open", phones)
+            expect(card_element.locator(".lesson-result")).to_have_count(0)
+            photograph(prof, f"{label}-{number + 1}-open", phones)
             press(page, "Space" if card.choices else "n")
-        check_result(shown, card, students)
+        check_result(card_element, card, students)
         if REFUSED not in card.action and any(not line.startswith("/") for line in card.action):
             run.index = page.evaluate("coreto.page.pinned.stored.at(-1).index")
             students.write_more(students.count // 2)
@@ -290,14 +290,14 @@ def _give_lesson(name, room, prof, students, phones):
             check(page)
         if card.facts and not card.moves:
             wait_until(run.truths()[name, number], f"the journal agrees with card {number + 1} of {name}", 60)
-        look_at(prof, f"{label}-{number + 1}", phones)
+        photograph(prof, f"{label}-{number + 1}", phones)
         expect(page.locator(".lesson-advance")).to_contain_text(
             "The sheet" if card is lesson.cards[-1] else "Next card"
         )
         press(page, "n")
     expect(page.locator(".lesson-sheet li")).to_have_count(len(lesson.sheet))
     expect(page.locator(".lesson-terms a")).to_have_count(len(lesson.terms))
-    look_at(prof, f"{label}-sheet", phones)
+    photograph(prof, f"{label}-sheet", phones)
     prof.tap("End the lesson")
     expect(page.locator("[data-lesson]")).to_have_count(len(LESSONS))
     wait_until(lambda: students.poll is None, "the phones have no vote", 60)
@@ -320,15 +320,15 @@ def flood(cluster, page):
     page.wait_for_function("(index) => coreto.page.state.roles.s3.log.commit >= index", arg=index)
 
 
-def check_result(shown, card, students):
-    expect(shown.locator(".lesson-why")).to_be_visible()
-    assert not shown.locator(".lesson-surprise").count(), shown.inner_text()
-    expect(shown.locator(".lesson-why")).to_contain_text(with_any_names(card.result))
+def check_result(card_element, card, students):
+    expect(card_element.locator(".lesson-why")).to_be_visible()
+    assert not card_element.locator(".lesson-surprise").count(), card_element.inner_text()
+    expect(card_element.locator(".lesson-why")).to_contain_text(with_any_names(card.result))
     if card.choices:
         answer = f"Answer {LETTERS[card.answer]}: {card.choices[card.answer]}"
-        expect(shown.locator(".lesson-answer")).to_have_text(with_any_names(answer))
+        expect(card_element.locator(".lesson-answer")).to_have_text(with_any_names(answer))
         votes = list(map(str, students.votes(len(card.choices))))
-        expect(shown.locator(".lesson-tally b, .lesson-bar b")).to_have_text(votes)
+        expect(card_element.locator(".lesson-tally b, .lesson-bar b")).to_have_text(votes)
 
 
 @contextmanager
@@ -338,11 +338,11 @@ def phone_for_pictures(prof, address, user):
         yield [window(address).enter(user)] if os.environ.get(PICTURES) else []
 
 
-def look_at(prof, name, phones=()):
+def photograph(prof, name, phones=()):
     """With a folder for pictures: photograph the card in both languages, and write its problems beside the pictures."""
     if not (folder := os.environ.get(PICTURES)):
         return
-    whole = prof.page.evaluate("""() => [
+    unbroken_phrases = prof.page.evaluate("""() => [
         ...Object.keys(coreto.page.state.roles), document.querySelector(".entry.pinned .text")?.textContent
     ].filter(Boolean)""")
     problems = []
@@ -350,6 +350,6 @@ def look_at(prof, name, phones=()):
         for language in ("PT", "EN"):
             window.page.locator(".choices button, .phone-tools button", has_text=language).first.dispatch_event("click")
             window.picture(f"{name}{suffix}.{language.lower()}")
-            problems += unreadable_texts(window.page, ".chat *, .transit", whole)
+            problems += unreadable_texts(window.page, ".chat *, .transit", unbroken_phrases)
         problems += accessibility_problems(window.page)
     Path(folder, f"{name}.txt").write_text("".join(f"{problem}\n" for problem in problems), "utf-8")

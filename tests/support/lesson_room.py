@@ -19,18 +19,18 @@ class Journal:
     """Follows the file of `coreto up --journal`, without the code of the page."""
 
     def __init__(self, file):
-        self._file, self._read = file, 0
+        self._file, self._bytes_read = file, 0
         self._events = []
 
     def events(self, *kinds, since=0.0):
         with self._file.open("rb") as file:
-            file.seek(self._read)
-            whole, newline, _rest = file.read().rpartition(b"\n")
-        self._read += len(whole + newline)
-        lines = [line for line in whole.splitlines() if not re.search(rb'"event":"(sent|received)"', line)]
+            file.seek(self._bytes_read)
+            complete_lines, newline, _rest = file.read().rpartition(b"\n")
+        self._bytes_read += len(complete_lines + newline)
+        lines = [line for line in complete_lines.splitlines() if not re.search(rb'"event":"(sent|received)"', line)]
         self._events += map(json.loads, lines)
-        found = [event for event in self._events if event.get("event") in kinds and event["time"] > since]
-        return sorted(found, key=lambda event: event["time"])
+        matching = [event for event in self._events if event.get("event") in kinds and event["time"] > since]
+        return sorted(matching, key=lambda event: event["time"])
 
     def coordinators(self):
         changes = self.events("role_changed", "role_ended")
@@ -61,9 +61,9 @@ class Journal:
 class Room:
     """The teacher's cluster, and the names that its servers are known to have."""
 
-    def __init__(self, cluster, journal, own):
+    def __init__(self, cluster, journal, own_server_count):
         self.cluster, self.journal = cluster, journal
-        self.voters = [f"s{number}" for number in range(1, own + 1)]
+        self.voters = [f"s{number}" for number in range(1, own_server_count + 1)]
         """From the lowest rank to the highest."""
         self.learners = []
         self.joined = {}
@@ -82,15 +82,15 @@ class Room:
 @contextmanager
 def lesson_room(folder, hosts=None, *, are_voters=False):
     """Yield a room. With `hosts`, this thread must be on the first one, and each further one runs a server."""
-    own, address = 1 if are_voters else 3, hosts.address("h1") if hosts else "127.0.0.1"
-    flags = ("--listen", "0.0.0.0", "--advertise", address, "--servers", str(own))
+    own_server_count, address = 1 if are_voters else 3, hosts.address("h1") if hosts else "127.0.0.1"
+    flags = ("--listen", "0.0.0.0", "--advertise", address, "--servers", str(own_server_count))
     with shown_cluster(*flags, "--journal", str(folder / "journal.jsonl")) as cluster, ExitStack() as stack:
-        room = Room(cluster, Journal(folder / "journal.jsonl"), own)
-        there = ("--host", address, "--base-port", cluster.broker.rpartition(":")[2], "--lang", "en")
+        room = Room(cluster, Journal(folder / "journal.jsonl"), own_server_count)
+        cluster_flags = ("--host", address, "--base-port", cluster.broker.rpartition(":")[2], "--lang", "en")
         for number, host in enumerate(hosts.names[1:] if hosts else (), 2):
             name = f"lab-{number:02}"
-            joining = ("--join", own_key(cluster.folder).code, "--name", name, "--data", folder / name)
-            server = Role(folder, name, "server", *there, *joining, command=(*hosts.command(host), *COMMAND))
+            join_flags = ("--join", own_key(cluster.folder).code, "--name", name, "--data", folder / name)
+            server = Role(folder, name, "server", *cluster_flags, *join_flags, command=(*hosts.command(host), *COMMAND))
             stack.callback(server.close)
             server.wait_said("is a learner", SECONDS)
             room.joined[name] = server

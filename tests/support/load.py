@@ -64,7 +64,7 @@ class Load:
         self.answered: dict[Write, Map] = {}
         self.cut: set[Write] = set()
         self._stop = threading.Event()
-        self._news = threading.Condition()
+        self._answer_arrived = threading.Condition()
         self._context = context
         self._address = address
         self._pool = ThreadPoolExecutor(len(AUTHORS))
@@ -72,8 +72,8 @@ class Load:
 
     def wait_answered(self, count: int) -> None:
         """Return after this many answers."""
-        with self._news:
-            done = self._news.wait_for(lambda: len(self.answered) >= count, ANSWERS_SECONDS)
+        with self._answer_arrived:
+            done = self._answer_arrived.wait_for(lambda: len(self.answered) >= count, ANSWERS_SECONDS)
         assert done, f"{len(self.answered)} of {count} writes answered within {ANSWERS_SECONDS} s"
 
     def stop(self) -> None:
@@ -104,6 +104,6 @@ class Load:
             self.cut.add(write)
             return
         assert answer["status"] in ("OK", "sucesso"), (write, answer)
-        with self._news:
+        with self._answer_arrived:
             self.answered[write] = answer
-            self._news.notify_all()
+            self._answer_arrived.notify_all()

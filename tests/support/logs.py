@@ -28,11 +28,11 @@ def after(batch: Batch | None, entries: list[Entry], epoch: Epoch = EPOCH) -> Ba
 
 def batches(*sizes: int) -> list[Batch]:
     """Return consecutive batches of these sizes from the beginning of a log; entry n has the text "text n"."""
-    made: list[Batch] = []
+    log_batches: list[Batch] = []
     for end, size in zip(accumulate(sizes), sizes, strict=True):
         texts = [entry(f"text {index}") for index in range(end - size + 1, end + 1)]
-        made.append(after(made[-1] if made else None, texts))
-    return made
+        log_batches.append(after(log_batches[-1] if log_batches else None, texts))
+    return log_batches
 
 
 def logged(*changes: int | Batch, number: int = 1) -> Persist:
@@ -46,7 +46,7 @@ def bootstrap_record(name: str = "s1", *others: str) -> BootstrapRecord:
     return BootstrapRecord(name, f"id-{name}", "cluster", Config(voters), 1)
 
 
-def born(folder: Path, *names: str) -> ServerStore:
+def bootstrapped_store(folder: Path, *names: str) -> ServerStore:
     """The store of a new server, the first one of these names."""
     store = ServerStore(folder)
     store.store_bootstrap_record(bootstrap_record(*names))

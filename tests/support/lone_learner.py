@@ -109,8 +109,8 @@ class LoneLearner:
         expect(self.card.locator(".lesson-why")).to_contain_text(with_any_names(card.result), timeout=1000)
         expect(self.card.locator("h1")).to_have_text(with_any_names(card.sentence))
         self.look()
-        for place, step in enumerate(card.steps):
-            self.go_on("Next step" if place else "Step by step")
+        for step_index, step in enumerate(card.steps):
+            self.go_on("Next step" if step_index else "Step by step")
             expect(self.card.locator(".lesson-step")).to_have_text(with_any_names(step))
             expect(self.page.locator(".phases [aria-current]")).to_contain_text(step.split("*")[1].rstrip("."))
             self.look()
@@ -168,10 +168,10 @@ class LoneLearner:
         sandbox = self.page.locator(".sandbox")
         if self.page.locator(".wire-lens").count():
             return sandbox.locator(f'[data-move="{move}"]')
-        kind, who, to, *_rest = *move.split(), ""
+        kind, sender, receiver, *_rest = *move.split(), ""
         if kind == "deliver":
-            return sandbox.locator(".transit button", has_text=f"{who} → {to}")
-        return sandbox.locator(f'.row:has(> b:text-is("{who}")) button', has_text=f"→ {to}" if to else "●")
+            return sandbox.locator(".transit button", has_text=f"{sender} → {receiver}")
+        return sandbox.locator(f'.row:has(> b:text-is("{sender}")) button', has_text=f"→ {receiver}" if receiver else "●")
 
     def look(self):
         """Note what is wrong with the screen. With a folder for pictures, photograph it in each size and language."""
@@ -180,18 +180,18 @@ class LoneLearner:
         expect(self.page.locator(":is(.lesson-alone, .lens) [aria-busy=true]")).to_have_count(0)
         expect(self.page.locator(".log-card:not(:has(table))")).to_have_count(0)  # a script is being simulated
         self.window.picture(f"{label}.1280.en")
-        found = OF_A_CLASS.findall(self.page.inner_text("body"))
+        problems = OF_A_CLASS.findall(self.page.inner_text("body"))
         if self.looks:
-            found += self._unreadable() + accessibility_problems(self.page)
+            problems += self._unreadable() + accessibility_problems(self.page)
         if self.looks and os.environ.get(PICTURES):
             for size, language in ((PROJECTOR, "pt"), (LAPTOP, "en"), (PROJECTOR, "")):
                 self.page.set_viewport_size({"width": size[0], "height": size[1]})
                 self.page.locator(".choices button", has_text=language.upper() or "EN").dispatch_event("click")
                 if language:
                     self.window.picture(f"{label}.{size[0]}.{language}")
-                    found += [f"{size[0]} {language}: {text}" for text in self._unreadable()]
-            Path(os.environ[PICTURES], f"{label}.txt").write_text("".join(f"{one}\n" for one in found), "utf-8")
-        self.problems += [(label, one) for one in found]
+                    problems += [f"{size[0]} {language}: {text}" for text in self._unreadable()]
+            Path(os.environ[PICTURES], f"{label}.txt").write_text("".join(f"{problem}\n" for problem in problems), "utf-8")
+        self.problems += [(label, problem) for problem in problems]
 
     def _unreadable(self):
         return unreadable_texts(

@@ -41,7 +41,7 @@ TURNS_MAX = 1000
 M = TypeVar("M", bound=msgspec.Struct)
 
 
-class Middle:
+class MidpointRandom:
     """A random source that always returns the middle."""
 
     def uniform(self, a: float, b: float, /) -> float:
@@ -131,7 +131,7 @@ class Server:
         self.halted = ""
         clock = ApplicationClock(1_700_000_000.0)
         environment = Environment(
-            clock, Lamport(), Middle(), self.settings, Catalogue("en"), f"at {self.name}", self.look_up,
+            clock, Lamport(), MidpointRandom(), self.settings, Catalogue("en"), f"at {self.name}", self.look_up,
             self.is_streamed,
         )  # fmt: skip
         self.node = Node(self.disk.start(), self.disk, self.disk, environment)
@@ -236,15 +236,15 @@ class Server:
 
     def said(self, kind: type[M]) -> list[tuple[str, M]]:
         """Return the messages of this type to peers, with the name of each receiver."""
-        found = [letter for letter in self.letters if isinstance(letter.message, kind)]
-        self.letters = [letter for letter in self.letters if letter not in found]
-        return [(letter.to.removeprefix("r-"), letter.message) for letter in found]  # type: ignore[misc]
+        matching = [letter for letter in self.letters if isinstance(letter.message, kind)]
+        self.letters = [letter for letter in self.letters if letter not in matching]
+        return [(letter.to.removeprefix("r-"), letter.message) for letter in matching]  # type: ignore[misc]
 
     def answers(self) -> list[Answer]:
         """Return the answers to the broker."""
-        found = [message for message in self.to_broker if isinstance(message, Answers)]
+        answer_messages = [message for message in self.to_broker if isinstance(message, Answers)]
         self.to_broker = [message for message in self.to_broker if not isinstance(message, Answers)]
-        items = [item for message in found for item in message.items]
+        items = [item for message in answer_messages for item in message.items]
         return [Answer(item.number, item.code, item.index, read_reply(item.body)[1]) for item in items]
 
     def entries(self) -> list[Any]:
@@ -276,12 +276,12 @@ def promise(server: Server, name: str, last: Position | None = None, config: Con
 
 def establish(server: Server, *voters: str, rank: int = 1) -> Epoch:
     """Make a server coordinator with the promises of these voters."""
-    made = stand(server, *voters, rank=rank)
+    new_epoch = stand(server, *voters, rank=rank)
     server.said(Prepare)
     server.hear(*(promise(server, name) for name in voters))
     acknowledge(server, *voters)
     assert server.plays(Role.COORDINATOR)
-    return made
+    return new_epoch
 
 
 def acknowledge(server: Server, *names: str) -> None:

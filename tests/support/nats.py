@@ -23,8 +23,8 @@ def wait_replicated(urls: list[str]) -> str:
     async def is_replicated_at(url: str) -> bool:
         connection = await nats_api.connect([url], allow_reconnect=False, max_reconnect_attempts=1)
         try:
-            (listed,) = await connection.jetstream().streams_info()
-            copies = (await connection.jetstream().stream_info(listed.config.name)).cluster
+            (stream,) = await connection.jetstream().streams_info()
+            copies = (await connection.jetstream().stream_info(stream.config.name)).cluster
         finally:
             await nats_api.close(connection)
         leaders.append(copies.leader)
@@ -65,9 +65,9 @@ class Nats:
     def copy(self, name: str) -> Path:
         """Stop for a moment, and copy the files."""
         self.stop()
-        made = shutil.copytree(self.store, self.store.with_name(name))
+        copied_store = shutil.copytree(self.store, self.store.with_name(name))
         self.start()
-        return made
+        return copied_store
 
     def restore(self, copy: Path) -> None:
         self.stop()

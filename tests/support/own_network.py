@@ -21,7 +21,7 @@ address add {ADDRESS}/24 dev eth0
 link set wall0 up
 link set eth0 up
 """
-_left = []
+_previous_namespaces = []
 """File descriptors of the namespaces that this process has left; the first is the machine's."""
 
 
@@ -32,26 +32,26 @@ def enter_own_network() -> bool:
     if sys.platform != "linux" or ip is None or is_engine_on_network:
         return False
     libc = ctypes.CDLL(None)
-    with Path("/proc/thread-self/ns/net").open() as before:
+    with Path("/proc/thread-self/ns/net").open() as previous_namespace:
         if libc.unshare(CLONE_NEWNET) != 0:
             return False
         if subprocess.run([ip, "-batch", "-"], input=LINKS, text=True, capture_output=True, check=False).returncode:
-            assert libc.setns(before.fileno(), CLONE_NEWNET) == 0
+            assert libc.setns(previous_namespace.fileno(), CLONE_NEWNET) == 0
             return False
-        _left.append(os.dup(before.fileno()))
+        _previous_namespaces.append(os.dup(previous_namespace.fileno()))
     return True
 
 
 @contextmanager
 def machine_network():
     """Give the children that this thread starts meanwhile the machine's network, where a package index answers."""
-    if not _left:
+    if not _previous_namespaces:
         yield
         return
     libc = ctypes.CDLL(None)
-    with Path("/proc/thread-self/ns/net").open() as own:
-        assert libc.setns(_left[0], CLONE_NEWNET) == 0
+    with Path("/proc/thread-self/ns/net").open() as own_namespace:
+        assert libc.setns(_previous_namespaces[0], CLONE_NEWNET) == 0
         try:
             yield
         finally:
-            assert libc.setns(own.fileno(), CLONE_NEWNET) == 0
+            assert libc.setns(own_namespace.fileno(), CLONE_NEWNET) == 0

@@ -27,8 +27,8 @@ class OwnSystem(System):
     def ask_peer(self, name, request, reply):
         self.exchange(self.peers[name], name, next(other for other in SERVERS if other != name), request, reply)
 
-    def exchange(self, ends, asker, asked, request, reply):
-        for end, sender, receiver, fields in ((ends[0], asker, asked, request), (ends[1], asked, asker, reply)):
+    def exchange(self, ends, requester, replier, request, reply):
+        for end, sender, receiver, fields in ((ends[0], requester, replier, request), (ends[1], replier, requester, reply)):
             if fields is not None:
                 self.clocks[sender] += 1
                 end.send(b"", msgpack.packb({**fields, "at": self.wire.now, "tick": self.clocks[sender]}))
@@ -50,7 +50,7 @@ class OwnSystem(System):
         self.wire.wait(0.3)
 
 
-def story():
+def system_with_lost_copy():
     """alfa gets the posts 0, 2, 4 …; beta gets the others, and no copy of `lost`. alfa asks for the time three times,
     and the last time gets no answer."""
     system = OwnSystem()

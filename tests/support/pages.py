@@ -32,12 +32,12 @@ class ShownCluster(NamedTuple):
 
     def ask(self, path: str, body: dict[str, object]) -> dict[str, Any]:
         """Send what the page sends, with the rights of its key."""
-        place = urlsplit(self.address)
+        url = urlsplit(self.address)
         headers = headers_of(self.address)
-        with closing(http.client.HTTPConnection(place.netloc, timeout=ANSWER_SECONDS)) as connection:
+        with closing(http.client.HTTPConnection(url.netloc, timeout=ANSWER_SECONDS)) as connection:
             connection.request("POST", path, json.dumps(body), headers)
-            found: dict[str, Any] = json.loads(connection.getresponse().read())
-            return found
+            reply: dict[str, Any] = json.loads(connection.getresponse().read())
+            return reply
 
     def run(self, line: str) -> dict[str, Any]:
         """Execute a line of the prompt."""
@@ -46,12 +46,12 @@ class ShownCluster(NamedTuple):
 
 def headers_of(address: str, tab: str = "0123456789abcdef") -> dict[str, str]:
     """Return the headers that a page at this address sends."""
-    place = urlsplit(address)
+    url = urlsplit(address)
     return {
-        "Host": place.netloc,
-        "Origin": f"http://{place.netloc}",
+        "Host": url.netloc,
+        "Origin": f"http://{url.netloc}",
         "Content-Type": "application/json",
-        "X-Coreto-Key": place.fragment.removeprefix("k="),
+        "X-Coreto-Key": url.fragment.removeprefix("k="),
         "X-Coreto-Tab": tab,
     }
 
@@ -70,20 +70,20 @@ def shown_cluster(*arguments: str) -> Iterator[ShownCluster]:
     ) as program:
         assert program.stdin is not None
         assert program.stderr is not None
-        late = threading.Timer(START_SECONDS, program.kill)
-        late.start()
-        said = ""
-        while "http://" not in said:
+        kill_timer = threading.Timer(START_SECONDS, program.kill)
+        kill_timer.start()
+        output = ""
+        while "http://" not in output:
             line = program.stderr.readline()
-            assert line, f"it ended before it was ready:\n{said}"
-            said += line
-        late.cancel()
+            assert line, f"it ended before it was ready:\n{output}"
+            output += line
+        kill_timer.cancel()
         drain = threading.Thread(target=program.stderr.read)
         drain.start()
-        found = re.search(r"(tcp://\S+); data is deleted at the end, from (\S+)\.\n.*?(http://\S+)", said, re.DOTALL)
-        assert found, said
+        match = re.search(r"(tcp://\S+); data is deleted at the end, from (\S+)\.\n.*?(http://\S+)", output, re.DOTALL)
+        assert match, output
         try:
-            yield ShownCluster(found[3], found[1], Path(found[2]), program.pid)
+            yield ShownCluster(match[3], match[1], Path(match[2]), program.pid)
         finally:
             program.stdin.close()
             program.wait(START_SECONDS)

@@ -25,9 +25,9 @@ WORKERS = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
 def share(ports: range, worker: int = WORKER, workers: int = WORKERS) -> range:
     """Return the part of these ports for this process, with room for the second port of each if it is large enough."""
     size = len(ports) // workers
-    place = worker % workers  # the replacement of a crashed worker gets a new number, beyond the count
-    own = ports[place * size : (place + 1) * size]
-    return own[:-PEER_PORT_STEP] if size > PEER_PORT_STEP + 4 * SPAN else own
+    index = worker % workers  # the replacement of a crashed worker gets a new number, beyond the count
+    own_ports = ports[index * size : (index + 1) * size]
+    return own_ports[:-PEER_PORT_STEP] if size > PEER_PORT_STEP + 4 * SPAN else own_ports
 
 
 EVERY_SINGLE, EVERY_BASE = range(10_000, 20_000), range(20_000, 32_000)
@@ -35,9 +35,9 @@ EVERY_SINGLE, EVERY_BASE = range(10_000, 20_000), range(20_000, 32_000)
 SINGLES, BASES = share(EVERY_SINGLE), share(EVERY_BASE)
 
 _chance = random.SystemRandom()
-_given: set[int] = set()
+_returned_ports: set[int] = set()
 """Single ports that were already returned, so that two roles of one test get different ones."""
-_recent: deque[set[int]] = deque(maxlen=4)
+_recent_ranges: deque[set[int]] = deque(maxlen=4)
 """The ports of the latest base ports. Their clusters may not have started yet, or may start again."""
 
 
@@ -52,8 +52,8 @@ def free_base_port() -> int:
     for _ in range(ATTEMPTS):
         base = _chance.choice(BASES[:-SPAN])
         ports = {base + offset + above for offset in OFFSETS for above in (0, PEER_PORT_STEP)}
-        if all(map(ports.isdisjoint, _recent)) and all(map(is_free, ports)):
-            _recent.append(ports)
+        if all(map(ports.isdisjoint, _recent_ranges)) and all(map(is_free, ports)):
+            _recent_ranges.append(ports)
             return base
     raise AssertionError(f"no free range of ports found in {ATTEMPTS} attempts")
 
@@ -63,8 +63,8 @@ def free_port() -> int:
     for _ in range(ATTEMPTS):
         port = _chance.choice(SINGLES)
         ports = {port, port + PEER_PORT_STEP}
-        if ports.isdisjoint(_given) and all(map(is_free, ports)):
-            _given.update(ports)
+        if ports.isdisjoint(_returned_ports) and all(map(is_free, ports)):
+            _returned_ports.update(ports)
             return port
     raise AssertionError(f"no free port found in {ATTEMPTS} attempts")
 

@@ -22,8 +22,8 @@ END_SECONDS = 60.0
 
 def environment() -> dict[str, str]:
     """Return the environment without settings of the developer."""
-    kept = {key: value for key, value in os.environ.items() if not key.startswith(NOT_OURS)}
-    return kept | {"LANG": "C.UTF-8", "NO_COLOR": "1"}
+    inherited = {key: value for key, value in os.environ.items() if not key.startswith(NOT_OURS)}
+    return inherited | {"LANG": "C.UTF-8", "NO_COLOR": "1"}
 
 
 def run(*arguments: str | Path, commands: str = "", seconds: float = END_SECONDS) -> Finished:

@@ -55,12 +55,12 @@ class RandomLearner:
         self.page, self.cluster, self.chance = window.page, cluster, random.Random(seed)
         self.hands = LoneLearner(window, by_keyboard=False, broker=cluster.broker)
         self.moves, self.problems = [], []
-        self._typed = []
+        self._sent_commands = []
         """The commands that the page has sent during the current move."""
         self._pictures = {}
         """What each answered card showed first."""
-        self._reached = 0
-        self.page.on("request", lambda sent: sent.url.endswith("/run") and self._typed.append(sent.post_data_json))
+        self._furthest_card = 0
+        self.page.on("request", lambda request: request.url.endswith("/run") and self._sent_commands.append(request.post_data_json))
 
     def run(self):
         """Return the problems that she has met."""
@@ -88,7 +88,7 @@ class RandomLearner:
 
     def make(self, move):
         before = self.screen()
-        self._typed.clear()
+        self._sent_commands.clear()
         self.moves.append(f"{before['number'] + 1}:{move.__name__}")
         move(before)
         if after := self.screen():
@@ -103,7 +103,7 @@ class RandomLearner:
         weights = [1 + sum(bool(card.action) for card in lesson.cards) for lesson in LESSONS.values()]
         (name,) = self.chance.choices(list(LESSONS), weights)
         self.moves.append(name)
-        self._pictures, self._reached = {}, 0
+        self._pictures, self._furthest_card = {}, 0
         self.page.click("[data-tab=learn]")
         if self.screen():
             self.leave()
@@ -123,7 +123,7 @@ class RandomLearner:
     def change_lesson(self, _screen):
         self.leave()
 
-    def _onward(self, screen):
+    def _next_button(self, screen):
         if "asking" in screen["looks"]:
             return self.chance.choice(self.page.locator(".lesson-choice").all())
         if "challenge" in screen["looks"]:
@@ -131,7 +131,7 @@ class RandomLearner:
         return self.page.locator(".lesson-buttons .primary")
 
     def go_on(self, screen):
-        self._onward(screen).click()
+        self._next_button(screen).click()
 
     def go_back(self, _screen):
         for _press in range(self.chance.randint(1, 2)):
@@ -152,7 +152,7 @@ class RandomLearner:
 
     def click_twice(self, screen):
         """The second click comes at the worst time: when the page is ready for it."""
-        self._onward(screen).click(position={"x": 20, "y": 10})
+        self._next_button(screen).click(position={"x": 20, "y": 10})
         between = self.screen()
         self.page.mouse.down(click_count=2)
         self.page.mouse.up(click_count=2)
@@ -163,11 +163,11 @@ class RandomLearner:
         self.moves[-1] += f" {key}"
         self.page.keyboard.press(key)
         between = self.screen()
-        self._typed.clear()
+        self._sent_commands.clear()
         self.page.keyboard.press(key)
         self._check_question_stays(between, f"{key} twice")
-        if key.isdigit() and self._typed and between and not between["hasFaultKeys"]:
-            self.report("unasked fault", f"{key} twice typed {self._typed[0]['line']}")
+        if key.isdigit() and self._sent_commands and between and not between["hasFaultKeys"]:
+            self.report("unasked fault", f"{key} twice typed {self._sent_commands[0]['line']}")
 
     def inject(self, _screen):
         line = self.chance.choice(FAULTS).format(*self.chance.sample(["s1", "s2", "s3"], 3))
@@ -186,31 +186,31 @@ class RandomLearner:
     def check(self, before, screen):
         lesson, number = lesson_of(screen), screen["number"]
         if screen["title"] != before["title"]:
-            self._pictures, self._reached = {}, 0
-        self._reached = max(self._reached, number)
-        asked = {line.split()[0] for card in lesson.cards[: self._reached + 1] for line in card.action}
-        for line in (typed["line"] for typed in self._typed):
-            if HARM.match(line) and line.split()[0] not in asked and not before["hasFaultKeys"]:
+            self._pictures, self._furthest_card = {}, 0
+        self._furthest_card = max(self._furthest_card, number)
+        lesson_commands = {line.split()[0] for card in lesson.cards[: self._furthest_card + 1] for line in card.action}
+        for line in (command["line"] for command in self._sent_commands):
+            if HARM.match(line) and line.split()[0] not in lesson_commands and not before["hasFaultKeys"]:
                 self.report("unasked fault", line)
         # Exempt by lessons/README.md: "the card shows what happened instead"
         if "open" in screen["looks"] or screen["surprise"]:
-            self._pictures = {place: seen for place, seen in self._pictures.items() if place < number}
+            self._pictures = {card_number: picture for card_number, picture in self._pictures.items() if card_number < number}
         elif number < len(lesson.cards) and "stepping" not in screen["looks"]:
             self._check_picture(lesson.cards[number], screen)
 
     def _check_picture(self, card, screen):
-        where, picture = f"card {screen['number'] + 1} of {lesson_of(screen).name}", screen["picture"]
+        card_label, picture = f"card {screen['number'] + 1} of {lesson_of(screen).name}", screen["picture"]
         if screen["tab"] != card.lens.partition("-")[0]:
-            self.report("wrong lens", f"{where} stands beside {screen['tab']}")
+            self.report("wrong lens", f"{card_label} stands beside {screen['tab']}")
         elif screen["tab"] in ("log", "election", "clocks", "overview") and not card.moves and not card.script:
             claims = [
-                one.value for one in card.facts if one.kind == "coordinator" and one.choice in (None, card.answer)
+                fact.value for fact in card.facts if fact.kind == "coordinator" and fact.choice in (None, card.answer)
             ]
-            first = self._pictures.setdefault(screen["number"], picture)
-            if picture != first or (claims and len(picture["roofs"]) != (claims != ["none"])):
-                self.report("wrong picture", f"{where} claims {claims}, showed {first}, and shows {picture}")
+            first_picture = self._pictures.setdefault(screen["number"], picture)
+            if picture != first_picture or (claims and len(picture["roofs"]) != (claims != ["none"])):
+                self.report("wrong picture", f"{card_label} claims {claims}, showed {first_picture}, and shows {picture}")
             if claims == ["none"] and "coordinates epoch" in screen["caption"]:
-                self.report("wrong caption", f"{where}: {screen['caption']}")
+                self.report("wrong caption", f"{card_label}: {screen['caption']}")
 
     def finish(self):
         """Go to the challenge without skipping a card; return whether that is possible."""
@@ -255,10 +255,10 @@ def main(first, last):
     failed = 0
     with shown_cluster() as cluster, chromium() as browser:
         for seed in range(first, last + 1):
-            began = time.monotonic()
+            started_at = time.monotonic()
             moves, problems = learn_at_random(browser, cluster, seed)
             failed += bool(problems)
-            verdict = f"seed {seed}: {'FAILED' if problems else 'passed'} in {time.monotonic() - began:.0f} s"
+            verdict = f"seed {seed}: {'FAILED' if problems else 'passed'} in {time.monotonic() - started_at:.0f} s"
             print(verdict, ", ".join(moves), *problems, sep="\n  ", flush=True)
     return bool(failed)
 

@@ -25,14 +25,14 @@ class Stored(NamedTuple):
 def whole_history(client: PlainClient, topic: Topic, min_index: int = 0) -> list[Map]:
     """Return every message of a topic, page by page."""
     messages: list[Map] = []
-    more = True
-    while more:
+    has_more = True
+    while has_more:
         after = messages[-1]["seq"] if messages else 0
-        which = {topic.kind: topic.name, "after": after, "limit": PAGE_ROWS, "min_index": min_index}
-        page = client.write("history", **which)
+        query = {topic.kind: topic.name, "after": after, "limit": PAGE_ROWS, "min_index": min_index}
+        page = client.write("history", **query)
         assert page["messages"] or not page["more"], "it says there is more and gives nothing"
         messages += page["messages"]
-        more = page["more"]
+        has_more = page["more"]
     return messages
 
 

@@ -85,10 +85,10 @@ class _Opened(ctypes.Structure):
 class _File:
     """An open file, with its changes since the last sync."""
 
-    def __init__(self, path: Path, synced: Path, usual: _Methods) -> None:
+    def __init__(self, path: Path, synced: Path, original: _Methods) -> None:
         self.path = path
         self.synced = synced
-        self.usual = usual
+        self.original = original
         self.is_inherited = synced.exists()
         """Whether it existed before; then the first sync copies the whole file."""
         self.changes: list[tuple[int, bytes | None]] = []
@@ -107,8 +107,8 @@ class RecordedDisk:
         self._files: dict[int, _File] = {}
         self._library = ctypes.CDLL("sqlite3" if sys.platform == "win32" else _sqlite3.__file__)
         self._library.sqlite3_vfs_find.restype = ctypes.POINTER(_Vfs)
-        self._usual: _Vfs = self._library.sqlite3_vfs_find(None).contents
-        self._vfs = _Vfs.from_buffer_copy(self._usual)
+        self._original_vfs: _Vfs = self._library.sqlite3_vfs_find(None).contents
+        self._vfs = _Vfs.from_buffer_copy(self._original_vfs)
         self._vfs.name = _VFS_NAME
         self._vfs.open, self._vfs.delete = _Open(self._open), _Delete(self._delete)
         self._methods: dict[int, _Methods] = {}
@@ -126,21 +126,21 @@ class RecordedDisk:
 
     def _open(self, _vfs: int, name: int | None, file: int, flags: int, flags_out: int | None) -> int:
         path = Path(os.fsdecode(ctypes.string_at(name))) if name else None
-        code: int = self._usual.open(ctypes.addressof(self._usual), name, file, flags, flags_out)
+        code: int = self._original_vfs.open(ctypes.addressof(self._original_vfs), name, file, flags, flags_out)
         if code == OK and path is not None and self._folder in path.parents:
             synced = self._synced / path.relative_to(self._folder)
             synced.parent.mkdir(parents=True, exist_ok=True)
             if not synced.exists():
-                _begin(path, synced)
+                _start_recording(path, synced)
             opened = _Opened.from_address(file)
             self._files[file] = _File(path, synced, opened.methods.contents)
-            opened.methods = ctypes.pointer(self._recorded(opened.methods.contents))
+            opened.methods = ctypes.pointer(self._recording_methods(opened.methods.contents))
         return code
 
-    def _recorded(self, usual: _Methods) -> _Methods:
-        address = ctypes.addressof(usual)
+    def _recording_methods(self, original: _Methods) -> _Methods:
+        address = ctypes.addressof(original)
         if address not in self._methods:
-            methods = self._methods[address] = _Methods.from_buffer_copy(usual)
+            methods = self._methods[address] = _Methods.from_buffer_copy(original)
             methods.close, methods.write = _Close(self._close), _Write(self._write)
             methods.truncate, methods.sync = _Truncate(self._truncate), _Sync(self._sync)
         return self._methods[address]
@@ -148,64 +148,64 @@ class RecordedDisk:
     def _delete(self, _vfs: int, name: bytes, is_synced: int) -> int:
         path = Path(os.fsdecode(name))
         with self._lock:
-            code: int = self._usual.delete(ctypes.addressof(self._usual), name, is_synced)
+            code: int = self._original_vfs.delete(ctypes.addressof(self._original_vfs), name, is_synced)
             if code == OK and self._folder in path.parents:
                 synced = self._synced / path.relative_to(self._folder)
-                _marked(synced, NEW).unlink(missing_ok=True)
+                _with_suffix(synced, NEW).unlink(missing_ok=True)
                 if synced.exists():
-                    synced.replace(_marked(synced, DELETED))
+                    synced.replace(_with_suffix(synced, DELETED))
                 if is_synced:
                     _forget_deleted(synced.parent)
             return code
 
     def _close(self, file: int) -> int:
         with self._lock:
-            code: int = self._files.pop(file).usual.close(file)
+            code: int = self._files.pop(file).original.close(file)
             return code
 
     def _write(self, file: int, content: int, size: int, offset: int) -> int:
         with self._lock:
-            code: int = self._files[file].usual.write(file, content, size, offset)
+            code: int = self._files[file].original.write(file, content, size, offset)
             self._files[file].changes.append((offset, ctypes.string_at(content, size)))
             self._on_write()
             return code
 
     def _truncate(self, file: int, size: int) -> int:
         with self._lock:
-            code: int = self._files[file].usual.truncate(file, size)
+            code: int = self._files[file].original.truncate(file, size)
             self._files[file].changes.append((size, None))
             return code
 
     def _sync(self, file: int, flags: int) -> int:
         with self._lock:
-            code: int = self._files[file].usual.sync(file, flags)
+            code: int = self._files[file].original.sync(file, flags)
             if code == OK:
                 _bring_up_to_date(self._files[file])
             return code
 
 
-def _begin(path: Path, synced: Path) -> None:
+def _start_recording(path: Path, synced: Path) -> None:
     """Start recording a file; existing content counts as synced."""
     if path.stat().st_size:
         _copy(path, synced)
     else:
-        _marked(synced, NEW).touch()
+        _with_suffix(synced, NEW).touch()
 
 
 def _copy(path: Path, synced: Path) -> None:
     """Copy a whole file; if the program is killed meanwhile, the old copy stays."""
-    aside = _marked(synced, COPYING)
-    shutil.copyfile(path, aside)
-    aside.replace(synced)
+    temporary = _with_suffix(synced, COPYING)
+    shutil.copyfile(path, temporary)
+    temporary.replace(synced)
 
 
-def _marked(synced: Path, mark: str) -> Path:
+def _with_suffix(synced: Path, mark: str) -> Path:
     return synced.with_name(synced.name + mark)
 
 
 def _bring_up_to_date(file: _File) -> None:
-    if _marked(file.synced, NEW).exists():
-        _marked(file.synced, NEW).unlink()
+    if _with_suffix(file.synced, NEW).exists():
+        _with_suffix(file.synced, NEW).unlink()
         _forget_deleted(file.synced.parent)  # SQLite syncs the directory with the first sync of a new file
     if file.is_inherited:
         file.is_inherited = False
@@ -247,13 +247,13 @@ def _files(folder: Path, pattern: str) -> set[Path]:
 
 
 def _after_cut(path: Path, synced: Path, chance: random.Random) -> bytes | None:
-    if _marked(synced, DELETED).exists() and not synced.exists() and chance.random() < 0.5:
-        return _marked(synced, DELETED).read_bytes()
+    if _with_suffix(synced, DELETED).exists() and not synced.exists() and chance.random() < 0.5:
+        return _with_suffix(synced, DELETED).read_bytes()
     if not path.exists():
         return None
     if synced.exists():
         return _torn(synced.read_bytes(), path.read_bytes(), chance)
-    if _marked(synced, NEW).exists():
+    if _with_suffix(synced, NEW).exists():
         return _torn(b"", path.read_bytes(), chance) if chance.random() < 0.5 else None
     try:
         return path.read_bytes()
@@ -263,10 +263,10 @@ def _after_cut(path: Path, synced: Path, chance: random.Random) -> bytes | None:
 
 def _torn(old: bytes, new: bytes, chance: random.Random) -> bytes:
     """Return `old` with a subset of the blocks in which `new` differs; blocks that were never written are zero."""
-    size, lost = chance.choice(BLOCK_BYTES), chance.choice(LOST_SHARES)
+    size, lost_share = chance.choice(BLOCK_BYTES), chance.choice(LOST_SHARES)
     length = chance.choice((len(old), len(new), max(len(old), len(new))))
     torn = bytearray(old[:length].ljust(length, b"\0"))
-    for at in range(0, min(length, len(new)), size):
-        if new[at : at + size] != torn[at : at + size] and chance.random() >= lost:
-            torn[at : at + size] = new[at : min(at + size, length)]
+    for offset in range(0, min(length, len(new)), size):
+        if new[offset : offset + size] != torn[offset : offset + size] and chance.random() >= lost_share:
+            torn[offset : offset + size] = new[offset : min(offset + size, length)]
     return bytes(torn)

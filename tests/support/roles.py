@@ -34,7 +34,7 @@ class Role:
         self.name = name
         self._out, self._err = folder / f"{name}.out", folder / f"{name}.err"
         with self._out.open("ab") as out, self._err.open("ab") as err:
-            self._said_before = len(self.errors())
+            self._earlier_error_length = len(self.errors())
             self.process = subprocess.Popen(
                 [*command, *map(str, arguments)],
                 stdin=subprocess.DEVNULL,
@@ -56,7 +56,7 @@ class Role:
         """Wait until this process, and not an earlier one with its name, has printed something on standard error."""
 
         def has_said() -> bool:
-            return words in self.errors()[self._said_before :]
+            return words in self.errors()[self._earlier_error_length :]
 
         wait_until(lambda: has_said() or self.process.poll() is not None, f"{self.name}: {words}", seconds)
         assert has_said(), self.errors()
@@ -92,12 +92,12 @@ class Layout:
         }
 
     def server_arguments(self, name: str, bind: str, folder: str) -> list[str]:
-        others = ["--reference", self.reference, "--broker", self.backend]
-        others += ["--proxy", self.xsub, "--proxy-sub", self.xpub]
-        return ["server", "--name", name, "--bind", bind, "--data", str(self._data / folder), *others]
+        address_flags = ["--reference", self.reference, "--broker", self.backend]
+        address_flags += ["--proxy", self.xsub, "--proxy-sub", self.xpub]
+        return ["server", "--name", name, "--bind", bind, "--data", str(self._data / folder), *address_flags]
 
 
-class Village(Layout):
+class ProcessCluster(Layout):
     """Reference, broker, proxy, servers, views and a bot, each in its own process and on its own ports."""
 
     def __init__(self, folder: Path, servers: Sequence[str] = ("a", "b", "c"), *, has_views: bool = False) -> None:
@@ -151,8 +151,8 @@ class Village(Layout):
     def coordinator(self) -> str:
         """Return the coordinator according to the reference once every server is listed; empty before."""
         rows = self.listed()
-        leads = [str(row["name"]) for row in rows if row["coordinator"]]
-        return leads[0] if leads and set(self.servers) <= {row["name"] for row in rows} else ""
+        coordinators = [str(row["name"]) for row in rows if row["coordinator"]]
+        return coordinators[0] if coordinators and set(self.servers) <= {row["name"] for row in rows} else ""
 
     def admin(self, *arguments: str) -> Finished:
         """Run `coreto admin` for this cluster."""
@@ -160,5 +160,5 @@ class Village(Layout):
 
     def chat(self, commands: str, *arguments: str) -> Finished:
         """Run `coreto chat` in this cluster with commands on standard input."""
-        places = ["--broker", self.frontend, "--proxy-sub", self.xpub, "--reference", self.reference]
-        return run("chat", *places, *arguments, commands=commands)
+        address_flags = ["--broker", self.frontend, "--proxy-sub", self.xpub, "--reference", self.reference]
+        return run("chat", *address_flags, *arguments, commands=commands)

@@ -26,8 +26,8 @@ class Plan(ClusterDescription, frozen=True, kw_only=True):
     page: ClusterPage | None = None
 
 
-def cluster_of(wanted: Plan) -> Cluster:
-    return Cluster(wanted, ClusterOutputs(wanted.say, wanted.sink, wanted.page))
+def cluster_of(cluster_plan: Plan) -> Cluster:
+    return Cluster(cluster_plan, ClusterOutputs(cluster_plan.say, cluster_plan.sink, cluster_plan.page))
 
 
 def plan(
@@ -44,9 +44,9 @@ def plan(
 
 
 @contextmanager
-def running(wanted: Plan) -> Iterator[Cluster]:
+def running(cluster_plan: Plan) -> Iterator[Cluster]:
     """A ready cluster; it must start and stop in time."""
-    cluster = cluster_of(wanted)
+    cluster = cluster_of(cluster_plan)
     try:
         assert cluster.take_folder()
         within(START_SECONDS, cluster.start, "the start of the cluster")

@@ -27,21 +27,21 @@ def main() -> int:
     parser.add_argument("--times", type=int, default=TIMES)
     parser.add_argument("--idle", action="store_true", help="no busy process beside")
     options = parser.parse_args()
-    wrong = 0
+    wrong_count = 0
     with busy(not options.idle):
         for name in options.names or names():
-            for time in range(1, options.times + 1):
+            for run_number in range(1, options.times + 1):
                 report = _report(name)
-                wrong += report["verdict"] != report["expected"]
-                print(_line(time, report), flush=True)
-    print(f"{wrong} runs with another verdict than expected")
-    return 1 if wrong else 0
+                wrong_count += report["verdict"] != report["expected"]
+                print(_line(run_number, report), flush=True)
+    print(f"{wrong_count} runs with another verdict than expected")
+    return 1 if wrong_count else 0
 
 
 @contextmanager
-def busy(wanted: bool) -> Iterator[None]:
+def busy(is_enabled: bool) -> Iterator[None]:
     """Keep one core busy during the runs."""
-    process = subprocess.Popen([sys.executable, "-c", BUSY]) if wanted else None
+    process = subprocess.Popen([sys.executable, "-c", BUSY]) if is_enabled else None
     try:
         yield
     finally:
@@ -55,17 +55,17 @@ def _report(name: str) -> dict[str, object]:
     try:
         return dict(json.loads(finished.stdout))
     except ValueError:
-        what = finished.stderr.strip() or f"status {finished.returncode}"
-        return {"scenario": name, "verdict": what, "expected": "", "seconds": 0.0, "figures": {}, "rules": []}
+        error_text = finished.stderr.strip() or f"status {finished.returncode}"
+        return {"scenario": name, "verdict": error_text, "expected": "", "seconds": 0.0, "figures": {}, "rules": []}
 
 
-def _line(time: int, report: dict[str, object]) -> str:
+def _line(run_number: int, report: dict[str, object]) -> str:
     rules = report["rules"]
     assert isinstance(rules, list)
-    broken = [f"{row['rule']}: {[found['what'] for found in row['findings']]}" for row in rules if not row["passed"]]
-    told = [str(report.get("why_unknown") or "")] if report.get("why_unknown") else []
+    broken_rules = [f"{row['rule']}: {[finding['what'] for finding in row['findings']]}" for row in rules if not row["passed"]]
+    reasons = [str(report.get("why_unknown") or "")] if report.get("why_unknown") else []
     seconds = float(str(report["seconds"]))
-    return " ".join([f"{report['scenario']} {time}: {report['verdict']} after {seconds:.1f} s", *broken, *told])
+    return " ".join([f"{report['scenario']} {run_number}: {report['verdict']} after {seconds:.1f} s", *broken_rules, *reasons])
 
 
 if __name__ == "__main__":

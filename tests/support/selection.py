@@ -82,23 +82,23 @@ def selects(run, item, timing=None):
 @contextmanager
 def only_computing() -> Iterator[None]:
     """Fail at the end if the code inside did something forbidden. Threads of earlier tests are not its fault."""
-    earlier = set(threading.enumerate()) - {threading.current_thread()}
-    done = set()
+    earlier_threads = set(threading.enumerate()) - {threading.current_thread()}
+    forbidden_actions = set()
 
-    def noting(deed, function):
+    def recording(action, function):
         @functools.wraps(function)
-        def note(*arguments, **named):
-            if threading.current_thread() not in earlier:
-                done.add(deed)
-            return function(*arguments, **named)
+        def record(*arguments, **keywords):
+            if threading.current_thread() not in earlier_threads:
+                forbidden_actions.add(action)
+            return function(*arguments, **keywords)
 
-        return note
+        return record
 
     with pytest.MonkeyPatch.context() as patch:
-        for deed, places in FORBIDDEN.items():
-            for owner, name in places:
-                patch.setattr(owner, name, noting(deed, getattr(owner, name)))
+        for action, functions in FORBIDDEN.items():
+            for owner, name in functions:
+                patch.setattr(owner, name, recording(action, getattr(owner, name)))
         yield
-    if done:
+    if forbidden_actions:
         advice = "Move it to another file, or take its file out of tests/quick.txt."
-        pytest.fail(f"This quick test {' and '.join(sorted(done))}. {advice}", pytrace=False)
+        pytest.fail(f"This quick test {' and '.join(sorted(forbidden_actions))}. {advice}", pytrace=False)

@@ -101,21 +101,21 @@ class Level(NamedTuple):
 
 
 def levels(parser: argparse.ArgumentParser, path: str = "") -> Iterator[Level]:
-    below, helps, flags = {}, {}, []
+    subparsers, helps, flags = {}, {}, []
     for action in parser._actions:
         if isinstance(action, argparse._SubParsersAction):
-            below = dict(action.choices)
+            subparsers = dict(action.choices)
             helps = {choice.dest: choice.help for choice in action._choices_actions}
         elif action.help != argparse.SUPPRESS:
             value = "" if action.nargs == 0 else action.metavar or "|".join(map(str, action.choices or ()))
             flags.append(Flag(action.option_strings[-1] if action.option_strings else "", action.help, value))
     yield Level(path, helps, flags)
-    for name, inner in below.items():
+    for name, inner in subparsers.items():
         yield from levels(inner, f"{path} {name}".strip())
 
 
 def commands() -> Iterator[tuple[str, str, Level]]:
     """Return the words of each command that does something, its help in the active language, and what may follow."""
-    found = list(levels(build()[0]))
-    helps = {f"{level.path} {name}".strip(): text for level in found for name, text in level.commands.items()}
-    return ((level.path, helps[level.path], level) for level in found if not level.commands)
+    all_levels = list(levels(build()[0]))
+    helps = {f"{level.path} {name}".strip(): text for level in all_levels for name, text in level.commands.items()}
+    return ((level.path, helps[level.path], level) for level in all_levels if not level.commands)

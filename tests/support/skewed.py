@@ -43,16 +43,16 @@ class Skewed:
     def wait_rounds(self, count: int) -> list[ClockRound]:
         """Wait for this many complete clock rounds since the last injected error; requests start them sooner."""
 
-        def over() -> bool:
+        def are_complete() -> bool:
             self.broken.client.users()
             return len(self.truth().rounds(self.set_at)) >= count
 
-        wait_until(over, f"{count} rounds", ROUNDS_SECONDS)
+        wait_until(are_complete, f"{count} rounds", ROUNDS_SECONDS)
         return self.truth().rounds(self.set_at)
 
     def wait_together(self, rounds: Iterable[ClockRound], names: Iterable[str] = ()) -> float:
         """Wait until the corrections of these rounds are complete; return the difference between the clocks."""
-        who = tuple(names) or self.names
-        allowed = self.truth().allowed(rounds, who)
-        wait_until(lambda: self.truth().apart(time.time(), who) <= allowed, "clocks are together", TOGETHER_SECONDS)
-        return self.truth().apart(time.time(), who)
+        servers = tuple(names) or self.names
+        allowed = self.truth().allowed(rounds, servers)
+        wait_until(lambda: self.truth().apart(time.time(), servers) <= allowed, "clocks are together", TOGETHER_SECONDS)
+        return self.truth().apart(time.time(), servers)

@@ -17,14 +17,14 @@ Anything = TypeVar("Anything")
 AnyWorker = TypeVar("AnyWorker", bound=Worker)
 
 
-def within(seconds: float, act: Callable[[], Anything], what: str) -> Anything:
-    """Return the result of `act`; fail with `what` if it takes too long, and raise its errors."""
+def within(seconds: float, action: Callable[[], Anything], what: str) -> Anything:
+    """Return the result of `action`; fail with `what` if it takes too long, and raise its errors."""
     results: list[Anything] = []
     errors: list[BaseException] = []
 
     def run() -> None:
         try:
-            results.append(act())
+            results.append(action())
         except BaseException as error:
             errors.append(error)
 
@@ -40,16 +40,16 @@ def within(seconds: float, act: Callable[[], Anything], what: str) -> Anything:
 @contextmanager
 def ending_context() -> Iterator[Context]:
     """A ZeroMQ context; a remaining thread or socket is a failure."""
-    before = set(threading.enumerate())
-    made = make_context()
+    earlier_threads = set(threading.enumerate())
+    context = make_context()
     try:
-        yield made
+        yield context
     except BaseException:
-        made.destroy(linger=0)  # report the failure itself, not its remains in a later test
+        context.destroy(linger=0)  # report the failure itself, not its remains in a later test
         raise
-    left = role_threads() - before
-    within(END_SECONDS, made.term, "the end of the context (a socket is left)")
-    assert not left
+    remaining_threads = role_threads() - earlier_threads
+    within(END_SECONDS, context.term, "the end of the context (a socket is left)")
+    assert not remaining_threads
 
 
 @contextmanager

@@ -34,8 +34,8 @@ class Students:
 
     def write_more(self, count):
         """Wait until the class has stored this many more messages."""
-        wanted = len(self.stored) + count
-        wait_until(lambda: len(self.stored) >= wanted, "the class writes", 2 * ANSWER_SECONDS)
+        target_count = len(self.stored) + count
+        wait_until(lambda: len(self.stored) >= target_count, "the class writes", 2 * ANSWER_SECONDS)
 
     def chat(self, number):
         chance, user = random.Random(number), f"aluno{number}"
@@ -63,8 +63,8 @@ class Students:
                     self.poll = json.loads(line)["poll"]
 
     def connect(self, number):
-        place = urlsplit(self._address).netloc
-        return http.client.HTTPConnection(place, timeout=ANSWER_SECONDS, source_address=(f"127.0.1.{number + 1}", 0))
+        netloc = urlsplit(self._address).netloc
+        return http.client.HTTPConnection(netloc, timeout=ANSWER_SECONDS, source_address=(f"127.0.1.{number + 1}", 0))
 
     def _ask(self, number, path, **body):
         with closing(self.connect(number)) as connection, suppress(TimeoutError):
@@ -81,7 +81,7 @@ def noisy_class(address, count=20):
     students = Students(address, count)
     with closing(students.connect(0)) as connection:
         connection.request("GET", "/live", headers=headers_of(address))
-        line, stream = connection.sock, connection.getresponse()
+        stream_socket, stream = connection.sock, connection.getresponse()
         threads = [threading.Thread(target=students.chat, args=(number,)) for number in range(count)]
         threads += [threading.Thread(target=students.vote), threading.Thread(target=students.listen, args=(stream,))]
         for thread in threads:
@@ -91,7 +91,7 @@ def noisy_class(address, count=20):
             yield students
         finally:
             students.over.set()
-            line.shutdown(socket.SHUT_RDWR)
+            stream_socket.shutdown(socket.SHUT_RDWR)
             for thread in threads:
                 thread.join()
             stream.close()

@@ -16,7 +16,7 @@ TUNE_SECONDS = 15.0
 PROBE_MS = 50
 
 
-class Heard(NamedTuple):
+class ReceivedPublication(NamedTuple):
     """One publication."""
 
     topic: str
@@ -27,7 +27,7 @@ class Subscriber:
     """A SUB socket for some topics; probes are not recorded."""
 
     def __init__(self, context: Context, address: str, *topics: str) -> None:
-        self.heard: list[Heard] = []
+        self.heard: list[ReceivedPublication] = []
         self._probed = False
         self._socket = context.socket(zmq.SUB)
         self._socket.linger = 0
@@ -58,33 +58,33 @@ class Subscriber:
         while not self._probed:
             assert time.monotonic() < deadline, "no publication was heard"
             client.write("publish", user=PROBE_USER, channel=PROBE_CHANNEL, message="um, dois, três")
-            self._take(PROBE_MS)
+            self._receive_waiting(PROBE_MS)
 
-    def drain(self, enough: Callable[[list[Heard]], bool], quiet_seconds: float = 5.0) -> list[Heard]:
+    def drain(self, enough: Callable[[list[ReceivedPublication]], bool], quiet_seconds: float = 5.0) -> list[ReceivedPublication]:
         """Return all messages after enough have arrived, or after a pause without new ones."""
         deadline = time.monotonic() + quiet_seconds
         while not enough(self.heard) and time.monotonic() < deadline:
-            if self._take(PROBE_MS):
+            if self._receive_waiting(PROBE_MS):
                 deadline = time.monotonic() + quiet_seconds
-        self._take(0)
+        self._receive_waiting(0)
         return self.heard
 
-    def wait_for(self, count: int) -> list[Heard]:
+    def wait_for(self, count: int) -> list[ReceivedPublication]:
         """Return the messages after this many have arrived; fail if they do not arrive."""
         heard = self.drain(lambda heard: len(heard) >= count)
         assert len(heard) >= count, heard
         return heard
 
-    def _take(self, milliseconds: int) -> bool:
+    def _receive_waiting(self, milliseconds: int) -> bool:
         """Receive the waiting messages, after a short wait for the first one; return whether there were any."""
-        took = False
-        while self._socket.poll(0 if took else milliseconds):
-            took = True
-            self._keep(*self._socket.recv_multipart())
-        return took
+        has_received = False
+        while self._socket.poll(0 if has_received else milliseconds):
+            has_received = True
+            self._record(*self._socket.recv_multipart())
+        return has_received
 
-    def _keep(self, topic: bytes, body: bytes) -> None:
+    def _record(self, topic: bytes, body: bytes) -> None:
         if topic == PROBE_CHANNEL.encode():
             self._probed = True
         else:
-            self.heard.append(Heard(topic.decode(), msgpack.unpackb(body)))
+            self.heard.append(ReceivedPublication(topic.decode(), msgpack.unpackb(body)))

@@ -24,10 +24,10 @@ class TrueClock:
 
     def __init__(self, events: Sequence[Event], name: str) -> None:
         """`events`: all events since the start of the server, in order."""
-        injected = [e for e in events if isinstance(e, FaultChanged) and e.target == name]
-        self._skews = [e for e in injected if e.fault == "skew"]
-        self._drifts = [e for e in injected if e.fault == "drift"]
-        self._corrections = [e for e in events if isinstance(e, ClockCorrected) and e.name == name]
+        injected = [event for event in events if isinstance(event, FaultChanged) and event.target == name]
+        self._skews = [event for event in injected if event.fault == "skew"]
+        self._drifts = [event for event in injected if event.fault == "drift"]
+        self._corrections = [event for event in events if isinstance(event, ClockCorrected) and event.name == name]
 
     def error(self, moment: float) -> float:
         """Return how far it is ahead at a moment, in Unix seconds of the machine; in seconds."""
@@ -43,16 +43,16 @@ class TrueClock:
 
     def _corrected(self, moment: float) -> float:
         """Add the corrections: a step at once, and a slew gradually, with its rest in the next one."""
-        done = left = 0.0
+        applied = pending = 0.0
         since = -math.inf
         for event in self._corrections:
             if event.time > moment:
                 break
-            part = _slewed(left, event.time - since)
-            done, left, since = done + part, left - part + event.seconds, event.time
+            part = _slewed(pending, event.time - since)
+            applied, pending, since = applied + part, pending - part + event.seconds, event.time
             if event.how == "step":
-                done, left = done + left, 0.0
-        return done + _slewed(left, moment - since)
+                applied, pending = applied + pending, 0.0
+        return applied + _slewed(pending, moment - since)
 
 
 class Truth:
@@ -75,8 +75,8 @@ class Truth:
 
     def rounds(self, begin: float = 0.0, end: float = math.inf) -> list[ClockRound]:
         """Return the comparisons in which everybody was read and a majority agreed, between two moments."""
-        found = [e for e in self.events if isinstance(e, ClockRound) and e.agreed and begin <= e.time <= end]
-        return [event for event in found if all(row.error is not None for row in event.clocks)]
+        agreed_rounds = [e for e in self.events if isinstance(e, ClockRound) and e.agreed and begin <= e.time <= end]
+        return [event for event in agreed_rounds if all(row.error is not None for row in event.clocks)]
 
     def allowed(self, rounds: Iterable[ClockRound], names: Sequence[str]) -> float:
         """Return the permitted difference after these rounds: more than the goal only if the readings were poor."""
@@ -92,9 +92,9 @@ def _allowed(event: ClockRound, names: Sequence[str]) -> float:
     rows = [row for row in event.clocks if row.name in names]
     if all((row.round_trip or 0.0) <= ROUND_TRIP_GOOD / 2 for row in rows):
         return TOGETHER
-    poor = sorted(row.error or 0.0 for row in rows)[-2:]
-    return max(TOGETHER, 2 * (sum(poor) + 2 * ADJUST_MIN))
+    two_largest_errors = sorted(row.error or 0.0 for row in rows)[-2:]
+    return max(TOGETHER, 2 * (sum(two_largest_errors) + 2 * ADJUST_MIN))
 
 
-def _slewed(left: float, seconds: float) -> float:
-    return math.copysign(min(abs(left), SLEW_RATE * seconds), left) if left else 0.0
+def _slewed(pending: float, seconds: float) -> float:
+    return math.copysign(min(abs(pending), SLEW_RATE * seconds), pending) if pending else 0.0

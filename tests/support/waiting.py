@@ -32,12 +32,12 @@ def wait_applied(addresses: Iterable[str], seconds: float = STATE_SECONDS) -> No
     with zmq.Context() as context, ExitStack() as stack:
         servers = [stack.enter_context(PlainClient(context, address)) for address in addresses]
 
-        def are_level() -> bool:
+        def have_caught_up() -> bool:
             try:
                 states = [server.ask("status") for server in servers]
             except NoAnswerError:
                 return False
-            ends = [state["last"] for state in states if state.get("role") == "coordinator"]
-            return bool(ends) and all(state.get("applied", -1) >= max(ends) for state in states)
+            last_indexes = [state["last"] for state in states if state.get("role") == "coordinator"]
+            return bool(last_indexes) and all(state.get("applied", -1) >= max(last_indexes) for state in states)
 
-        wait_until(are_level, "every server has applied the log", seconds)
+        wait_until(have_caught_up, "every server has applied the log", seconds)

@@ -16,12 +16,12 @@ class Windowed:
     def __init__(self, home, *arguments, command=COMMAND):
         import termios
 
-        self._near, self._far = os.openpty()
-        termios.tcsetwinsize(self._far, (50, 500))
+        self._master_fd, self._terminal_fd = os.openpty()
+        termios.tcsetwinsize(self._terminal_fd, (50, 500))
         settings = {"HOME": str(home), "XDG_DATA_HOME": str(home), "TERM": "xterm", "CORETO_LANG": "en"}
-        streams = dict.fromkeys(("stdin", "stdout", "stderr"), self._far)
+        streams = dict.fromkeys(("stdin", "stdout", "stderr"), self._terminal_fd)
         self.process = subprocess.Popen([*command, *map(str, arguments)], env=environment() | settings, **streams)
-        self._shown, self._is_closed = bytearray(), False
+        self._output, self._is_closed = bytearray(), False
         self._reader = threading.Thread(target=self._read)
         self._reader.start()
 
@@ -37,26 +37,26 @@ class Windowed:
 
     @property
     def shown(self):
-        return self._shown.decode(errors="replace")
+        return self._output.decode(errors="replace")
 
     def sees(self, text):
         wait_until(lambda: text in self.shown, f"the window shows {text!r}", END_SECONDS)
 
     def types(self, line):
-        os.write(self._near, f"{line}\r".encode())
+        os.write(self._master_fd, f"{line}\r".encode())
 
     def pause_output(self):
         """Do what Ctrl-S does, also to a terminal in raw mode."""
         import termios
 
-        termios.tcflow(self._far, termios.TCOOFF)
+        termios.tcflow(self._terminal_fd, termios.TCOOFF)
 
     def close_window(self):
         if not self._is_closed:
             self._is_closed = True
             self._reader.join()
-            os.close(self._near)
-            os.close(self._far)
+            os.close(self._master_fd)
+            os.close(self._terminal_fd)
 
     def wait(self):
         """Return the exit status; `shown` is complete then."""
@@ -68,7 +68,7 @@ class Windowed:
         with suppress(OSError):
             while True:
                 was_closed = self._is_closed
-                if select.select([self._near], [], [], 0.05)[0]:
-                    self._shown += os.read(self._near, 65536)
+                if select.select([self._master_fd], [], [], 0.05)[0]:
+                    self._output += os.read(self._master_fd, 65536)
                 elif was_closed:
                     return

@@ -13,8 +13,8 @@ __all__ = ["context", "launch"]
 @pytest.fixture
 def context() -> Iterator[Context]:
     """A ZeroMQ context; anything left in it fails the test."""
-    with ending_context() as made:
-        yield made
+    with ending_context() as zmq_context:
+        yield zmq_context
 
 
 @pytest.fixture

@@ -33,7 +33,7 @@ from coreto.wire.envelope import read, write
 from coreto.wire.publication import Announcement, Publication, read_publication, write_announcement, write_publication
 from coreto.wire.services import Shape
 from scripts.generating.protocol.vector_requests import ASKED, NEW_YEAR, REFERENCE, Asked
-from tests.support.machines import Middle, config_of, replica
+from tests.support.machines import MidpointRandom, config_of, replica
 
 FILE = Path(__file__).parents[3] / "docs/protocol/vectors.json"
 LANGUAGE = "pt"
@@ -58,7 +58,7 @@ class _Server:
         self._disk = Disk(NAME, replica(NAME), "c1", config_of([NAME]))
         self._disk.meta["rank"] = (1,)
         self._clock = ApplicationClock(NEW_YEAR - ELECTION_SECONDS)
-        environment = Environment(self._clock, Lamport(), Middle(), DEFAULTS, Catalogue(LANGUAGE), "tcp://s1")
+        environment = Environment(self._clock, Lamport(), MidpointRandom(), DEFAULTS, Catalogue(LANGUAGE), "tcp://s1")
         self._node = Node(self._disk.start(), self._disk, self._disk, environment)
         self._node.start(0.0)
         self.published: list[Publish] = []

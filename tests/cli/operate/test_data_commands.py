@@ -15,7 +15,7 @@ from coreto.store.copies import summarize_file
 from coreto.store.reference import ReferenceStore
 from coreto.store.server import FILE_NAME, ServerStore, read_bootstrap_record
 from tests.support.cluster import Cluster
-from tests.support.logs import batches, born, logged
+from tests.support.logs import batches, bootstrapped_store, logged
 from tests.support.plain import PlainClient
 from tests.support.ports import free_base_port
 from tests.support.program import run
@@ -449,7 +449,7 @@ def test_confirmation_flags_cannot_be_set_by_an_environment_variable_or_the_sett
 @pytest.fixture
 def alone(tmp_path):
     """The folder of a stopped single server with some log entries."""
-    with closing(born(tmp_path / "alone", "s1", "s2", "s3")) as store:
+    with closing(bootstrapped_store(tmp_path / "alone", "s1", "s2", "s3")) as store:
         store.persist(logged(*batches(2, 3)))
     return tmp_path / "alone"
 

@@ -14,7 +14,7 @@ from coreto.simulator.disk import Disk
 from coreto.texts import Catalogue
 from coreto.wire.log import Batch, Entry, Epoch, make_batch
 from coreto.wire.peer import PeerMessage, RepairReply, RepairRequest
-from tests.support.machines import CLUSTER, Middle, config_of, entry, from_peer, login, replica
+from tests.support.machines import CLUSTER, MidpointRandom, config_of, entry, from_peer, login, replica
 
 VOTERS = ("a", "b", "c")
 
@@ -67,7 +67,7 @@ class Patient:
         self.asked_reference = 0
         stored = disk.start()
         clock = ApplicationClock(1_700_000_000.0)
-        environment = Environment(clock, Lamport(), Middle(), DEFAULTS, Catalogue("en"), "at b", look_up)
+        environment = Environment(clock, Lamport(), MidpointRandom(), DEFAULTS, Catalogue("en"), "at b", look_up)
         voters = stored.initial_config.voters
         self.repair = Repair(stored.identity, voters, disk.damages(), disk, stored.commit, stored.promised, environment)
         self.turn()

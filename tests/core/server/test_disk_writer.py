@@ -20,7 +20,7 @@ from coreto.simulator.disk import Disk
 from coreto.texts import Catalogue
 from coreto.wire.log import EPOCH_ZERO, Noop
 from coreto.wire.peer import AppendAccepted
-from tests.support.machines import Middle, config_of, entry, epoch
+from tests.support.machines import MidpointRandom, config_of, entry, epoch
 
 MANY, LONGEST = DEFAULTS.flush_entries, DEFAULTS.flush_after
 CHECKSUM = 1
@@ -37,7 +37,7 @@ class Desk:
         self.chat = Chat(Tables(disk, 0, 0))
         log = ReplicatedLog(disk, config_of("a"))
         context = Context(identity, DEFAULTS, Catalogue("en"), log, lamport, clock, self.outbox)
-        replica = Replica(context, Election(context, Middle()), EPOCH_ZERO, 0, 0.0)
+        replica = Replica(context, Election(context, MidpointRandom()), EPOCH_ZERO, 0, 0.0)
         self.writer = DiskWriter(
             context, self.chat, PeerMemory(()), SnapshotReceiver(context, replica, self.chat), is_streamed=is_streamed
         )

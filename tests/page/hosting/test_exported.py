@@ -10,7 +10,7 @@ from coreto.journal.events import Violated
 from tests.page.hosting.hostile_journal import HTML, hostile
 from tests.support.browser import serious_accessibility_problems, unreadable_texts
 from tests.support.journals import real, sent
-from tests.support.lenses import PHONE, PROJECTOR, TALK, exported, go_to_end, log_on_screen, press, scripted, tab
+from tests.support.lenses import PHONE, PROJECTOR, CHAT_SCRIPT, exported, go_to_end, log_on_screen, press, scripted, tab
 
 pytestmark = pytest.mark.timeout(300)
 LENS_KEYS = "odects"
@@ -18,7 +18,7 @@ LENS_KEYS = "odects"
 
 @pytest.fixture(scope="module")
 def journal():
-    return scripted(3, TALK, "clock s1 5", "run 6", "crash s3", "run 4", "publish bia geral a", "run 1")[0]
+    return scripted(3, CHAT_SCRIPT, "clock s1 5", "run 6", "crash s3", "run 4", "publish bia geral a", "run 1")[0]
 
 
 def test_page_has_a_title_and_chapters_and_opens_at_the_first_fault(browser, tmp_path, journal):
@@ -86,7 +86,7 @@ def check_readable(page, key):
 
 
 def test_no_text_of_nine_servers_is_cut_off_on_a_projector_or_a_phone(browser, tmp_path):
-    events = scripted(9, TALK, "clock s1 5", "run 6", "crash s9", "run 4")[0]
+    events = scripted(9, CHAT_SCRIPT, "clock s1 5", "run 6", "crash s9", "run 4")[0]
     with tab(browser, exported(events, tmp_path), locale="pt-BR") as page:
         for viewport, key in product((PROJECTOR, PHONE), "odec"):
             page.set_viewport_size(viewport)

@@ -10,7 +10,7 @@ from coreto.page.chat.requests import PAGE_MESSAGES
 from coreto.teaching.learning_path import steps
 from tests.support.browser import accessibility_problems
 from tests.support.classroom import PROJECTOR, taught_cluster, windows
-from tests.support.lesson_cards import LESSONS, Run, give_lesson, is_before_an_earlier_one, look_at
+from tests.support.lesson_cards import LESSONS, Run, give_lesson, is_before_an_earlier_one, photograph
 from tests.support.lesson_room import lesson_room
 from tests.support.students import noisy_class
 
@@ -65,7 +65,7 @@ def test_page_has_the_path_of_the_terminal_and_a_lesson_ends_while_its_last_requ
         assert names == listed
         expect(page.locator("[data-lesson]").last).to_be_in_viewport(ratio=1)
         assert accessibility_problems(page) == []
-        look_at(prof, "path")
+        photograph(prof, "path")
         # The card comes through the stream, and the answer to its request is held back, as on a busy machine.
         page.evaluate("""() => {
             const { link } = coreto.app;

@@ -10,7 +10,7 @@ from playwright.sync_api import expect
 from coreto.teaching.manual import documents
 from tests.support.browser import accessibility_problems
 from tests.support.classroom import PROJECTOR, taught_cluster, windows
-from tests.support.lesson_cards import look_at, press
+from tests.support.lesson_cards import photograph, press
 
 pytestmark = [pytest.mark.timeout(600), pytest.mark.long]
 QUESTION = "=2*2 <img src=x onerror=alert(1)> Só um de três: dá para escrever?"
@@ -126,7 +126,7 @@ def test_planted_wrong_answer_is_not_announced_and_the_card_can_be_tried_again_o
         expect(page.locator(".lesson-result, .lesson-tally .right")).to_have_count(0)
         expect(phone.page.locator(".poll-result")).to_contain_text("The cluster did something else.")
         assert accessibility_problems(page) == accessibility_problems(phone.page) == []
-        look_at(prof, "surprise")
+        photograph(prof, "surprise")
         phone.picture("phone-surprise")
 
         page.get_by_role("button", name="Try again").click()

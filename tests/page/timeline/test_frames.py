@@ -11,7 +11,7 @@ from coreto.journal.traffic_events import Applied, AppliedEntry, Item, LogChange
 from coreto.page.hosting.process_pipes import EventQueue
 from coreto.page.timeline.frames import LOST_SECONDS, REPORT_SECONDS, SAMPLES_MAX, FrameBuilder, frames_of_journal
 from coreto.page.timeline.server_states import REPEAT_SECONDS
-from tests.support.lenses import TALK, scripted
+from tests.support.lenses import CHAT_SCRIPT, scripted
 
 
 def sent(number, *, to="s2", time=1.0, **more):
@@ -139,7 +139,7 @@ def test_logs_from_before_the_first_browser_reach_it_and_are_repeated_for_later_
 
 
 def test_frames_do_not_tell_who_writes_privately_to_whom():
-    frames = frames_of_journal(scripted(3, TALK)[0])
+    frames = frames_of_journal(scripted(3, CHAT_SCRIPT)[0])
     entries = [
         entry for frame in frames for one in frame.reports if isinstance(one, LogChanged) for entry in one.entries
     ]

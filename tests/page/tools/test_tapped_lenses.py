@@ -6,14 +6,14 @@ from playwright.sync_api import expect
 
 from tests.support.browser import serious_accessibility_problems
 from tests.support.lenses import PHONE, exported, press, tab
-from tests.support.own_system import HOSTILE, journal_of, story
+from tests.support.own_system import HOSTILE, journal_of, system_with_lost_copy
 
 pytestmark = pytest.mark.timeout(300)
 
 
 @pytest.fixture(scope="module")
 def address(tmp_path_factory):
-    system = story()
+    system = system_with_lost_copy()
     near, far = system.peers["beta"]
     near.send(b"", msgpack.packb({"op": "without"}))
     far.send(b"", msgpack.packb({"op": "zero", "tick": 0}))

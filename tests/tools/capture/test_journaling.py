@@ -8,7 +8,7 @@ from coreto.journal.events import RoleEnded, Sent
 from coreto.page.timeline.chapters import CHAPTERS_MAX, describe_recording
 from coreto.tools.capture.tap import Tap
 from tests.support.captures import pcap
-from tests.support.own_system import AHEAD_SECONDS, OwnSystem, journal_of, story
+from tests.support.own_system import AHEAD_SECONDS, OwnSystem, journal_of, system_with_lost_copy
 
 
 def readings(events):
@@ -25,13 +25,13 @@ def missing(system, server):
 
 
 def test_answer_has_the_time_that_it_tells_and_not_its_timestamp():
-    asked, told = [event for event in readings(journal_of(story())) if event.act == "time"][:2]
+    asked, told = [event for event in readings(journal_of(system_with_lost_copy())) if event.act == "time"][:2]
     assert (asked.lane, told.lane, told.request) == ("alfa", "beta", asked.message)
     assert told.reading.time - asked.reading.time == pytest.approx(AHEAD_SECONDS, abs=0.005)
 
 
 def test_refusal_tells_no_time_although_it_has_a_timestamp():
-    system = story()
+    system = system_with_lost_copy()
     system.ask_peer("beta", {"op": "clock"}, {"status": "error"})
     last = readings(journal_of(system))[-1]
     assert (last.act, last.reading.refused, last.reading.time) == ("time", True, None)
@@ -66,7 +66,7 @@ def test_line_of_a_log_does_not_delay_the_packets_that_come_after_it():
 
 
 def test_chapters_are_at_elections_findings_and_kills_and_open_their_lenses():
-    events = journal_of(story())
+    events = journal_of(system_with_lost_copy())
     end = events[-1].time
     events.append(RoleEnded(role="cluster", lane="cluster", name="alfa", reason="killed", time=end + 1))
     about = describe_recording(events, "", 1)
