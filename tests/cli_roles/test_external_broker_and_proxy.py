@@ -9,7 +9,7 @@ import zmq
 from tests.support.foreign import BareProxy, ForeignReference
 from tests.support.plain import NoAnswerError, PlainClient
 from tests.support.program import run
-from tests.support.roles import Role, ProcessCluster
+from tests.support.roles import ProcessCluster, Role
 from tests.support.sockets import free_address
 from tests.support.subscriber import Subscriber
 from tests.support.waiting import wait_until

@@ -23,7 +23,7 @@ from tests.interop.jvm import JAVA_OPTIONS, JAVAC_OPTIONS
 from tests.support.cluster import Cluster
 from tests.support.plain import PlainClient
 from tests.support.program import END_SECONDS, environment
-from tests.support.roles import Role, ProcessCluster
+from tests.support.roles import ProcessCluster, Role
 from tests.support.sockets import free_address
 from tests.support.subscriber import PROBE_CHANNEL, Subscriber
 from tests.support.waiting import wait_until

@@ -23,9 +23,9 @@ COMMITTED = sum(SIZES)
 LIVE_AND_DIE = """
 import os, sys
 from pathlib import Path
-from tests.support.logs import batches, born, logged
+from tests.support.logs import batches, bootstrapped_store, logged
 
-store = born(Path(sys.argv[1]))
+store = bootstrapped_store(Path(sys.argv[1]))
 for number, batch in enumerate(batches(*map(int, sys.argv[2:])), 1):
     store.persist(logged(batch, number=number))
 os._exit(9)

@@ -39,7 +39,9 @@ def advised(output, literal, **substitutes):
     match = re.search(pattern, output)
     assert match, f"not said: {message}\nbut: {output}"
     commands = [shlex.split(quoted or trailing) for quoted, trailing in COMMAND.findall(match[0])]
-    return [[str(substitutes[word]) if re.fullmatch("[A-Z]+", word) else word for word in command] for command in commands]
+    return [
+        [str(substitutes[word]) if re.fullmatch("[A-Z]+", word) else word for word in command] for command in commands
+    ]
 
 
 def follow(call, command):

@@ -62,7 +62,9 @@ def ready(kind: bytes) -> bytes:
 
 def endless(port: int, kind: bytes, seconds: float, bytes_per_second: int | None = None) -> int:
     """Send frames of an endless message until disconnected; return the MiB sent, -1 if it was never disconnected."""
-    sent, unsent, started_at = 0, b"", time.monotonic()
+    sent = 0
+    unsent = b""
+    started_at = time.monotonic()
     with contextlib.suppress(ConnectionError), greet(port, kind) as connection:
         while time.monotonic() < started_at + seconds:
             _readable, writable, _ = select.select([connection], [connection], [], CONNECT_SECONDS)
@@ -71,7 +73,8 @@ def endless(port: int, kind: bytes, seconds: float, bytes_per_second: int | None
             if writable:
                 unsent = unsent or MORE * 100
                 written = connection.send(unsent)
-                sent, unsent = sent + written, unsent[written:]
+                sent = sent + written
+                unsent = unsent[written:]
             if bytes_per_second:
                 time.sleep(max(0.0, started_at + sent / bytes_per_second - time.monotonic()))
         return -1

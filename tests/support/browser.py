@@ -40,7 +40,11 @@ def accessibility_problems(page, impacts=("minor", "moderate", "serious", "criti
     if not page.evaluate("'axe' in globalThis"):
         page.evaluate(AXE.read_text("utf-8"))  # a script element would be refused by the page's content policy
     violations = page.evaluate("axe.run({ resultTypes: ['violations'] }).then(result => result.violations)")
-    return [(violation["id"], [node["html"] for node in violation["nodes"]]) for violation in violations if violation["impact"] in impacts]
+    return [
+        (violation["id"], [node["html"] for node in violation["nodes"]])
+        for violation in violations
+        if violation["impact"] in impacts
+    ]
 
 
 def unreadable_texts(page, scrolling="", whole=()):

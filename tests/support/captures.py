@@ -34,16 +34,18 @@ def packed(address):
 
 
 def ip_packet(packet):
-    source, target = packed(packet.source[0]), packed(packet.target[0])
+    source = packed(packet.source[0])
+    target = packed(packet.target[0])
     ports = struct.pack("!HH", packet.source[1], packet.target[1])
     if packet.is_udp:
-        protocol, inner = 17, ports + struct.pack("!HH", 8 + len(packet.data), 0) + packet.data
+        protocol = 17
+        inner = ports + struct.pack("!HH", 8 + len(packet.data), 0) + packet.data
     else:
         numbers = (packet.sequence % 2**32, packet.acknowledged % 2**32)
-        protocol, inner = (
-            6,
-            ports + struct.pack("!IIBBHI", *numbers, 8 << 4, packet.flags, packet.window, 0) + b"\1" * 12 + packet.data,
-        )
+        protocol = 6
+        header = ports + struct.pack("!IIBBHI", *numbers, 8 << 4, packet.flags, packet.window, 0)
+        options = b"\1" * 12  # NOP
+        inner = header + options + packet.data
     if len(source) == 4:
         return struct.pack("!BBHHHBBH", 0x45, 0, 20 + len(inner), 0, 0x4000, 64, protocol, 0) + source + target + inner
     return struct.pack("!IHBB", 6 << 28, len(inner), protocol, 64) + source + target + inner
@@ -61,7 +63,8 @@ def pcap(packets, link=1, order="<", per_second=10**6, snap=1 << 18):
     parts = [struct.pack(order + "IHHiIII", magic, 2, 4, 0, 0, snap, link)]
     for packet in packets:
         frame = on_link(packet, link)
-        seconds, fraction = int(packet.time), int(packet.time % 1 * per_second)
+        seconds = int(packet.time)
+        fraction = int(packet.time % 1 * per_second)
         parts += [struct.pack(order + "IIII", seconds, fraction, min(len(frame), snap), len(frame)), frame[:snap]]
     return b"".join(parts)
 
@@ -86,12 +89,15 @@ def pcapng(packets, order="<", names=None):
         block(0xBAD, b"a block of another program"),
     ]
     for number, packet in enumerate(packets):
-        frame, ticks = on_link(packet, (1, 276)[number % 2]), int(packet.time * (10**6, 10**9)[number % 2])
+        link, ticks_per_second = (276, 10**9) if number % 2 else (1, 10**6)
+        frame = on_link(packet, link)
+        ticks = int(packet.time * ticks_per_second)
         parts.append(
             block(6, struct.pack(order + "5I", number % 2, *divmod(ticks, 2**32), len(frame), len(frame)) + frame)
         )
     records = [
-        option(1, ipaddress.ip_address(address).packed + name.encode() + b"\0") for address, name in (names or {}).items()
+        option(1, ipaddress.ip_address(address).packed + name.encode() + b"\0")
+        for address, name in (names or {}).items()
     ]
     return b"".join([*parts, block(4, b"".join(records) + bytes(4))])
 
@@ -125,16 +131,18 @@ def varint(number):
 
 def protobuf(fields):
     parts = []
-    for number, values in fields.items():
-        for value in values if isinstance(values, list) else [values]:
+    for number, content in fields.items():
+        values = content if isinstance(content, list) else [content]
+        for value in values:
             if isinstance(value, int):
                 parts += [varint(number << 3), varint(value)]
             elif isinstance(value, float):
                 parts += [varint(number << 3 | 1), struct.pack("<d", value)]
             else:
-                raw = (
-                    protobuf(value) if isinstance(value, dict) else value.encode() if isinstance(value, str) else value
-                )
+                if isinstance(value, dict):
+                    raw = protobuf(value)
+                else:
+                    raw = value.encode() if isinstance(value, str) else value
                 parts += [varint(number << 3 | 2), varint(len(raw)), raw]
     return b"".join(parts)
 
@@ -145,7 +153,9 @@ class End:
     peer: End
 
     def __init__(self, wire, endpoint, sequence):
-        self.wire, self.place, self.sequence = wire, endpoint, sequence
+        self.wire = wire
+        self.place = endpoint
+        self.sequence = sequence
 
     def write(self, data=b"", flags=ACK):
         for begin in range(0, len(data) or 1, 60_000):
@@ -178,8 +188,10 @@ class Wire:
 
     def ends(self, source, target, port):
         self._port += 1
-        client_end, listener_end = End(self, (source, self._port), self._first_sequence), End(self, (target, port), self._first_sequence + 77)
-        client_end.peer, listener_end.peer = listener_end, client_end
+        client_end = End(self, (source, self._port), self._first_sequence)
+        listener_end = End(self, (target, port), self._first_sequence + 77)
+        client_end.peer = listener_end
+        listener_end.peer = client_end
         return client_end, listener_end
 
     def tcp(self, source, target, port):
@@ -205,7 +217,9 @@ class Wire:
         self.packets.append(Packet(self.now, ("10.0.0.53", 53), (asker, 33_000), 0, 0, 0, data, is_udp=True))
 
 
-BROKER, PROXY, REFERENCE = "10.0.0.2", "10.0.0.3", "10.0.0.4"
+BROKER = "10.0.0.2"
+PROXY = "10.0.0.3"
+REFERENCE = "10.0.0.4"
 SERVERS = {"alfa": "10.0.0.11", "beta": "10.0.0.12"}
 CLIENTS = {"ana": "10.0.0.21", "bia": "10.0.0.22"}
 ROLES = {BROKER: "broker", PROXY: "proxy", REFERENCE: "reference"}
@@ -230,7 +244,10 @@ class System:
         self.serials = dict(self.clocks)
         self.deaf = set()
         """Programs that ignore the Lamport values that they receive."""
-        self.work, self.publishing, self.asking, self.listening = {}, {}, {}, {}
+        self.work = {}
+        self.publishing = {}
+        self.asking = {}
+        self.listening = {}
         for name in SERVERS:
             self.start(name)
         for name, address in CLIENTS.items():
@@ -239,7 +256,8 @@ class System:
             self.request(name, "alfa", "login")
 
     def start(self, name):
-        address, self.clocks[name] = SERVERS[name], 0
+        address = SERVERS[name]
+        self.clocks[name] = 0
         self.work[name] = self.wire.connect(address, "REP", BROKER, "DEALER", 5556)
         self.publishing[name] = self.wire.connect(address, "PUB", PROXY, "XSUB", 5557)
         self.asking[name] = self.wire.connect(address, "REQ", REFERENCE, "REP", 5559)
@@ -258,12 +276,14 @@ class System:
             for index, client in enumerate(CLIENTS):
                 servers = list(self.work)
                 self.request(client, servers[(number + index) % len(servers)], "publish", "oi")
-            for name in self.work.keys() & set(beating) if number % 3 == 2 else ():
-                self.ask_reference(name, "heartbeat")
+            if number % 3 == 2:
+                for name in self.work.keys() & set(beating):
+                    self.ask_reference(name, "heartbeat")
         return self
 
     def request(self, client, server, op, text="", *, answered=True):
-        raw, route = self._ask(client, op, text), client.encode()
+        raw = self._ask(client, op, text)
+        route = client.encode()
         self.asking[client][0].send(b"", raw)
         self.work[server][1].send(route, b"", raw)
         if answered:

@@ -37,7 +37,9 @@ class OpenToPhones(Addresses, frozen=True):
 @contextmanager
 def taught_cluster(views=(), **plan_options):
     """Yield a running cluster with its page, and the page's address for phones."""
-    page, owner, errors = LivePage(), OwnerSecret(secrets.token_bytes(32)), list[str]()
+    page = LivePage()
+    owner = OwnerSecret(secrets.token_bytes(32))
+    errors = list[str]()
     cluster_plan = replace(plan(**plan_options), sink=page.record, page=page, owner=owner, detailed=True, views=views)
     with running(cluster_plan) as cluster:
         try:

@@ -50,8 +50,10 @@ def _in_both_encodings(name: str, envelope: dict[str, Any], request: Request, **
     ]
 
 
-LOGIN, USERS = Login("ana"), Users()
-PUBLISH, DIRECT = PublishText("ana", "geral", "oi"), DirectText("ana", "bia", "oi")
+LOGIN = Login("ana")
+USERS = Users()
+PUBLISH = PublishText("ana", "geral", "oi")
+DIRECT = DirectText("ana", "bia", "oi")
 
 ALIASES: list[tuple[str, dict[str, str], Request]] = [
     ("login", {"user": "ana"}, LOGIN),
@@ -124,12 +126,20 @@ def _aliases() -> list[Dialect]:
 
 def _envelopes() -> list[Dialect]:
     data = _data(user="ana")
-    dialects = [dialect for key in ("action", "type") for dialect in _in_both_encodings(f"service as {key}", {key: "login", "data": data}, LOGIN)]
+    dialects = [
+        dialect
+        for key in ("action", "type")
+        for dialect in _in_both_encodings(f"service as {key}", {key: "login", "data": data}, LOGIN)
+    ]
     dialects += _in_both_encodings("everything at top level", {"service": "login", **data}, LOGIN)
     dialects += _in_both_encodings("no data", {"service": "users"}, USERS, clock=None)
     dialects += _in_both_encodings("nil data", {"service": "users", "data": None}, USERS, clock=None)
-    dialects += _in_both_encodings("keys nobody knows", {"service": "login", "data": {**data, "cor": "azul"}, "versao": 2}, LOGIN)
-    dialects += _in_both_encodings("proper key nil", {"service": "login", "data": _data(user=None, username="ana")}, LOGIN)
+    dialects += _in_both_encodings(
+        "keys nobody knows", {"service": "login", "data": {**data, "cor": "azul"}, "versao": 2}, LOGIN
+    )
+    dialects += _in_both_encodings(
+        "proper key nil", {"service": "login", "data": _data(user=None, username="ana")}, LOGIN
+    )
     dialects.append(Dialect("JSON after white space", b' \n{"service": "users"}', USERS, "json", clock=None))
     dialects.append(Dialect("user as bin", msgpack.packb({"service": "login", "data": _data(user=b"ana")}), LOGIN))
     dialects.append(Dialect("service as bin", msgpack.packb({"service": b"login", "data": data}), LOGIN))
@@ -156,7 +166,9 @@ def _clocks() -> list[Dialect]:
         dialects += _in_both_encodings(f"{key} in data", {"service": "users", "data": {**stamp, key: CLOCK}}, USERS)
         dialects += _in_both_encodings(f"{key} at top level", {"service": "users", key: CLOCK, "data": stamp}, USERS)
     for name, value, clock in CLOCKS:
-        dialects += _in_both_encodings(f"clock: {name}", {"service": "users", "data": {**stamp, "clock": value}}, USERS, clock=clock)
+        dialects += _in_both_encodings(
+            f"clock: {name}", {"service": "users", "data": {**stamp, "clock": value}}, USERS, clock=clock
+        )
     return dialects
 
 

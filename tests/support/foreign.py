@@ -39,13 +39,15 @@ class Dialect(NamedTuple):
         if self.success and "status" in data:
             data = {**data, "success": data["status"] != "erro"}
             del data["status"]
-        envelope = {"service": service, **({"data": {**data, **stamps}} if self.nested else {**data, **stamps})}
+        fields = {**data, **stamps}
+        envelope = {"service": service, "data": fields} if self.nested else {"service": service, **fields}
         packed: bytes = json.dumps(envelope).encode() if self.as_json else msgpack.packb(envelope)
         return packed
 
     def frames(self, service: str, data: Map, clock: int) -> list[bytes]:
         """Return an answer as it is sent."""
-        return [*([service.encode()] if self.two_frames else []), self.answer(service, data, clock)]
+        answer = self.answer(service, data, clock)
+        return [service.encode(), answer] if self.two_frames else [answer]
 
 
 class _Threaded:
@@ -104,7 +106,8 @@ class ForeignServer(_Threaded):
         """How many were answered."""
         self._users: list[str] = []
         self._channels: list[str] = []
-        self._broker, self._reference = broker, reference
+        self._broker = broker
+        self._reference = reference
 
     def services(self) -> list[str]:
         """The services it was asked for, in order."""
@@ -137,7 +140,8 @@ class ForeignServer(_Threaded):
 
     def _send_to_reference(self, reference: zmq.Socket[bytes], service: str) -> None:
         data = {"user": self.name, "timestamp": time.time(), "clock": 1}
-        data |= {"address": self.address} if self.address else {}
+        if self.address:
+            data["address"] = self.address
         reference.send_multipart((b"", msgpack.packb({"service": service, "data": data})))
 
     def _on_reference_reply(self, answer: Map) -> None:
@@ -147,7 +151,8 @@ class ForeignServer(_Threaded):
             self.heartbeats += 1
 
     def _answer(self, request: Map) -> list[bytes]:
-        service, data = request["service"], request["data"]
+        service = request["service"]
+        data = request["data"]
         return self.dialect.frames(service, self._serve(service, data), data["clock"] + 1)
 
     def _serve(self, service: str, data: Map) -> Map:

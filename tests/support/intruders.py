@@ -16,13 +16,16 @@ def intruder(context: Context, kind: int, address: str, intruding: str, key: Clu
     socket.linger = 0
     other = make_key()
     if intruding == "PLAIN":
-        socket.plain_username, socket.plain_password = b"coreto", key.public
+        socket.plain_username = b"coreto"
+        socket.plain_password = key.public
     elif intruding == "a key of its own":  # the other side proves its identity, and this side does not
         socket.curve_serverkey = key.public
-        socket.curve_publickey, socket.curve_secretkey = other.public, other.secret
+        socket.curve_publickey = other.public
+        socket.curve_secretkey = other.secret
     elif intruding == "a key for another cluster":
         socket.curve_serverkey = other.public
-        socket.curve_publickey, socket.curve_secretkey = other.public, other.secret
+        socket.curve_publickey = other.public
+        socket.curve_secretkey = other.secret
     socket.connect(address)
     return socket
 

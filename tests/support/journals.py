@@ -64,7 +64,8 @@ def journals(draw: st.DrawFn, names: tuple[str, ...] = ("s1", "s2", "s3", "broke
             name = "" if peer == "clients" else f"m{number}"
             event = sent(lane, peer, kind, name, now, stamp=clocks[lane], clock=clocks[lane], first=number, last=number)
             events.append(event)
-            in_flight += [event] if name else []
+            if name:
+                in_flight.append(event)
         elif action == "arrive" and in_flight:
             message = draw(st.sampled_from(in_flight))
             clock = clocks[message.peer] = max(clocks[message.peer], message.stamp) + 1

@@ -135,5 +135,12 @@ def check_log(screen, disks):
     for disk in disks.values():
         for entry in disk.items():
             copies[entry] = copies.get(entry, 0) + 1
-    assert screen["commit"] == screen["line"] == max(index for (index, _), copy_count in copies.items() if 2 * copy_count > len(disks))
-    assert screen["disks"] == {str(wanted_index): max(copy_count for (index, _), copy_count in copies.items() if index == wanted_index) for wanted_index in indexes}
+    assert (
+        screen["commit"]
+        == screen["line"]
+        == max(index for (index, _), copy_count in copies.items() if 2 * copy_count > len(disks))
+    )
+    assert screen["disks"] == {
+        str(wanted_index): max(copy_count for (index, _), copy_count in copies.items() if index == wanted_index)
+        for wanted_index in indexes
+    }

@@ -168,9 +168,12 @@ class Run:
     """One lesson on a room whose highest rank coordinates at the start."""
 
     def __init__(self, room):
-        self.voters, self.learners, self.journal = room.voters, room.learners, room.journal
+        self.voters = room.voters
+        self.learners = room.learners
+        self.journal = room.journal
         self.servers = [*self.voters, *self.learners]
-        self.top, self.count = self.voters[-1], len(self.voters)
+        self.top = self.voters[-1]
+        self.count = len(self.voters)
         self.others = [name for name in self.servers if name != self.top]
         self.majority = self.voters[-(self.count // 2 + 1) :]
         self.since = 0.0
@@ -259,7 +262,9 @@ def give_lesson(name, room, prof, students):
 
 
 def _give_lesson(name, room, prof, students, phones):
-    lesson, run, page = LESSONS[name], Run(room), prof.page
+    lesson = LESSONS[name]
+    run = Run(room)
+    page = prof.page
     label = f"{run.count}+{len(run.learners)}-{run.top}-{name}"
     if any(card.facts for card in lesson.cards):
         room.wait_for_highest_rank()

@@ -19,7 +19,8 @@ class Journal:
     """Follows the file of `coreto up --journal`, without the code of the page."""
 
     def __init__(self, file):
-        self._file, self._bytes_read = file, 0
+        self._file = file
+        self._bytes_read = 0
         self._events = []
 
     def events(self, *kinds, since=0.0):
@@ -62,7 +63,8 @@ class Room:
     """The teacher's cluster, and the names that its servers are known to have."""
 
     def __init__(self, cluster, journal, own_server_count):
-        self.cluster, self.journal = cluster, journal
+        self.cluster = cluster
+        self.journal = journal
         self.voters = [f"s{number}" for number in range(1, own_server_count + 1)]
         """From the lowest rank to the highest."""
         self.learners = []
@@ -82,7 +84,8 @@ class Room:
 @contextmanager
 def lesson_room(folder, hosts=None, *, are_voters=False):
     """Yield a room. With `hosts`, this thread must be on the first one, and each further one runs a server."""
-    own_server_count, address = 1 if are_voters else 3, hosts.address("h1") if hosts else "127.0.0.1"
+    own_server_count = 1 if are_voters else 3
+    address = hosts.address("h1") if hosts else "127.0.0.1"
     flags = ("--listen", "0.0.0.0", "--advertise", address, "--servers", str(own_server_count))
     with shown_cluster(*flags, "--journal", str(folder / "journal.jsonl")) as cluster, ExitStack() as stack:
         room = Room(cluster, Journal(folder / "journal.jsonl"), own_server_count)
@@ -95,7 +98,8 @@ def lesson_room(folder, hosts=None, *, are_voters=False):
             server.wait_said("is a learner", SECONDS)
             room.joined[name] = server
             room.learners.append(name)
-        for name in reversed(room.learners[:]) if are_voters else ():  # the highest first: one handover is enough
-            room.promote(name)
+        if are_voters:
+            for name in reversed(room.learners[:]):  # the highest first: one handover is enough
+                room.promote(name)
         room.wait_for_highest_rank()
         yield room

@@ -37,7 +37,8 @@ class Write:
 
 def mixed_write(author: int, number: int, tag: str = "w") -> Write:
     """Return the n-th write of an author: sometimes a name, mostly messages."""
-    name, key = AUTHORS[author], f"{tag}-{author}-{number}"
+    name = AUTHORS[author]
+    key = f"{tag}-{author}-{number}"
     if number % 50 == 0:
         return Write("channel", {"channel": f"c-{key}", "id": key})
     if number % 50 == 1:

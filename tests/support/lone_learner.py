@@ -42,11 +42,14 @@ class LoneLearner:
         """`looks`: whether each screen must also be readable and accessible, which takes a second. `broker`: the
         address for the starter client, which the last challenge needs."""
         self.broker = broker
-        self.window, self.page = window, window.page
-        self.by_keyboard, self.looks = by_keyboard, looks
+        self.window = window
+        self.page = window.page
+        self.by_keyboard = by_keyboard
+        self.looks = looks
         self.card = self.page.locator(".lesson-alone")
         self.problems = []
-        self._name, self._screens = "", 0
+        self._name = ""
+        self._screens = 0
 
     def activate(self, target):
         expect(target).to_be_enabled()
@@ -74,7 +77,8 @@ class LoneLearner:
     def take(self, name):
         """Begin at the first card, and end on the lesson's last page."""
         lesson = LESSONS[name]
-        self._name, self._screens = name, 0
+        self._name = name
+        self._screens = 0
         for number, card in enumerate(lesson.cards):
             expect(self.card).to_have_attribute("data-card", str(number))
             self.answer(card, number)
@@ -157,9 +161,14 @@ class LoneLearner:
             if not field.count():
                 self.activate(self._sandbox_button(move))
                 continue
-            self._tab_to(field) if self.by_keyboard else field.click()
-            self.page.keyboard.type(move)
-            self.page.keyboard.press("Enter") if self.by_keyboard else self.button("Send").click()
+            if self.by_keyboard:
+                self._tab_to(field)
+                self.page.keyboard.type(move)
+                self.page.keyboard.press("Enter")
+            else:
+                field.click()
+                self.page.keyboard.type(move)
+                self.button("Send").click()
             expect(field).to_have_value("")
             expect(self.button("Check")).to_be_enabled()
         self.activate(self.button("Check"))
@@ -171,7 +180,9 @@ class LoneLearner:
         kind, sender, receiver, *_rest = *move.split(), ""
         if kind == "deliver":
             return sandbox.locator(".transit button", has_text=f"{sender} → {receiver}")
-        return sandbox.locator(f'.row:has(> b:text-is("{sender}")) button', has_text=f"→ {receiver}" if receiver else "●")
+        return sandbox.locator(
+            f'.row:has(> b:text-is("{sender}")) button', has_text=f"→ {receiver}" if receiver else "●"
+        )
 
     def look(self):
         """Note what is wrong with the screen. With a folder for pictures, photograph it in each size and language."""
@@ -190,7 +201,9 @@ class LoneLearner:
                 if language:
                     self.window.picture(f"{label}.{size[0]}.{language}")
                     problems += [f"{size[0]} {language}: {text}" for text in self._unreadable()]
-            Path(os.environ[PICTURES], f"{label}.txt").write_text("".join(f"{problem}\n" for problem in problems), "utf-8")
+            Path(os.environ[PICTURES], f"{label}.txt").write_text(
+                "".join(f"{problem}\n" for problem in problems), "utf-8"
+            )
         self.problems += [(label, problem) for problem in problems]
 
     def _unreadable(self):

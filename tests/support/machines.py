@@ -100,10 +100,18 @@ class Server:
     """One node with its disk; a slow disk finishes writes only with `sync`."""
 
     def __init__(
-        self, name: str, voters: Sequence[str], time: Time | None = None, *, rank: int = 0,
-        disk: Disk | None = None, settings: Settings = DEFAULTS, greeted: bool = True, look_up: bool = False,
+        self,
+        name: str,
+        voters: Sequence[str],
+        time: Time | None = None,
+        *,
+        rank: int = 0,
+        disk: Disk | None = None,
+        settings: Settings = DEFAULTS,
+        greeted: bool = True,
+        look_up: bool = False,
         is_streamed: bool = False,
-    ) -> None:  # fmt: skip
+    ) -> None:
         self.name = name
         self.time = time or Time()
         self.disk = disk or Disk(name, replica(name), CLUSTER, config_of(voters))
@@ -131,9 +139,15 @@ class Server:
         self.halted = ""
         clock = ApplicationClock(1_700_000_000.0)
         environment = Environment(
-            clock, Lamport(), MidpointRandom(), self.settings, Catalogue("en"), f"at {self.name}", self.look_up,
+            clock,
+            Lamport(),
+            MidpointRandom(),
+            self.settings,
+            Catalogue("en"),
+            f"at {self.name}",
+            self.look_up,
             self.is_streamed,
-        )  # fmt: skip
+        )
         self.node = Node(self.disk.start(), self.disk, self.disk, environment)
         self.node.start(self.time.now)
         if self.greeted:
@@ -158,9 +172,14 @@ class Server:
         self.end_turn()
 
     def work(
-        self, number: int, raw: bytes, key: RequestKey | None = None, left_ms: int = 4500, min_index: int = 0,
+        self,
+        number: int,
+        raw: bytes,
+        key: RequestKey | None = None,
+        left_ms: int = 4500,
+        min_index: int = 0,
         source: str = "",
-    ) -> None:  # fmt: skip
+    ) -> None:
         """Run an iteration with one request from the broker."""
         incoming = read(raw)
         incoming.source = source

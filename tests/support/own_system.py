@@ -28,7 +28,9 @@ class OwnSystem(System):
         self.exchange(self.peers[name], name, next(other for other in SERVERS if other != name), request, reply)
 
     def exchange(self, ends, requester, replier, request, reply):
-        for end, sender, receiver, fields in ((ends[0], requester, replier, request), (ends[1], replier, requester, reply)):
+        request_end, reply_end = ends
+        hops = [(request_end, requester, replier, request), (reply_end, replier, requester, reply)]
+        for end, sender, receiver, fields in hops:
             if fields is not None:
                 self.clocks[sender] += 1
                 end.send(b"", msgpack.packb({**fields, "at": self.wire.now, "tick": self.clocks[sender]}))
@@ -36,7 +38,8 @@ class OwnSystem(System):
                 self.wire.wait(0.01)
 
     def post(self, client, server, text, *, is_copied=True):
-        raw, route = self._encode(client, {"op": "publish", "room": "geral", "text": text}, 0), client.encode()
+        raw = self._encode(client, {"op": "publish", "room": "geral", "text": text}, 0)
+        route = client.encode()
         self.asking[client][0].send(b"", raw)
         self.work[server][1].send(route, b"", raw)
         self._receive(server, client)

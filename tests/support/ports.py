@@ -30,9 +30,11 @@ def share(ports: range, worker: int = WORKER, workers: int = WORKERS) -> range:
     return own_ports[:-PEER_PORT_STEP] if size > PEER_PORT_STEP + 4 * SPAN else own_ports
 
 
-EVERY_SINGLE, EVERY_BASE = range(10_000, 20_000), range(20_000, 32_000)
+EVERY_SINGLE = range(10_000, 20_000)
+EVERY_BASE = range(20_000, 32_000)
 """Below the ports that systems assign to outgoing connections."""
-SINGLES, BASES = share(EVERY_SINGLE), share(EVERY_BASE)
+SINGLES = share(EVERY_SINGLE)
+BASES = share(EVERY_BASE)
 
 _chance = random.SystemRandom()
 _returned_ports: set[int] = set()
@@ -44,7 +46,8 @@ _recent_ranges: deque[set[int]] = deque(maxlen=4)
 def use_every_port() -> None:
     """Give this process the shares of the others too: it is alone on its network."""
     global SINGLES, BASES
-    SINGLES, BASES = EVERY_SINGLE[:-PEER_PORT_STEP], EVERY_BASE[:-PEER_PORT_STEP]
+    SINGLES = EVERY_SINGLE[:-PEER_PORT_STEP]
+    BASES = EVERY_BASE[:-PEER_PORT_STEP]
 
 
 def free_base_port() -> int:

@@ -10,7 +10,8 @@ from pathlib import Path
 PYTHON = sys.executable
 if sys.platform == "win32":
     # A venv's python.exe only starts the real one, so a test would stop or kill the wrong process.
-    PYTHON, os.environ["__PYVENV_LAUNCHER__"] = sys._base_executable, sys.executable
+    PYTHON = sys._base_executable
+    os.environ["__PYVENV_LAUNCHER__"] = sys.executable
 COMMAND = tuple(os.environ.get("PROGRAM", "").split()) or (PYTHON, "-m", "coreto")
 """The program to test: with PROGRAM=FILE a packaged one, else that of this checkout."""
 Finished = subprocess.CompletedProcess[str]

@@ -25,9 +25,18 @@ TRIES_MAX = 3
 PAGES_MAX = 60
 KEYS = [*"112340abcdeknprt", "Space", "Enter", "PageDown", "PageUp", "End", "ArrowLeft", "Escape"]
 FAULTS = [
-    "/kill {0}", "/kill {0}", "/pause {0}", "/partition {0} | {1},{2}", "/skew {0},{1} +3s", "/slow-disk {0} 300ms",
-    "/fill-disk {0}", "/drop {0} {1} 30%", "/kill proxy", "/restart all", "/heal",
-]  # fmt: skip
+    "/kill {0}",
+    "/kill {0}",
+    "/pause {0}",
+    "/partition {0} | {1},{2}",
+    "/skew {0},{1} +3s",
+    "/slow-disk {0} 300ms",
+    "/fill-disk {0}",
+    "/drop {0} {1} 30%",
+    "/kill proxy",
+    "/restart all",
+    "/heal",
+]
 HARM = re.compile(r"/(kill|pause|partition|drop)\b(?!.* 0%)")
 IS_IDLE = """() => document.querySelector(".lesson-alone, [data-lesson]")
     && !document.querySelector("[aria-busy=true], [data-lesson] .primary:disabled")
@@ -52,22 +61,33 @@ SCREEN = """() => {
 
 class RandomLearner:
     def __init__(self, window, cluster, seed):
-        self.page, self.cluster, self.chance = window.page, cluster, random.Random(seed)
+        self.page = window.page
+        self.cluster = cluster
+        self.chance = random.Random(seed)
         self.hands = LoneLearner(window, by_keyboard=False, broker=cluster.broker)
-        self.moves, self.problems = [], []
+        self.moves = []
+        self.problems = []
         self._sent_commands = []
         """The commands that the page has sent during the current move."""
         self._pictures = {}
         """What each answered card showed first."""
         self._furthest_card = 0
-        self.page.on("request", lambda request: request.url.endswith("/run") and self._sent_commands.append(request.post_data_json))
+        self.page.on(
+            "request",
+            lambda request: request.url.endswith("/run") and self._sent_commands.append(request.post_data_json),
+        )
 
     def run(self):
         """Return the problems that she has met."""
         weights = {
-            self.go_on: 8, self.go_back: 3, self.reload: 1, self.click_twice: 3, self.press_twice: 4, self.inject: 3,
+            self.go_on: 8,
+            self.go_back: 3,
+            self.reload: 1,
+            self.click_twice: 3,
+            self.press_twice: 4,
+            self.inject: 3,
             self.change_lesson: 0.4,
-        }  # fmt: skip
+        }
         try:
             self.start()
             for move in self.chance.choices(list(weights), list(weights.values()), k=MOVES):
@@ -103,7 +123,8 @@ class RandomLearner:
         weights = [1 + sum(bool(card.action) for card in lesson.cards) for lesson in LESSONS.values()]
         (name,) = self.chance.choices(list(LESSONS), weights)
         self.moves.append(name)
-        self._pictures, self._furthest_card = {}, 0
+        self._pictures = {}
+        self._furthest_card = 0
         self.page.click("[data-tab=learn]")
         if self.screen():
             self.leave()
@@ -184,9 +205,11 @@ class RandomLearner:
             self.report("spoilt question", f"{cause} answered card {after['number'] + 1}")
 
     def check(self, before, screen):
-        lesson, number = lesson_of(screen), screen["number"]
+        lesson = lesson_of(screen)
+        number = screen["number"]
         if screen["title"] != before["title"]:
-            self._pictures, self._furthest_card = {}, 0
+            self._pictures = {}
+            self._furthest_card = 0
         self._furthest_card = max(self._furthest_card, number)
         lesson_commands = {line.split()[0] for card in lesson.cards[: self._furthest_card + 1] for line in card.action}
         for line in (command["line"] for command in self._sent_commands):
@@ -194,12 +217,15 @@ class RandomLearner:
                 self.report("unasked fault", line)
         # Exempt by lessons/README.md: "the card shows what happened instead"
         if "open" in screen["looks"] or screen["surprise"]:
-            self._pictures = {card_number: picture for card_number, picture in self._pictures.items() if card_number < number}
+            self._pictures = {
+                card_number: picture for card_number, picture in self._pictures.items() if card_number < number
+            }
         elif number < len(lesson.cards) and "stepping" not in screen["looks"]:
             self._check_picture(lesson.cards[number], screen)
 
     def _check_picture(self, card, screen):
-        card_label, picture = f"card {screen['number'] + 1} of {lesson_of(screen).name}", screen["picture"]
+        card_label = f"card {screen['number'] + 1} of {lesson_of(screen).name}"
+        picture = screen["picture"]
         if screen["tab"] != card.lens.partition("-")[0]:
             self.report("wrong lens", f"{card_label} stands beside {screen['tab']}")
         elif screen["tab"] in ("log", "election", "clocks", "overview") and not card.moves and not card.script:
@@ -208,7 +234,9 @@ class RandomLearner:
             ]
             first_picture = self._pictures.setdefault(screen["number"], picture)
             if picture != first_picture or (claims and len(picture["roofs"]) != (claims != ["none"])):
-                self.report("wrong picture", f"{card_label} claims {claims}, showed {first_picture}, and shows {picture}")
+                self.report(
+                    "wrong picture", f"{card_label} claims {claims}, showed {first_picture}, and shows {picture}"
+                )
             if claims == ["none"] and "coordinates epoch" in screen["caption"]:
                 self.report("wrong caption", f"{card_label}: {screen['caption']}")
 
@@ -219,7 +247,8 @@ class RandomLearner:
             screen = self.screen()
             if "challenge" in screen["looks"]:
                 return True
-            failures += [screen["number"]] if screen["surprise"] else []
+            if screen["surprise"]:
+                failures.append(screen["number"])
             # Exempt by running.md: "When it returns after a failure, it takes over once it has been up to date"
             if failures.count(screen["number"]) == TRIES_MAX:
                 break

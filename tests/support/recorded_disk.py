@@ -110,7 +110,8 @@ class RecordedDisk:
         self._original_vfs: _Vfs = self._library.sqlite3_vfs_find(None).contents
         self._vfs = _Vfs.from_buffer_copy(self._original_vfs)
         self._vfs.name = _VFS_NAME
-        self._vfs.open, self._vfs.delete = _Open(self._open), _Delete(self._delete)
+        self._vfs.open = _Open(self._open)
+        self._vfs.delete = _Delete(self._delete)
         self._methods: dict[int, _Methods] = {}
         """Our method tables, by the address of the original ones."""
 
@@ -141,8 +142,10 @@ class RecordedDisk:
         address = ctypes.addressof(original)
         if address not in self._methods:
             methods = self._methods[address] = _Methods.from_buffer_copy(original)
-            methods.close, methods.write = _Close(self._close), _Write(self._write)
-            methods.truncate, methods.sync = _Truncate(self._truncate), _Sync(self._sync)
+            methods.close = _Close(self._close)
+            methods.write = _Write(self._write)
+            methods.truncate = _Truncate(self._truncate)
+            methods.sync = _Sync(self._sync)
         return self._methods[address]
 
     def _delete(self, _vfs: int, name: bytes, is_synced: int) -> int:
@@ -263,7 +266,8 @@ def _after_cut(path: Path, synced: Path, chance: random.Random) -> bytes | None:
 
 def _torn(old: bytes, new: bytes, chance: random.Random) -> bytes:
     """Return `old` with a subset of the blocks in which `new` differs; blocks that were never written are zero."""
-    size, lost_share = chance.choice(BLOCK_BYTES), chance.choice(LOST_SHARES)
+    size = chance.choice(BLOCK_BYTES)
+    lost_share = chance.choice(LOST_SHARES)
     length = chance.choice((len(old), len(new), max(len(old), len(new))))
     torn = bytearray(old[:length].ljust(length, b"\0"))
     for offset in range(0, min(length, len(new)), size):

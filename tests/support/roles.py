@@ -32,7 +32,8 @@ class Role:
     ) -> None:
         """`command` is the program; `extra` is added to its environment."""
         self.name = name
-        self._out, self._err = folder / f"{name}.out", folder / f"{name}.err"
+        self._out = folder / f"{name}.out"
+        self._err = folder / f"{name}.err"
         with self._out.open("ab") as out, self._err.open("ab") as err:
             self._earlier_error_length = len(self.errors())
             self.process = subprocess.Popen(
@@ -77,7 +78,8 @@ class Layout:
     """Free addresses for a cluster of separate processes, and the command line of each role."""
 
     def __init__(self, data: Path) -> None:
-        self.base_port, self._data = free_base_port(), data
+        self.base_port = free_base_port()
+        self._data = data
         self.frontend, self.xsub, self.xpub, self.reference, self.backend = map(self.address, (0, 2, 3, 5, 6))
 
     def address(self, offset: int) -> str:

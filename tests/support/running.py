@@ -67,6 +67,8 @@ def holdings() -> set[object]:
 
 
 def _open_files() -> Iterator[tuple[str, Path]]:
-    for handle in list(FILES.iterdir()) if FILES.exists() else []:
+    if not FILES.exists():
+        return
+    for handle in list(FILES.iterdir()):
         with suppress(OSError):  # the handle that was used for this list
             yield handle.name, handle.readlink()

@@ -62,10 +62,14 @@ def _report(name: str) -> dict[str, object]:
 def _line(run_number: int, report: dict[str, object]) -> str:
     rules = report["rules"]
     assert isinstance(rules, list)
-    broken_rules = [f"{row['rule']}: {[finding['what'] for finding in row['findings']]}" for row in rules if not row["passed"]]
-    reasons = [str(report.get("why_unknown") or "")] if report.get("why_unknown") else []
+    broken_rules = [
+        f"{row['rule']}: {[finding['what'] for finding in row['findings']]}" for row in rules if not row["passed"]
+    ]
+    reasons = [str(report["why_unknown"])] if report.get("why_unknown") else []
     seconds = float(str(report["seconds"]))
-    return " ".join([f"{report['scenario']} {run_number}: {report['verdict']} after {seconds:.1f} s", *broken_rules, *reasons])
+    return " ".join(
+        [f"{report['scenario']} {run_number}: {report['verdict']} after {seconds:.1f} s", *broken_rules, *reasons]
+    )
 
 
 if __name__ == "__main__":

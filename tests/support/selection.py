@@ -32,7 +32,8 @@ class Listing:
     """A list of folders, files and tests. The most specific line decides, and a line with ! excludes."""
 
     def __init__(self, text):
-        self.listed, self.reasons = {}, {}
+        self.listed = {}
+        self.reasons = {}
         for line in text.splitlines():
             entry, _, reason = (part.strip() for part in line.partition("#"))
             if entry:

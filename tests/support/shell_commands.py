@@ -101,7 +101,9 @@ class Level(NamedTuple):
 
 
 def levels(parser: argparse.ArgumentParser, path: str = "") -> Iterator[Level]:
-    subparsers, helps, flags = {}, {}, []
+    subparsers = {}
+    helps = {}
+    flags = []
     for action in parser._actions:
         if isinstance(action, argparse._SubParsersAction):
             subparsers = dict(action.choices)

@@ -38,7 +38,8 @@ class Students:
         wait_until(lambda: len(self.stored) >= target_count, "the class writes", 2 * ANSWER_SECONDS)
 
     def chat(self, number):
-        chance, user = random.Random(number), f"aluno{number}"
+        chance = random.Random(number)
+        user = f"aluno{number}"
         while number not in self.entered and not self.over.is_set():
             if "user" in self._ask(number, "/chat/enter", user=user):
                 self.entered.add(number)
@@ -81,7 +82,8 @@ def noisy_class(address, count=20):
     students = Students(address, count)
     with closing(students.connect(0)) as connection:
         connection.request("GET", "/live", headers=headers_of(address))
-        stream_socket, stream = connection.sock, connection.getresponse()
+        stream_socket = connection.sock
+        stream = connection.getresponse()
         threads = [threading.Thread(target=students.chat, args=(number,)) for number in range(count)]
         threads += [threading.Thread(target=students.vote), threading.Thread(target=students.listen, args=(stream,))]
         for thread in threads:

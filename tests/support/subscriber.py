@@ -60,7 +60,9 @@ class Subscriber:
             client.write("publish", user=PROBE_USER, channel=PROBE_CHANNEL, message="um, dois, três")
             self._receive_waiting(PROBE_MS)
 
-    def drain(self, enough: Callable[[list[ReceivedPublication]], bool], quiet_seconds: float = 5.0) -> list[ReceivedPublication]:
+    def drain(
+        self, enough: Callable[[list[ReceivedPublication]], bool], quiet_seconds: float = 5.0
+    ) -> list[ReceivedPublication]:
         """Return all messages after enough have arrived, or after a pause without new ones."""
         deadline = time.monotonic() + quiet_seconds
         while not enough(self.heard) and time.monotonic() < deadline:

@@ -49,9 +49,12 @@ class TrueClock:
             if event.time > moment:
                 break
             part = _slewed(pending, event.time - since)
-            applied, pending, since = applied + part, pending - part + event.seconds, event.time
+            applied = applied + part
+            pending = pending - part + event.seconds
+            since = event.time
             if event.how == "step":
-                applied, pending = applied + pending, 0.0
+                applied = applied + pending
+                pending = 0.0
         return applied + _slewed(pending, moment - since)
 
 

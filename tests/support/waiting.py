@@ -8,7 +8,9 @@ import zmq
 
 from tests.support.plain import NoAnswerError, PlainClient
 
-PAUSE_SECONDS, PAUSE_GROWTH, PAUSE_SECONDS_MAX = 0.005, 1.2, 0.1
+PAUSE_SECONDS = 0.005
+PAUSE_GROWTH = 1.2
+PAUSE_SECONDS_MAX = 0.1
 """The pause between two looks grows, or looking would take the processor from the program that the test waits for."""
 STATE_SECONDS = 30.0
 """Maximum wait in seconds: enough for starting programs on a busy machine."""
@@ -16,7 +18,8 @@ STATE_SECONDS = 30.0
 
 def wait_until(condition: Callable[[], object], what: str, seconds: float = STATE_SECONDS) -> None:
     """Return when the condition is true; fail with `what` if that takes too long."""
-    deadline, pause = time.monotonic() + seconds, PAUSE_SECONDS
+    deadline = time.monotonic() + seconds
+    pause = PAUSE_SECONDS
     while not condition():
         assert time.monotonic() < deadline, f"{what}: not within {seconds} s"
         time.sleep(pause)

@@ -21,7 +21,8 @@ class Windowed:
         settings = {"HOME": str(home), "XDG_DATA_HOME": str(home), "TERM": "xterm", "CORETO_LANG": "en"}
         streams = dict.fromkeys(("stdin", "stdout", "stderr"), self._terminal_fd)
         self.process = subprocess.Popen([*command, *map(str, arguments)], env=environment() | settings, **streams)
-        self._output, self._is_closed = bytearray(), False
+        self._output = bytearray()
+        self._is_closed = False
         self._reader = threading.Thread(target=self._read)
         self._reader.start()
 

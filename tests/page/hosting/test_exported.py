@@ -10,7 +10,7 @@ from coreto.journal.events import Violated
 from tests.page.hosting.hostile_journal import HTML, hostile
 from tests.support.browser import serious_accessibility_problems, unreadable_texts
 from tests.support.journals import real, sent
-from tests.support.lenses import PHONE, PROJECTOR, CHAT_SCRIPT, exported, go_to_end, log_on_screen, press, scripted, tab
+from tests.support.lenses import CHAT_SCRIPT, PHONE, PROJECTOR, exported, go_to_end, log_on_screen, press, scripted, tab
 
 pytestmark = pytest.mark.timeout(300)
 LENS_KEYS = "odects"
