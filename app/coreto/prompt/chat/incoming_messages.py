@@ -29,6 +29,7 @@ class ReceivingSession(Protocol):
     user: str
     open_conversation: str
     known_names: KnownNames
+    known_names_lock: threading.Lock
     view: DisplayOptions
     ignored: tuple[str, ...]
     unread_counts: UnreadCounts
