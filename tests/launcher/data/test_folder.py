@@ -4,6 +4,7 @@ import shutil
 from contextlib import closing
 
 import pytest
+from prompt_toolkit.history import FileHistory
 
 from coreto.launcher.data.folder import DataFolder, FolderError, new_identities
 from coreto.launcher.data.folder_contents import read_contents
@@ -284,6 +285,12 @@ def test_start_finishes_an_interrupted_founding_from_a_restored_server(folder, m
     assert (folder.path / FILE_NAME).exists()
     assert prepared(folder, 3) == identities
     assert not (folder.path / FILE_NAME).exists()
+
+
+def test_folder_with_only_the_history_of_a_prompt_is_accepted(folder):
+    folder.path.mkdir(parents=True)
+    FileHistory(folder.prompt_history).store_string("/join geral")
+    assert folder.take()
 
 
 @pytest.mark.parametrize("path", ["servers/server1/messages.json", "reference/ranks.json", "history", "control.json"])

@@ -189,6 +189,8 @@ class DataFolder:
         for entry in sorted(self.path.iterdir()):
             if is_system_file(entry.name):
                 continue
+            if entry == self.prompt_history and _is_prompt_history(entry):
+                continue  # `coreto chat --data` leaves it here, without a server
             if not _is_own_name(entry.name):
                 yield entry
             elif not has_server:
@@ -394,6 +396,14 @@ def _may_be_server(entry: Path) -> bool:
     if entry.is_symlink():
         return True
     return entry.is_dir() and (SERVER_NAME.fullmatch(entry.name) is not None or (entry / FILE_NAME).exists())
+
+
+def _is_prompt_history(path: Path) -> bool:
+    """Whether a file is empty, or begins as prompt-toolkit's history does: with an empty line and a comment."""
+    if not path.is_file():
+        return False
+    with path.open("rb") as file:
+        return file.read(3) in (b"", b"\n# ")
 
 
 def _is_own_name(name: str) -> bool:
