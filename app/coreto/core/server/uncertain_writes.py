@@ -19,7 +19,7 @@ class UncertainWrites:
 
     def __init__(self) -> None:
         self._sent_at: OrderedDict[tuple[int, int], float] = OrderedDict()
-        """When each write was last proposed or forwarded, by session id and sequence number."""
+        """When each write was last proposed or forwarded, by session id and sequence number; oldest first."""
         self._expired_at = float("-inf")
         """When old keys were last deleted."""
 
@@ -27,7 +27,9 @@ class UncertainWrites:
         """Record that a copy of the write with this key was proposed or forwarded."""
         if key is None:
             return
-        self._sent_at[key.session_id, key.seq] = now
+        write_id = (key.session_id, key.seq)
+        self._sent_at[write_id] = now
+        self._sent_at.move_to_end(write_id)
         if now != self._expired_at:  # hot path: once for all writes of an iteration
             self._delete_expired(now)
 
