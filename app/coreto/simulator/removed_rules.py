@@ -401,6 +401,11 @@ def _add_all_learners(_original: Any, members: Membership, _replica: str) -> Con
     return Config((*members._log.config.voters, *learners))
 
 
+@instead("M5 the old replica leaves first", Membership, "_begin_replacement")
+def _add_the_new_replica_first(_original: Any, members: Membership, replica: str, now: float) -> int:
+    return members._propose(members._config_with(replica), now)
+
+
 # Promote a learner that has not caught up.
 replace("M1 catch up first", membership, "LAG_MAX", 1 << 30)
 # Treat a removed voter like a new learner.

@@ -8,7 +8,7 @@ from coreto.core.consensus.membership import AUTOMATIC_VOTERS_MAX, MISSING_AFTER
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import MembersChanged, VoterMissing
-from coreto.wire.log import Voter
+from coreto.wire.log import Config, Voter
 from coreto.wire.peer import Append, AppendAccepted, PreVote, PreVoteReply, TimeoutNow
 from tests.core.consensus.coordinator import Coordinator
 from tests.core.server.chatting import Town
@@ -265,27 +265,39 @@ def test_removed_coordinator_cannot_be_elected(lead):
 
 
 def test_voter_with_a_new_disk_replaces_its_old_replica(lead):
-    """M5: the new replica is added first, and the old one removed after the commit."""
+    """M5: the old replica is removed first, and the new one added after the commit."""
     lead.alive.discard("a")
     lead.pass_time(DEFAULTS.quorum_timeout + 0.2)
     lead.alive.discard("b")
     lead.learn("a2", name="a")
     lead.pass_time(0.1)
-    assert lead.replicas == ["a", "b", "c", "a2"]
+    assert lead.replicas == ["b", "c"]
     lead.alive.add("b")
     lead.pass_time(0.3)
     assert lead.replicas == ["b", "c", "a2"]
     assert lead.names == ["b", "c", "a"]
 
 
-def test_old_replica_of_a_voter_is_kept_until_the_new_replica_is_committed(lead):
+def test_new_replica_that_falls_silent_during_its_replacement_leaves_a_majority(lead):
     lead.alive.discard("a")
     lead.pass_time(DEFAULTS.quorum_timeout + 0.2)
     lead.lag("a2", name="a")
     lead.alive = set()
     lead.hear(from_peer("a2", AppendAccepted(epoch=lead.node.replica.epoch, match=lead.node.log.last.index, seq=10**6)))
     lead.pass_time(0.1)
-    assert lead.replicas == ["a", "b", "c", "a2"]
+    assert lead.replicas == ["b", "c"]
+    lead.alive = {"b"}
+    lead.pass_time(2 * DEFAULTS.quorum_timeout)
+    assert lead.replicas == ["b", "c", "a2"]
+    assert (lead.node.replica.role, lead.node.replica.commit_index) == (Role.COORDINATOR, lead.node.log.last.index)
+
+
+def test_old_replica_that_another_coordinator_left_beside_the_new_one_is_removed(lead):
+    lead.alive.discard("a")
+    lead.learn("a2", name="a")
+    lead.node.replica.propose_config(lead.time.now, Config((*lead.config.voters, Voter("r-a2", "a", "at a2"))))
+    lead.pass_time(0.5)
+    assert lead.replicas == ["b", "c", "a2"]
 
 
 def test_live_voter_is_not_replaced(lead):

@@ -11,8 +11,9 @@ of the coordinator's own epoch (Ongaro's thesis §4.1, with the correction of 20
 
 The coordinator changes the voters automatically in three cases:
 
-- A voter returned with a blank disk, and so with a new replica id: add the new replica once it has caught up, then
-  remove the old one.
+- A voter returned with a blank disk, and so with a new replica id: once the new replica has caught up, remove the old
+  one, then add the new one. In the other order, three voters would become four, of which one is gone for good. If the
+  new disk were lost too, the two intact servers would not be a majority.
 - There are fewer voters than the cluster began with: add a learner that has caught up and never was a voter.
 - A voter has not answered for `REPLACE_AFTER`: add such a learner, then remove the dead voter.
 
@@ -25,6 +26,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from math import inf
+from typing import NamedTuple
 
 import msgspec
 
@@ -34,7 +36,7 @@ from coreto.core.consensus.joining import connect_peer
 from coreto.core.consensus.replica import Replica, Role
 from coreto.core.consensus.replication import CoordinatorState
 from coreto.journal.events import MembersChanged, VoterMissing
-from coreto.wire.log import APPLY_VERSION, Config, Voter
+from coreto.wire.log import APPLY_VERSION, Config, Epoch, Voter
 from coreto.wire.peer import Join, JoinRedirect, JoinRefused, Leave
 from coreto.wire.refusal import RefusalError
 
@@ -64,6 +66,14 @@ class Learner(msgspec.Struct):
     last_join_at: float
 
 
+class Replacement(NamedTuple):
+    """A coordinator has proposed to remove a voter that lost its disk, and will add `new_voter` next (M5)."""
+
+    new_voter: Voter
+    epoch: Epoch
+    """The coordinator's epoch."""
+
+
 class Membership:
     """Answers JOIN. On the coordinator, keeps the learners and changes the set of voters."""
 
@@ -84,6 +94,8 @@ class Membership:
         self._reported_missing: set[str] = set()
         self._superseded_voters: set[str] = set()
         """The voters under whose name another replica has sent JOIN since we last heard a coordinator."""
+        self._replacement: Replacement | None = None
+        """The replacement that we have begun, until its second change is committed."""
 
     # State.
 
@@ -101,9 +113,10 @@ class Membership:
 
     @property
     def is_replacing(self) -> bool:
-        """Whether the committed voters include both the old and the new replica of a server."""
+        """Whether the new replica of a server has not yet taken the place of its old one (M5)."""
         voters = self._log.config_at(self._replica.commit_index).voters
-        return len({voter.name for voter in voters}) < len(voters)
+        has_namesakes = len({voter.name for voter in voters}) < len(voters)
+        return self._replacement is not None or has_namesakes
 
     def lost_disks(self) -> list[str]:
         """Return the sorted names of the voters that have returned with a blank disk, and are not replaced yet."""
@@ -134,7 +147,10 @@ class Membership:
             self.learners.clear()
             self._first_join_at.clear()
             self._reported_missing.clear()
-        elif now >= self._next_check_at:
+            return
+        if self._replacement is not None and self._has_ended(self._replacement, coordinator_state):
+            self._replacement = None
+        if now >= self._next_check_at:
             self._next_check_at = now + CHECK_INTERVAL
             self._check_members(coordinator_state, now)
 
@@ -144,10 +160,14 @@ class Membership:
         self._report_missing(coordinator_state, now)
         voters = {voter.replica for voter in self._log.config.voters}
         coordinator_state.learners = tuple(replica for replica in self.learners if replica not in voters)
-        if self._may_change:
-            config = self._automatic_change(now)
-            if config is not None:
-                self._propose(config, now)
+        if not self._may_change:
+            return
+        if self._replacement is not None:
+            self._add_new_replica(self._replacement, now)
+        elif learner := self._learner_with_new_disk(now):
+            self._begin_replacement(learner, now)
+        elif config := self._automatic_change(now):
+            self._propose(config, now)
 
     # Learners.
 
@@ -224,6 +244,8 @@ class Membership:
         if not self._has_caught_up(replica):
             raise RefusalError("learner_behind", name=name, count=self._entries_behind(replica))
         self._require_no_change_in_progress()
+        if namesakes:
+            return self._begin_replacement(replica, now)
         return self._propose(self._config_with(replica), now)
 
     def remove(self, name: str, now: float) -> int:
@@ -253,9 +275,10 @@ class Membership:
         return not uncommitted_index
 
     def _voters_named(self, name: str) -> list[str]:
-        """Return the replica id of the voter `name`, if there is one. Raise `RefusalError` while there are two."""
+        """Return the replica id of the voter `name`, if there is one. Raise `RefusalError` while it is replaced."""
         namesakes = [voter.replica for voter in self._log.config.voters if voter.name == name]
-        if len(namesakes) > 1:
+        is_being_replaced = self._replacement is not None and self._replacement.new_voter.name == name
+        if is_being_replaced or len(namesakes) > 1:
             raise RefusalError("change_under_way")
         return namesakes
 
@@ -268,7 +291,7 @@ class Membership:
         return index if _has_voter_named(new_config, name) != _has_voter_named(committed_config, name) else 0
 
     def _require_no_change_in_progress(self) -> None:
-        if not self._may_change:
+        if not self._may_change or self._replacement is not None:
             raise RefusalError("change_under_way")
 
     def _propose(self, config: Config, now: float) -> int:
@@ -276,22 +299,52 @@ class Membership:
         self._outbox.report(MembersChanged(role="server", name=self._identity.name, voters=names))
         return self._replica.propose_config(now, config)
 
-    # Automatic changes.
+    # Replacing a voter that has lost its disk (M5).
+
+    def _learner_with_new_disk(self, now: float) -> str:
+        """Return a learner that is ready to replace the one silent voter with its name, or an empty string."""
+        active = self._active_peers(now) | {self._identity.replica}
+        for learner in self._promotable_learners(now):
+            name = self.learners[learner].name
+            namesakes = [voter.replica for voter in self._log.config.voters if voter.name == name]
+            if len(namesakes) == 1 and namesakes[0] not in active:
+                return learner
+        return ""
+
+    def _begin_replacement(self, replica: str, now: float) -> int:
+        """Propose to remove the voter whose name the learner `replica` has. Return the log index of the change."""
+        learner = self.learners[replica]
+        (old_replica,) = self._voters_named(learner.name)
+        self._replacement = Replacement(Voter(replica, learner.name, learner.address), self._replica.epoch)
+        return self._propose(self._config_without(old_replica), now)
+
+    def _add_new_replica(self, replacement: Replacement, now: float) -> None:
+        """Add the new replica, now that the removal of the old one is committed.
+
+        It is added even if it no longer answers. That costs no more than the old replica did, and the log then shows
+        every later coordinator that a server with this name should vote.
+        """
+        self._propose(Config((*self._log.config.voters, replacement.new_voter)), now)
+
+    def _has_ended(self, replacement: Replacement, coordinator_state: CoordinatorState) -> bool:
+        """Whether the new replica is a committed voter, or the epoch in which the replacement began is over."""
+        committed_voters = self._log.config_at(self._replica.commit_index).voters
+        return replacement.new_voter in committed_voters or replacement.epoch != coordinator_state.epoch
+
+    # Other automatic changes.
 
     def _automatic_change(self, now: float) -> Config | None:
         """Return the next configuration that the coordinator proposes by itself, or None if none is due."""
         voters = self._log.config.voters
         newest_by_name = {voter.name: voter.replica for voter in voters}
         for voter in voters:
-            if newest_by_name[voter.name] != voter.replica:  # the new replica of this server has become a voter
+            # Coordinators up to release 0.5.0 add the new replica of a server before they remove the old one.
+            if newest_by_name[voter.name] != voter.replica:
                 return self._config_without(voter.replica)
-        active = self._active_peers(now) | {self._identity.replica}
-        for learner in self._promotable_learners(now):
-            namesake = newest_by_name.get(self.learners[learner].name)
-            fills_vacancy = namesake is None and len(voters) < self._target_voter_count
-            replaces_lost_disk = namesake is not None and namesake not in active
-            if fills_vacancy or replaces_lost_disk:
-                return self._config_with(learner)
+        if len(voters) < self._target_voter_count:
+            for learner in self._promotable_learners(now):
+                if self.learners[learner].name not in newest_by_name:
+                    return self._config_with(learner)
         return self._replace_dead_voter(now)
 
     def _replace_dead_voter(self, now: float) -> Config | None:
