@@ -3,7 +3,7 @@
 The first phase tests safety: requests are allowed to fail, but every reply must be correct. The second phase tests
 liveness: every role is running, and the network works. Within a time limit there must be one coordinator, every server
 must have applied all committed entries, a new write must succeed, and every subscriber must have all messages
-(replication.md §13).
+(replication.md §13). Some runs then replace every disk, or test a majority on slow links (`slow_links`).
 """
 
 from __future__ import annotations
@@ -30,6 +30,7 @@ from coreto.simulator.fault_profile import Profile
 from coreto.simulator.faults import ALL_FAULTS, ClockFaults, Faults, Variant
 from coreto.simulator.name_rivals import Rivals, judge_names
 from coreto.simulator.random_cluster import SeededCluster
+from coreto.simulator.slow_links import SlowLinkCheck
 from coreto.simulator.virtual_time import CLOCK_START, StormError
 from coreto.simulator.workload import CHANGING_CHANNELS, CHANNELS, USERS
 from coreto.wire.log import Command
@@ -147,6 +148,7 @@ class Simulation:
     def run(self) -> None:
         """Run both phases and check the results; raise `ViolationError` if an invariant is violated."""
         world = self.cluster.world
+        bandwidth = self.cluster.profile.bandwidth
         self.cluster.start()
         world.after(SETUP, self._set_up)
         world.after(SETUP, self.faults.start)
@@ -171,6 +173,8 @@ class Simulation:
         self._judge_handover()
         if self.cluster.profile.wears_out:
             self._judge_replacement()
+        if bandwidth:
+            SlowLinkCheck(self.cluster, bandwidth).run()
 
     def describe(self, report: SeedReport) -> None:
         operations = self.operations()

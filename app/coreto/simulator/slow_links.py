@@ -1,0 +1,102 @@
+"""Checks that a majority on slow links commits in time, although one of its servers is far behind (L4).
+
+This is the last phase of a run whose profile limits the bandwidth. One voter is down while the log grows. Then other
+voters stop, so that no majority is possible without it, and it returns. Whoever wins the election, the missing entries
+must cross a slow link once, and little else may.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from math import ceil
+
+import msgspec
+
+from coreto.simulator.checkers import ViolationError
+from coreto.simulator.cluster import DirectRequest, Server
+from coreto.simulator.random_cluster import SeededCluster
+from coreto.wire.envelope import write_request
+
+BACKLOG_SECONDS = 5.0
+"""The entries that the voter misses need about this long on a link."""
+MESSAGE_BYTES = 1000
+"""The size of each chat message among them."""
+BATCH_SIZES = (1, 10, 100)
+"""How many of these messages may reach the coordinator together."""
+ELECTION_SECONDS = 6.0
+"""Maximum seconds for an election, also with timeouts that are lengthened (E7)."""
+STEP_SECONDS = 0.05
+"""Seconds between two looks at the cluster."""
+
+
+class SlowLinkCheck:
+    """Runs the phase on a calm cluster in which every server is up."""
+
+    def __init__(self, cluster: SeededCluster, bandwidth: float) -> None:
+        """`bandwidth`: bytes per second from one server to another."""
+        self._cluster = cluster
+        self._world = cluster.world
+        self._bandwidth = bandwidth
+        self._random = cluster.world.stream("slow links")
+
+    def run(self) -> None:
+        """Raise `ViolationError` if the majority does not commit in time."""
+        voters = [server for server in self._cluster.servers.values() if server.node and server.node.replica.is_voter]
+        self._random.shuffle(voters)
+        majority_size = len(voters) // 2 + 1
+        if majority_size == len(voters):
+            return  # the log cannot grow while a voter is down
+        lagging_voter = voters[0]
+        lagging_voter.crash()
+        self._grow_log()
+        for voter in voters[majority_size:]:
+            voter.crash()
+        self._world.run_until(self._world.now + 2 * self._cluster.profile.settings.quorum_timeout)
+
+        last_committed = max(self._cluster.checkers.committed)
+        missing_bytes = max(map(_log_bytes, voters[:majority_size])) - _log_bytes(lagging_voter)
+        time_limit = self._time_limit(missing_bytes)
+        self._cluster.profile = msgspec.structs.replace(self._cluster.profile, bandwidth=self._bandwidth)
+        lagging_voter.start()
+        self._wait_until(
+            lambda: self._coordinator_commit_index() > last_committed,
+            time_limit,
+            f"{lagging_voter.name} lacked {missing_bytes} bytes, and nothing was committed in {time_limit:.1f} s",
+        )
+
+    def _time_limit(self, missing_bytes: int) -> float:
+        """Return twice the time in which a link carries the bytes, plus the round trips and an election."""
+        profile = self._cluster.profile
+        round_trips = ceil(missing_bytes / max(profile.settings.batch_bytes, MESSAGE_BYTES))
+        return 2 * missing_bytes / self._bandwidth + round_trips * 2 * profile.delay_high + ELECTION_SECONDS
+
+    def _grow_log(self) -> None:
+        self._wait_until(lambda: self._coordinator() is not None, 2 * ELECTION_SECONDS, "no coordinator is elected")
+        coordinator = self._coordinator()
+        assert coordinator is not None
+        batch_size = self._random.choice(BATCH_SIZES)
+        for number in range(int(BACKLOG_SECONDS * self._bandwidth / MESSAGE_BYTES)):
+            data = {"user": "ana", "channel": "geral", "message": str(number).ljust(MESSAGE_BYTES, "x")}
+            coordinator.receive(DirectRequest((b"backlog",), write_request("publish", data, 1, self._world.now)))
+            if number % batch_size == 0:
+                self._world.run_until(self._world.now + 0.001)
+        self._world.run_until(self._world.now + 1.0)
+
+    def _coordinator(self) -> Server | None:
+        servers = self._cluster.servers.values()
+        return next((server for server in servers if server.node and server.node.replica.is_established), None)
+
+    def _coordinator_commit_index(self) -> int:
+        coordinator = self._coordinator()
+        return coordinator.node.replica.commit_index if coordinator and coordinator.node else 0
+
+    def _wait_until(self, condition: Callable[[], bool], seconds: float, violation: str) -> None:
+        deadline = self._world.now + seconds
+        while not condition():
+            if self._world.now >= deadline:
+                raise ViolationError("L4", self._world.now, violation)
+            self._world.run_until(self._world.now + STEP_SECONDS)
+
+
+def _log_bytes(server: Server) -> int:
+    return sum(len(batch.body) for batch in server.disk.batches)
