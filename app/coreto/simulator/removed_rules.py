@@ -29,6 +29,7 @@ from coreto.core.consensus.pre_vote_round import RoundState
 from coreto.core.consensus.repair import Repair
 from coreto.core.consensus.replica import Replica, Role
 from coreto.core.consensus.replication import CoordinatorState, reached_by_majority
+from coreto.core.consensus.retransmission import MessageSize, NextMessage, PendingReply
 from coreto.core.consensus.state_hashes import StateHashes
 from coreto.core.server import publisher
 from coreto.core.server.node import Node
@@ -294,6 +295,23 @@ replace("C3 check-quorum", CheckQuorum, "has_quorum", lambda self, now: True)
 replace("linear reads by ReadIndex", Replica, "is_read_confirmed", lambda self, read_seq: self.is_coordinating)
 # Ignore differences between the states of servers.
 replace("states are compared", StateHashes, "contradicts", lambda self, mark: False)
+
+
+# Slow links.
+
+
+@instead("R1 no copy of what is on its way", PendingReply, "take_due")
+def _repeat_by_a_timer(_original: Any, reply: PendingReply, now: float) -> NextMessage | None:
+    if now < reply.due_at:
+        return None
+    reply.due_at = now + reply._interval_min
+    return NextMessage.REQUEST
+
+
+@instead("R3 messages fit the link", MessageSize, "restart")
+def _begin_with_large_messages(original: Any, size: MessageSize) -> None:
+    size._bytes_min = size._bytes_max
+    original(size)
 
 
 # Requests from clients.

@@ -23,6 +23,8 @@ MESSAGE_BYTES = 1000
 """The size of each chat message among them."""
 BATCH_SIZES = (1, 10, 100)
 """How many of these messages may reach the coordinator together."""
+HIGHEST_RANK_LAGS = 0.5
+"""Probability that the highest rank is chosen to fall behind. It must then fetch the entries as a candidate (P4)."""
 ELECTION_SECONDS = 6.0
 """Maximum seconds for an election, also with timeouts that are lengthened (E7)."""
 STEP_SECONDS = 0.05
@@ -43,6 +45,8 @@ class SlowLinkCheck:
         """Raise `ViolationError` if the majority does not commit in time."""
         voters = [server for server in self._cluster.servers.values() if server.node and server.node.replica.is_voter]
         self._random.shuffle(voters)
+        if self._random.random() < HIGHEST_RANK_LAGS:
+            voters.sort(key=_rank, reverse=True)
         majority_size = len(voters) // 2 + 1
         if majority_size == len(voters):
             return  # the log cannot grow while a voter is down
@@ -96,6 +100,10 @@ class SlowLinkCheck:
             if self._world.now >= deadline:
                 raise ViolationError("L4", self._world.now, violation)
             self._world.run_until(self._world.now + STEP_SECONDS)
+
+
+def _rank(server: Server) -> int:
+    return server.node.election.rank if server.node else 0
 
 
 def _log_bytes(server: Server) -> int:

@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from coreto.core.consensus.repair import RETRY_INTERVAL
+from coreto.core.consensus.repair import RETRY_INTERVAL, SOURCE_TIMEOUT
 from coreto.journal.events import LogDamaged
 from coreto.wire.log import POSITION_ZERO
 from coreto.wire.peer import Append, Hello, Join, Prepare, PreVote, RepairReply, RepairRequest
@@ -34,12 +34,23 @@ def test_damaged_server_requests_only_the_damaged_entries(patient):
     assert patient.met == ["a", "c"]
 
 
-def test_request_for_damaged_entries_is_repeated(patient):
+def test_request_for_damaged_entries_is_repeated_only_after_its_probe_is_answered(patient):
     patient.asked()
     patient.turn(RETRY_INTERVAL / 2)
     assert patient.asked() == []
     patient.turn(RETRY_INTERVAL)
-    assert patient.asked() == [("a", 5, 8), ("c", 5, 8)]
+    assert patient.asked() == [("a", 5, 4), ("c", 5, 4)], "a probe asks for no entries"
+    patient.hear(give(name="c"))
+    assert patient.ask_again() == [("a", 5, 4), ("c", 5, 8)]
+
+
+def test_repair_asks_only_the_peer_that_sends_entries_until_that_one_falls_silent(patient):
+    patient.asked()
+    first_part = divided(LOG, 4, 2, 2, 4)[1]
+    patient.hear(give(first_part), give(first_part, name="c"))
+    assert patient.asked() == [("a", 7, 8)]
+    patient.turn(SOURCE_TIMEOUT)
+    assert patient.asked() == [("a", 7, 6), ("c", 7, 8)]
 
 
 def test_damaged_server_also_sends_a_join_request(patient):
@@ -152,7 +163,7 @@ THEIRS = rows(epoch(2, "c"), 4, 2, first=5, chain=FIRST.chain, text="w")
 def test_repair_requests_earlier_entries_until_the_received_entries_connect_to_the_log(header):
     patient = Patient(damaged(LOG, 9, header=header))
     patient.hear(give(THEIRS[1], commit=10))
-    assert (patient.unsynced, patient.asked()[-1]) == ([], ("c", 5, 12))
+    assert (patient.unsynced, patient.asked()[-1]) == ([], ("a", 5, 12))
     patient.hear(give(*THEIRS, commit=10))
     patient.sync()
     assert patient.repair.done
@@ -209,7 +220,7 @@ def test_committed_part_of_a_repair_is_stored_as_soon_as_it_arrives():
     patient.hear(give(one, commit=6))
     patient.sync()
     assert not patient.repair.done
-    assert patient.asked()[-1] == ("c", 7, 8)
+    assert patient.asked()[-1] == ("a", 7, 8)
     patient.hear(give(two, commit=8))
     patient.sync()
     assert patient.repair.done
@@ -220,7 +231,7 @@ def test_repair_writes_its_parts_together_if_only_the_last_chain_hash_is_known(p
     one, two = divided(LOG, 4, 2, 2, 4)[1:3]
     patient.hear(give(one))
     assert patient.unsynced == []
-    assert patient.asked()[-1] == ("c", 7, 8)
+    assert patient.asked()[-1] == ("a", 7, 8)
     patient.hear(give(two))
     patient.sync()
     assert patient.disk.batches == [FIRST, one, two, END]
@@ -230,7 +241,7 @@ def test_repair_requests_all_parts_again_if_the_last_chain_hash_is_wrong(patient
     one, two = divided([FIRST, OTHER], 4, 2, 2)[1:]
     patient.hear(give(one), give(two))
     assert patient.unsynced == []
-    assert patient.ask_again()[0] == ("a", 5, 8)
+    assert patient.asked()[-1] == ("a", 5, 8)
 
 
 def test_wrong_part_of_a_repair_does_not_block_the_correct_part(patient):
@@ -296,7 +307,7 @@ def test_entries_that_arrive_during_a_write_are_requested_again():
     patient.hear(give(END))
     assert len(patient.unsynced) == 1
     patient.sync()
-    assert patient.asked()[-1] == ("c", 9, 12)
+    assert patient.asked()[-1] == ("a", 9, 12)
 
 
 @pytest.mark.parametrize(

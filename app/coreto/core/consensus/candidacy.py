@@ -10,12 +10,16 @@ highest rank can win even with an old log.
 
 The majority is counted among the voters that the best log names, because the candidate's own configuration may be old.
 A voter sends entries only while our epoch is the newest that it has promised, so its log cannot change meanwhile.
+
+While entries are on their way, the candidate does not ask for them again. It sends a FETCH for no entries instead, as a
+probe (see `retransmission`). That also keeps the voter from starting an election of its own.
 """
 
 from __future__ import annotations
 
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.log import TruncationError, adopt_batch
+from coreto.core.consensus.retransmission import NextMessage, PendingReply, ProgressTimer
 from coreto.wire.log import Config, Epoch, Position, is_majority
 from coreto.wire.peer import Entries, Fetch, Prepare, Promise
 
@@ -34,10 +38,10 @@ class Candidacy:
         self.epoch = epoch
         self.is_handover = handover
         """Whether a coordinator is handing over to us."""
-        self.expires = now + self._progress_timeout
-        """When to give up if there is no progress."""
-        self.retry_at = now + self._retry_interval
-        """When to repeat the requests that have no reply."""
+        self._progress_timer = ProgressTimer(now)
+        self._next_prepare_at = now
+        # A voter waits `yield_time` after each FETCH, so probes must come more often.
+        self._pending_entries = PendingReply(self._retry_interval, interval_max=context.settings.yield_time / 2)
         self.has_failed = False
         """Whether the best log turned out to differ from what its promise said."""
         self._commit_index = commit_index
@@ -48,6 +52,16 @@ class Candidacy:
         self._match_index = commit_index
         """Our log equals the best log up to this index."""
         self._send_prepares(now)
+
+    @property
+    def expires(self) -> float:
+        """When to give up if there is no progress."""
+        return self._progress_timer.expires_at(self._progress_timeout)
+
+    @property
+    def retry_at(self) -> float:
+        """When to follow up the requests that have no reply."""
+        return self._next_prepare_at if self._fetching_from is None else self._pending_entries.due_at
 
     @property
     def is_complete(self) -> bool:
@@ -66,19 +80,17 @@ class Candidacy:
         return [self._me, *self._promises]
 
     def tick(self, now: float) -> None:
-        """Repeat the requests that have no reply (P6)."""
-        if now < self.retry_at:
-            return
-        if self._fetching_from is None:
+        """Follow up the requests that have no reply (P6)."""
+        if self._fetching_from is not None:
+            self._fetch_if_due(self._fetching_from, now)
+        elif now >= self._next_prepare_at:
             self._send_prepares(now)
-        else:
-            self._send_fetch(self._fetching_from, now)
 
     # Step 1: collect promises.
 
     def _send_prepares(self, now: float) -> None:
         """Ask for the missing promises: from the voters in our own log, and from those in the best log so far."""
-        self.retry_at = now + self._retry_interval
+        self._next_prepare_at = now + self._retry_interval
         voters = {voter.replica for voter in (*self._log.config.voters, *self.config.voters)}
         prepare = Prepare(epoch=self.epoch, commit=self._commit_index, handover=self.is_handover)
         for voter in sorted(voters.difference(self.promised_by)):
@@ -137,11 +149,15 @@ class Candidacy:
             raise TruncationError(best.last.index + 1, self._commit_index)
         self._fetching_from = best
         self._match_index = self._common_prefix_end(best.last)
-        self._send_fetch(best, now)
+        self._progress_timer.on_progress(now)
+        self._fetch_if_due(best, now)
 
-    def _send_fetch(self, best: Promise, now: float) -> None:
-        self.retry_at = now + self._retry_interval
-        self._outbox.send(best.sender, Fetch(epoch=self.epoch, after=self._match_index, upto=best.last.index))
+    def _fetch_if_due(self, best: Promise, now: float) -> None:
+        """Ask for the next entries, or send a probe while they may be on their way (R1)."""
+        next_message = self._pending_entries.take_due(now)
+        if next_message is not None:
+            upto = best.last.index if next_message is NextMessage.REQUEST else self._match_index
+            self._outbox.send(best.sender, Fetch(epoch=self.epoch, after=self._match_index, upto=upto))
 
     def on_entries(self, message: Entries, now: float) -> None:
         """Adopt the next entries of the best log, and fetch more until we have all of it (P4)."""
@@ -150,14 +166,19 @@ class Candidacy:
             return
         if message.prev.index != self._match_index:
             return  # the reply to an earlier FETCH
+        if not message.batches and self._pending_entries.probe_count:
+            self._pending_entries.on_probe_answered(now)
+            self._fetch_if_due(best, now)
+            return
         if not message.batches or not self._log.matches(message.prev):
             self.has_failed = True
             return
         for batch in message.batches:
             self._match_index = adopt_batch(self._log, batch, self._commit_index)
-        self.expires = now + self._progress_timeout
+        self._progress_timer.on_progress(now)
+        self._pending_entries.on_arrived(now)
         if self._match_index < best.last.index:
-            self._send_fetch(best, now)
+            self._fetch_if_due(best, now)
         elif self._log.last != best.last:
             self.has_failed = True
 

@@ -43,3 +43,5 @@ class Context(msgspec.Struct, frozen=True, eq=False):
     clock: ApplicationClock
     outbox: Outbox
     timeouts: TimeoutBackoff = msgspec.field(default_factory=TimeoutBackoff)
+    is_local: bool = False
+    """See `Environment`."""

@@ -192,14 +192,21 @@ class ReplicatedLog:
             yield from enumerate(entries_in_range, index)
             index = batch.first + batch.count
 
-    def read_range(self, after: int, upto: int) -> tuple[Batch, ...]:
-        """Return the entries after index `after`, up to index `upto`, still encoded. Stop earlier if they reach
-        `batch_bytes` bytes."""
+    def read_range(self, after: int, upto: int, bytes_max: int | None = None) -> tuple[Batch, ...]:
+        """Return the entries after index `after`, up to index `upto`, still encoded.
+
+        Stop earlier if they reach `batch_bytes` bytes. With a lower `bytes_max`, stop there, even inside a batch.
+        """
+        if bytes_max is None:
+            bytes_max = self._settings.batch_bytes
         batches: list[Batch] = []
         total_bytes = 0
         index = after + 1
-        while index <= upto and total_bytes < self._settings.batch_bytes:
+        while index <= upto and total_bytes < bytes_max:
             batch = self._batch_from(index, upto)
+            if bytes_max < self._settings.batch_bytes and len(batch.body) > bytes_max:
+                count_that_fits = max(1, batch.count * (bytes_max - total_bytes) // len(batch.body))
+                return (*batches, self._batch_from(index, index + count_that_fits - 1))
             batches.append(batch)
             total_bytes += len(batch.body)
             index = batch.last + 1

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections import deque
 from math import inf
 
+from coreto.core.consensus.retransmission import LossDetector, MessageSize
+
 
 class Progress:
     """The state of the replication to one peer; `nextIndex` and `matchIndex` are those of Raft's Figure 2."""
 
-    def __init__(self, next_index: int) -> None:
+    def __init__(self, next_index: int, message_size: MessageSize) -> None:
         self.next_index = next_index
         """The index of the next entry to send."""
         self.match_index = 0
@@ -24,3 +26,6 @@ class Progress:
         """The commit index in the latest APPEND."""
         self.is_catching_up = False
         """Whether the peer lacked more entries than the latest APPEND could carry."""
+        self.message_size = message_size
+        self.loss_detector = LossDetector()
+        """Each APPEND is a probe for those before it, and its `seq` is the probe's number."""

@@ -18,6 +18,9 @@ The other servers may remember a longer log. Then ours would look like an older 
 They compare lengths only within one epoch, and a newer epoch has replaced the end of our log. So we also promise the
 smallest newer epoch.
 
+Once a peer has sent entries that we can use, we ask only that one, for as long as it makes progress. While a reply may
+be on its way, its sender gets only a probe: a request for no entries (see `retransmission`).
+
 When every range is repaired, the server restarts normally.
 """
 
@@ -31,6 +34,7 @@ import msgspec
 
 from coreto.core.consensus.context import Environment
 from coreto.core.consensus.outbox import Outbox, ServerIdentity
+from coreto.core.consensus.retransmission import NextMessage, PendingReply, ProgressTimer
 from coreto.core.effects import Connect, Effect, Persist, RepairWrite
 from coreto.core.interfaces import DamagedRange, LogView
 from coreto.journal.events import LogDamaged, LogRepaired
@@ -40,7 +44,11 @@ from coreto.wire.request_readers import read_address
 from coreto.wire.services import ListServers
 
 RETRY_INTERVAL = 0.2
-"""Seconds between two requests to all peers."""
+"""Seconds between two rounds of messages to all peers."""
+PROBE_INTERVAL_MAX = 2.0
+"""Maximum seconds between two probes to one peer."""
+SOURCE_TIMEOUT = 2.0
+"""Seconds without progress after which we ask all peers again."""
 
 
 class Repair:
@@ -68,7 +76,13 @@ class Repair:
         self._damaged_ranges = list(damages)
         self._outbox = Outbox(identity, environment.lamport, environment.clock)
         self._join = Join(name=identity.name, address=environment.address, is_streamed=environment.is_streamed)
-        self._next_request_at = -inf
+        self._next_round_at = -inf
+        self._pending_replies = {
+            voter.replica: PendingReply(RETRY_INTERVAL, PROBE_INTERVAL_MAX) for voter in self._peers
+        }
+        self._source = ""
+        """The peer that last sent entries that we could use."""
+        self._progress_timer = ProgressTimer(-inf)
         self._awaited_write = 0
         """The number of the disk write that must end before the repair continues, or 0."""
         self._next_index = 0
@@ -92,21 +106,28 @@ class Repair:
         return not self._damaged_ranges
 
     def deadline(self) -> float:
-        return self._next_request_at
+        return self._next_round_at
 
     def tick(self, now: float) -> None:
-        """If a request is due, ask all peers for copies of the next damaged entries."""
-        if now >= self._next_request_at and self._damaged_ranges:
-            self._request_entries(now)
+        """If a round is due, ask the peers for copies of the next damaged entries."""
+        if now >= self._next_round_at and self._damaged_ranges:
+            self._send_round(now)
 
     def on_peer(self, message: PeerMessage, now: float) -> None:
         """Accept entries from a peer if they are provably correct."""
         if message.cluster != self._identity.cluster or not isinstance(message, RepairReply):
             return
+        pending_reply = self._pending_replies.get(message.sender)
+        if pending_reply is not None and message.batches:
+            pending_reply.on_arrived(now)
+        elif pending_reply is not None:
+            pending_reply.on_probe_answered(now)
         if self.done or self._awaited_write:
             return
         if self._accept_batches(message.batches, message.commit):
-            self._next_request_at = now
+            self._source = message.sender
+            self._progress_timer.on_progress(now)
+            self._next_round_at = now
 
     def on_list(self, rows: list[Any]) -> None:
         """Connect to peers whose address in the reference's list is new to us."""
@@ -126,7 +147,7 @@ class Repair:
         self._outbox.persisted(number)
         if number == self._awaited_write:
             self._awaited_write = 0
-            self._next_request_at = now
+            self._next_round_at = now
 
     def take(self, now: float) -> Iterator[Effect]:
         """Return all effects in order."""
@@ -141,16 +162,23 @@ class Repair:
             self._previous_crc = self._damaged_ranges[0].before
         self._unverified_batches = []
 
-    def _request_entries(self, now: float) -> None:
-        self._next_request_at = now + RETRY_INTERVAL
-        damage = self._damaged_ranges[0]
+    def _send_round(self, now: float) -> None:
+        self._next_round_at = now + RETRY_INTERVAL
         if self._asks_reference:
             self._outbox.ask_reference(ListServers())
+        has_source = self._source in self._pending_replies and now < self._progress_timer.expires_at(SOURCE_TIMEOUT)
         for voter in self._peers:
-            self._outbox.send(
-                voter.replica, RepairRequest(after=self._next_index + self._unverified_count - 1, upto=damage.last)
-            )
+            if not has_source or voter.replica == self._source:
+                self._request_if_due(voter.replica, now)
             self._outbox.send(voter.replica, self._join)
+
+    def _request_if_due(self, peer: str, now: float) -> None:
+        """Ask a peer for the next entries, or send it a probe while its reply may be on its way (R1)."""
+        next_message = self._pending_replies[peer].take_due(now)
+        if next_message is not None:
+            after = self._next_index + self._unverified_count - 1
+            upto = self._damaged_ranges[0].last if next_message is NextMessage.REQUEST else after
+            self._outbox.send(peer, RepairRequest(after=after, upto=upto))
 
     @property
     def _unverified_count(self) -> int:

@@ -26,6 +26,7 @@ from coreto.core.consensus.handover import Handover
 from coreto.core.consensus.log import adopt_batch
 from coreto.core.consensus.replication import CoordinatorState
 from coreto.core.consensus.reports import Reports
+from coreto.core.consensus.retransmission import MessageSize
 from coreto.core.consensus.state_hashes import NO_STATE_HASH
 from coreto.core.settings import COUNTER_AHEAD_MAX
 from coreto.wire.log import EPOCH_ZERO, Command, Config, Entry, Epoch, Noop, Position
@@ -104,6 +105,8 @@ class Replica:
         self.is_unverified = False
         """Whether that hash comes from a snapshot that no majority has confirmed."""
 
+        self._entries_size = MessageSize(context.settings.batch_bytes, is_local=context.is_local)
+        """The size of our replies to the FETCH of the candidate that has our promise."""
         self._abandoned_epoch = EPOCH_ZERO
         """The latest epoch in which we gave up waiting for replies from a majority."""
         self._abandoned_at = 0.0
@@ -269,7 +272,10 @@ class Replica:
         self._election.wait_for_candidate(now)
         after = min(fetch.after, self.log.last.index)
         upto = min(fetch.upto, self.log.last.index)
-        batches = self.log.read_range(after, upto)
+        self._entries_size.on_received(after, now)
+        batches = self.log.read_range(after, upto, self._entries_size.limit)
+        if batches and batches[-1].last < upto:
+            self._entries_size.on_full_message_sent(batches[-1].last, now)
         self._outbox.send(fetch.sender, Entries(epoch=fetch.epoch, prev=self.log.position_at(after), batches=batches))
 
     def on_repair_request(self, request: RepairRequest, now: float) -> None:
@@ -282,6 +288,7 @@ class Replica:
     def _promise(self, epoch: Epoch) -> None:
         assert epoch > self.promised, (epoch, self.promised)
         self.promised = epoch
+        self._entries_size.restart()
         self._outbox.set_persistent("promised", tuple(epoch))
 
     def _send_stale_epoch(self, peer: str) -> None:
@@ -371,6 +378,7 @@ class Replica:
             self._establish_if_elected(now)
 
     def on_entries(self, message: Entries, now: float) -> None:
+        self._back_off_if_late(message.epoch, now)
         if self.candidacy is not None:
             self.candidacy.on_entries(message, now)
             self._establish_if_elected(now)

@@ -10,7 +10,8 @@ ones are committed together with the noop (Raft §5.4.2, Figure 8).
 Every APPEND has a sequence number, `seq`, which its reply repeats. It shows which APPENDs are still in flight, and
 whether a majority still followed us *after* a read arrived (ReadIndex, Raft thesis §6.4).
 
-`send_schedule` decides when an APPEND is sent, and `check_quorum` whether enough peers still reply.
+`send_schedule` decides when an APPEND is sent, `retransmission` how large it is and whether it was lost, and
+`check_quorum` whether enough peers still reply.
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ from typing import NamedTuple
 from coreto.core.consensus.check_quorum import CheckQuorum
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.progress import Progress
+from coreto.core.consensus.retransmission import MessageSize, ProgressTimer
 from coreto.core.consensus.send_schedule import SendSchedule
 from coreto.core.consensus.state_hashes import NO_STATE_HASH
 from coreto.core.settings import IN_FLIGHT_MAX
@@ -51,6 +53,7 @@ class CoordinatorState:
         self._me = context.identity.replica
         self._log = context.log
         self._outbox = context.outbox
+        self._context = context
         self._schedule = self.schedule_type(context, commit_index, now)
         self.check_quorum = CheckQuorum(context)
 
@@ -71,8 +74,8 @@ class CoordinatorState:
         self.agreed_state_hash = NO_STATE_HASH
         self.is_disputed = False
 
-        self._last_progress_at = now
-        """When a voter last acknowledged more entries."""
+        self._progress_timer = ProgressTimer(now)
+        """Runs since a voter last acknowledged more entries."""
         self._next_send_at = now
         self._peers: dict[str, Progress] = {}
         self._peers_config: Config | None = None
@@ -121,6 +124,8 @@ class CoordinatorState:
             progress.next_index = batches[-1].last + 1
             progress.in_flight.append(self.seq)
             progress.is_catching_up = progress.next_index <= self._log.last.index
+            if progress.is_catching_up:
+                progress.message_size.on_full_message_sent(batches[-1].last, now)
         progress.sent_at = now
         progress.sent_commit_index = self.commit_index
         self._outbox.send(peer, append)
@@ -128,7 +133,7 @@ class CoordinatorState:
     def _entries_to_send(self, progress: Progress) -> tuple[Batch, ...]:
         if len(progress.in_flight) >= IN_FLIGHT_MAX:
             return ()
-        return self._log.read_range(after=progress.next_index - 1, upto=self._log.last.index)
+        return self._log.read_range(progress.next_index - 1, self._log.last.index, progress.message_size.limit)
 
     # Replies.
 
@@ -141,8 +146,9 @@ class CoordinatorState:
         match_index = min(reply.match, self._log.last.index)
         if match_index > progress.match_index:
             progress.match_index = match_index
+            progress.message_size.on_received(match_index, now)
             if self.is_voter(reply.sender):
-                self._last_progress_at = now
+                self._progress_timer.on_progress(now)
         progress.next_index = max(progress.next_index, progress.match_index + 1)
         self.advance_commit_index()
 
@@ -152,6 +158,10 @@ class CoordinatorState:
         if progress is None:
             return
         self._record_reply(reply, progress, now)
+        if not progress.loss_detector.shows_loss(reply.seq):
+            return  # we have gone back since we sent this APPEND, and those entries may still be on their way (R1)
+        progress.loss_detector.on_copy_sent(self.seq)
+        progress.message_size.restart()
         progress.in_flight.clear()
         retry_from = min(progress.next_index, reply.hint + 1)
         progress.next_index = max(retry_from, progress.match_index + 1)
@@ -195,7 +205,7 @@ class CoordinatorState:
 
     def is_stalled(self, now: float) -> bool:
         """Whether our noop is not committed yet, and the voters have stopped making progress (P6)."""
-        return not self.is_established and now >= self._last_progress_at + self.check_quorum.timeout(now)
+        return not self.is_established and now >= self._progress_timer.expires_at(self.check_quorum.timeout(now))
 
     def extend_timers(self, gap: float) -> None:
         """Extend the timers by `gap` seconds, because this process was suspended (E6)."""
@@ -244,5 +254,8 @@ class CoordinatorState:
         self._peers_learners = self.learners
         other_voters = [voter.replica for voter in self._log.config.voters if voter.replica != self._me]
         peers = [*other_voters, *self.learners]
-        self._peers = {peer: self._peers.get(peer) or Progress(next_index) for peer in peers}
+        self._peers = {peer: self._peers.get(peer) or self._new_progress(next_index) for peer in peers}
         self.check_quorum.set_peers(peers, now)
+
+    def _new_progress(self, next_index: int) -> Progress:
+        return Progress(next_index, MessageSize(self._context.settings.batch_bytes, is_local=self._context.is_local))

@@ -109,7 +109,14 @@ class Node:
         self._pause = TimerPause(self.settings.busy_after)
 
         context = Context(
-            self.identity, self.settings, self.catalogue, self.log, self.lamport, self.clock, self._outbox
+            self.identity,
+            self.settings,
+            self.catalogue,
+            self.log,
+            self.lamport,
+            self.clock,
+            self._outbox,
+            is_local=environment.is_local,
         )
         self.election = Election(context, environment.random)
         self.replica = _make_replica(context, self.election, stored, is_streamed=environment.is_streamed)
@@ -147,9 +154,7 @@ class Node:
         """Create the components that index, copy, compare and store the tables."""
         replica, chat = self.replica, self.chat
         self._indexer = Indexer(chat, self.log, self.settings.search_segment)
-        self.snapshot = SnapshotReceiver(
-            context, replica, chat, rebuilds_to=stored.rebuilds_to, is_local=environment.is_local
-        )
+        self.snapshot = SnapshotReceiver(context, replica, chat, rebuilds_to=stored.rebuilds_to)
         self._snapshot_sender = SnapshotSender(context, chat)
         self._divergence = DivergenceCheck(context, replica, self._halt, is_unverified=stored.is_unverified)
         self._writer = DiskWriter(context, chat, self._peer_memory, self.snapshot, is_streamed=environment.is_streamed)

@@ -24,6 +24,7 @@ from coreto.core.chat.chat import Chat
 from coreto.core.chat.tables import TABLES
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.replica import Replica, Role
+from coreto.core.consensus.retransmission import PendingReply, ProgressTimer
 from coreto.core.effects import SnapshotWrite
 from coreto.journal.events import SnapshotChanged
 from coreto.wire.peer import SnapshotPart, SnapshotRefused, SnapshotRequest, SnapshotSent
@@ -38,7 +39,7 @@ PAGE_BYTES_MAX = 64 * 1024 * 1024
 """Maximum bytes of one page. A usual page is one part."""
 RESEND_INTERVAL_MIN = 0.25
 RESEND_INTERVAL_MAX = 4.0
-"""A request is repeated after twice the time that the previous part took, within these seconds."""
+"""The range of the seconds until a request is repeated. A repeated request is only a probe (N3)."""
 PROGRESS_TIMEOUT = 15.0
 """Seconds without progress after which we give up."""
 FORMER_COORDINATOR_TIMEOUT = 1.0
@@ -58,8 +59,7 @@ class Download:
         self.transfer = transfer
         self.number = 0
         """The number of the part that we need next."""
-        self.losses = 0
-        """How often that part was lost."""
+        self.pending_part = PendingReply(RESEND_INTERVAL_MIN, RESEND_INTERVAL_MAX)
         self.checksum = 0
         """The CRC-32 of all parts so far."""
         self.size = 0
@@ -70,19 +70,17 @@ class Download:
         """The description of the whole snapshot, once its last part has arrived."""
         self.log_length = 0
         """The entries on our disk at the latest check. A complete snapshot waits for the log to catch up."""
-        self.progress_at = self.reported_at = self.next_request_at = now
-        self.resend_interval = RESEND_INTERVAL_MIN
+        self.progress_timer = ProgressTimer(now)
+        self.reported_at = now
 
 
 class SnapshotReceiver:
     """Decides when this server needs a snapshot, fetches it, and has it installed."""
 
-    def __init__(
-        self, context: Context, replica: Replica, chat: Chat, *, rebuilds_to: int = 0, is_local: bool = False
-    ) -> None:
-        """`rebuilds_to`: see `Stored`. `is_local`: see `Environment`."""
+    def __init__(self, context: Context, replica: Replica, chat: Chat, *, rebuilds_to: int = 0) -> None:
+        """`rebuilds_to`: see `StoredState`."""
         self._rebuilds_to = rebuilds_to
-        self._is_local = is_local
+        self._is_local = context.is_local
         self._probe_until = inf
         """While we measure the link: when that ends."""
         self._identity = context.identity
@@ -149,20 +147,17 @@ class SnapshotReceiver:
             download.end = part.end
             download.page.clear()
         download.number += 1
-        download.losses = 0
         download.size += len(part.body)
-        part_seconds = now - download.progress_at
-        download.resend_interval = min(max(2 * part_seconds, RESEND_INTERVAL_MIN), RESEND_INTERVAL_MAX)
-        download.progress_at = download.next_request_at = now
+        download.pending_part.on_arrived(now)
+        download.progress_timer.on_progress(now)
 
     def on_sent(self, message: SnapshotSent, now: float) -> None:
         """Ask for another copy of a part that should have arrived before this message (N3)."""
         download = self._download
         if download is None or (message.sender, message.transfer) != (download.source, download.transfer):
             return
-        if (message.number, message.losses) == (download.number, download.losses):
-            download.losses += 1
-            download.next_request_at = now
+        if (message.number, message.losses) == (download.number, download.pending_part.losses):
+            download.pending_part.on_probe_answered(now)
 
     def on_refused(self, message: SnapshotRefused, now: float) -> None:
         download = self._download
@@ -175,7 +170,7 @@ class SnapshotReceiver:
         download = self._download
         if download is None:
             return self._probe_until
-        return inf if download.end is not None or self.write is not None else download.next_request_at
+        return inf if download.end is not None or self.write is not None else download.pending_part.due_at
 
     def tick(self, now: float) -> None:
         """Ask for the next part, install a complete snapshot, or give up."""
@@ -201,14 +196,14 @@ class SnapshotReceiver:
         """Install a complete snapshot once its entry is on our disk and committed. A growing log counts as progress."""
         if self._log.durable_index > download.log_length:
             download.log_length = self._log.durable_index
-            download.progress_at = now
+            download.progress_timer.on_progress(now)
         if min(self._log.durable_index, self._replica.commit_index) >= end.position.index:
             self._install(end, now)
         else:
             self._continue_download(download, PROGRESS_TIMEOUT, now)
 
     def _continue_download(self, download: Download, timeout: float, now: float) -> None:
-        if now > download.progress_at + timeout:
+        if now > download.progress_timer.expires_at(timeout):
             self._give_up("silence", now)
             return
         self._request_part_if_due(download, now)
@@ -237,9 +232,10 @@ class SnapshotReceiver:
         return True
 
     def _request_part_if_due(self, download: Download, now: float) -> None:
-        if now >= self.deadline():
-            download.next_request_at = now + download.resend_interval
-            request = SnapshotRequest(transfer=download.transfer, number=download.number, losses=download.losses)
+        if now >= self.deadline() and download.pending_part.take_due(now):
+            # The sender tells a probe from a request by `losses`.
+            losses = download.pending_part.losses
+            request = SnapshotRequest(transfer=download.transfer, number=download.number, losses=losses)
             self._outbox.send(download.source, request)
 
     def _install(self, end: SnapshotEnd, now: float) -> None:
