@@ -19,7 +19,7 @@ from coreto.core.consensus.repair import Repair
 from coreto.core.interfaces import DamageError
 from coreto.core.lamport import Lamport
 from coreto.core.server.node import Node
-from coreto.core.server.stored_state import StoredState
+from coreto.core.server.startup import Startup
 from coreto.faults.roles import RoleFault
 from coreto.journal.events import ClockSet, ClusterRefused, Halted, TablesDiscarded
 from coreto.journal.recorder import Recorder
@@ -84,6 +84,7 @@ class ServerRole(Role):
         self.disk = StorageFaults(self._killed, self._stopping, self.abort)
         self._store: ServerStore | None = None
         self._sockets: ServerSockets | None = None
+        self._startup: Startup | None = None
         self._phase: Phase | None = None
         self._stream: StreamLink | None = None
         self._has_reported_unproven = False
@@ -94,7 +95,7 @@ class ServerRole(Role):
         self.on_teacher: Callable[[bytes], bytes] = lambda message: b""
         """See `ServerPorts.on_teacher`. Set this before the start."""
         self.expects_higher = False
-        """See `Election.expect_higher`. Set this before the start."""
+        """See `Startup`. Set this before the start."""
 
     # The thread.
 
@@ -216,6 +217,7 @@ class ServerRole(Role):
     # Phases.
 
     def _first_phase(self, store: ServerStore, sockets: ServerSockets) -> Phase:
+        self._startup = Startup(store.log, store.tables, store.known_voters, expects_higher_rank=self.expects_higher)
         if self._bootstrap_record is not None and store.bootstrap_record() is None:
             store.store_bootstrap_record(self._bootstrap_record)
         if store.bootstrap_record() is not None:
@@ -230,18 +232,18 @@ class ServerRole(Role):
         is_streamed = bool(self._addresses.stream)
         if is_streamed != (stored.stream is not None) and not store.log.is_blank():
             self._halt(Sentence("log_on_disk" if is_streamed else "log_in_stream"))
-        if store.log.damages(tail_only=True):
-            return self._begin_repair(stored, store, sockets)
+        assert self._startup is not None
         try:
-            node = Node(stored, store.log, store.tables, self._environment(sockets))
+            machine = self._startup.begin(stored, self._environment(sockets), time.monotonic())
         except WrongTablesError as tables_error:
             self._discard_tables(store, tables_error)
             return self._begin_incarnation(store, sockets)
+        if isinstance(machine, Repair):
+            return self._begin_repairing(machine, store, sockets)
+        return self._begin_serving(machine, store, sockets)
+
+    def _begin_serving(self, node: Node, store: ServerStore, sockets: ServerSockets) -> Phase:
         node.roles = self._addresses.roles
-        if self.expects_higher:
-            self.expects_higher = False  # a later incarnation, as after a repair, begins alone
-            node.election.readiness.expect_higher_rank(time.monotonic())
-        node.start(time.monotonic())
         serving = Serving(node, sockets, store, self.disk, self._recorder, self._halt, self._open_stream(node))
         if self._follow_command is not None:
             serving.follow(self._follow_command)
@@ -261,15 +263,11 @@ class ServerRole(Role):
         self._stream = StreamLink(self, self._context, self._addresses.stream, node.identity.cluster, node.bookmark)
         return self._stream
 
-    def _begin_repair(self, stored: StoredState, store: ServerStore, sockets: ServerSockets) -> Phase:
+    def _begin_repairing(self, repair: Repair, store: ServerStore, sockets: ServerSockets) -> Phase:
         """Start repairing the log; halt if no other server has a copy."""
-        damages = store.log.damages()
-        identity = stored.identity
-        holders = [voter for voter in store.known_voters(stored) if voter.replica != identity.replica]
-        if not holders:
-            self._halt(store.explain(DamageError(damages[0].first, damages[0].last), is_alone=True))
-        environment = self._environment(sockets)
-        repair = Repair(identity, holders, damages, store.log, stored.commit, stored.promised, environment)
+        if not repair.has_peers:
+            damage = store.log.damages()[0]
+            self._halt(store.explain(DamageError(damage.first, damage.last), is_alone=True))
         return Repairing(repair, sockets, store, self._recorder)
 
     def _environment(self, sockets: ServerSockets) -> Environment:
@@ -293,7 +291,9 @@ class ServerRole(Role):
         assert self._sockets is not None
         if not self._store.log.damages():
             self._halt_for_disk_error(error)
-        self._phase = self._begin_repair(self._store.begin_incarnation(), self._store, self._sockets)
+        assert self._startup is not None
+        repair = self._startup.begin_repair(self._store.begin_incarnation(), self._environment(self._sockets))
+        self._phase = self._begin_repairing(repair, self._store, self._sockets)
 
     def _halt_for_disk_error(self, error: Exception) -> NoReturn:
         assert self._store is not None

@@ -19,6 +19,7 @@ import msgspec
 
 from coreto.core.application_clock import ApplicationClock
 from coreto.core.chat.checksums import WrongTablesError
+from coreto.core.consensus.bootstrap import ClusterDiscovery
 from coreto.core.consensus.context import Environment
 from coreto.core.consensus.repair import Repair
 from coreto.core.effects import (
@@ -39,6 +40,7 @@ from coreto.core.effects import (
 from coreto.core.interfaces import DamageError
 from coreto.core.lamport import Lamport
 from coreto.core.server.node import Node
+from coreto.core.server.startup import Startup
 from coreto.journal.events import ClockSet, Event, Halted, TablesDiscarded
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink
@@ -53,7 +55,7 @@ from coreto.wire.broker_messages import AnswerItem, Answers, BackendMessage
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.log import Batch, Config
 from coreto.wire.peer import PeerMessage, write_peer
-from coreto.wire.services import TEACHER, Request
+from coreto.wire.services import TEACHER, ListServers, Request
 
 BROKER, REFERENCE, STREAM = "broker", "reference", "stream"
 """The senders and receivers that are not servers or clients."""
@@ -69,6 +71,10 @@ HINT_DELAY = 0.05
 """Seconds until a broken connection is noticed."""
 TIMER_MIN = 0.0005
 """Minimum delay of a timer, in seconds, so that virtual time always advances."""
+JOIN_AGAIN_AFTER = 1.0
+"""Seconds until the operator starts a new server again that has found no cluster."""
+NEW_SERVER = b"new server"
+"""The first part of the route of a request from a server that searches for its cluster. The second is its name."""
 
 
 class ConnectionBroken(msgspec.Struct, frozen=True):
@@ -95,6 +101,12 @@ class ListReply(msgspec.Struct, frozen=True, tag="listed"):
     rows: list[dict[str, Any]]
 
 
+class MembersReply(msgspec.Struct, frozen=True):
+    """A server's reply to a new server that searches for its cluster."""
+
+    data: dict[str, Any]
+
+
 class DirectRequest(msgspec.Struct, frozen=True):
     """A client's request that a server receives directly, not through the broker. The reply goes to `route`."""
 
@@ -107,7 +119,16 @@ class StreamChanged(msgspec.Struct, frozen=True):
     """Notifies a server that the stream that holds the log has new messages."""
 
 
-Input = PeerMessage | BackendMessage | ConnectionBroken | RankReply | ListReply | DirectRequest | StreamChanged
+Input = (
+    PeerMessage
+    | BackendMessage
+    | ConnectionBroken
+    | RankReply
+    | ListReply
+    | MembersReply
+    | DirectRequest
+    | StreamChanged
+)
 
 
 class Client(Protocol):
@@ -185,6 +206,8 @@ class Server(VirtualRole):
         self.node: Node | None = None
         self.repair: Repair | None = None
         """Runs instead of `node` while the log is damaged."""
+        self._discovery: ClusterDiscovery | None = None
+        """Runs instead of `node` until a server with an empty disk has found its cluster."""
         self.link = b""
         """Id of the connection to the broker."""
         self.paused = False
@@ -215,8 +238,8 @@ class Server(VirtualRole):
 
     @property
     def is_up(self) -> bool:
-        """Whether the server is running, even if it is still repairing its log."""
-        return self.node is not None or self.repair is not None
+        """Whether the server is running, even if it is still searching for its cluster or repairing its log."""
+        return self.node is not None or self.repair is not None or self._discovery is not None
 
     def insert(self, disk: Disk) -> None:
         """Replace the data folder of this server, which must be down."""
@@ -251,7 +274,9 @@ class Server(VirtualRole):
 
     # Starting and stopping.
 
-    def start(self) -> None:
+    def start(self, *, expects_higher_rank: bool = False) -> None:
+        """`expects_higher_rank`: see `Startup`."""
+        self._startup = Startup(self.disk, self.disk, self.disk.known_voters, expects_higher_rank=expects_higher_rank)
         self._start_count += 1
         self.link = f"{self.name}/{self._start_count}".encode()
         self.paused = self.disk_fails = False
@@ -264,39 +289,46 @@ class Server(VirtualRole):
         self._run_or_recover(self._load)
 
     def _load(self) -> None:
+        """Begin an incarnation as the real driver does. Without data, search for the cluster first."""
         self._inputs = []
         self._peer_addresses.clear()
-        damages, stored, profile = self.disk.damages(), self.disk.start(), self._cluster.profile
+        if not self.disk.cluster:
+            self._discovery = ClusterDiscovery(self._world.now)
+        else:
+            machine = self._startup.begin(self.disk.start(), self._new_environment(), self._world.now)
+            if isinstance(machine, Repair):
+                self.repair = machine
+            else:
+                self._attach(machine)
+        self._schedule_turn()
+
+    def _new_environment(self) -> Environment:
+        """Give the server the clocks, the recorder and the random numbers of a new incarnation."""
+        profile = self._cluster.profile
         self.wall = CLOCK_START + self._cluster.slept + self._random.uniform(-CLOCK_ERROR_MAX, CLOCK_ERROR_MAX)
-        clock = self.clock = ApplicationClock(self.wall)
-        clock.drift(self._world.now, self._drift)
-        random = self._random if damages else self._cluster.random_for_incarnation()
-        lamport, journal = Lamport(), self._cluster.journal
-        self._recorder = None if journal is None else journal.recorder(self.name, clock.read, lambda: lamport.value)
-        environment = Environment(
-            clock,
+        self.clock = ApplicationClock(self.wall)
+        self.clock.drift(self._world.now, self._drift)
+        lamport = Lamport()
+        if self._cluster.journal is not None:
+            self._recorder = self._cluster.journal.recorder(self.name, self.clock.read, lambda: lamport.value)
+        return Environment(
+            self.clock,
             lamport,
-            random,
+            self._cluster.random_for_incarnation(),
             profile.settings,
             Catalogue("en"),
             self.address,
             profile.looks_up_peers,
             profile.is_streamed,
         )
-        if damages:
-            voters = self.disk.known_voters(stored)
-            self.repair = Repair(
-                stored.identity, voters, damages, self.disk, stored.commit, stored.promised, environment
-            )
-        else:
-            self.node = Node(stored, self.disk, self.disk, environment)
-            self._traffic = None if self._recorder is None else ServerTraffic(self.node, self._recorder)
-            self.node.replica.reports.is_watched = False  # a seed must give the same run with a journal
-            self.node.start(self._world.now)
-            self._checkers.started(self.node)
-            if profile.is_streamed:
-                self._inputs.append(StreamChanged())
-        self._schedule_turn()
+
+    def _attach(self, node: Node) -> None:
+        self.node = node
+        self._traffic = None if self._recorder is None else ServerTraffic(node, self._recorder)
+        node.replica.reports.is_watched = False  # a seed must give the same run with a journal
+        self._checkers.started(node)
+        if self._cluster.profile.is_streamed:
+            self._inputs.append(StreamChanged())
 
     def crash(self, keep: int | None = None, reason: str = "killed") -> None:
         """Stop immediately. `keep`: how many of the unfinished writes still reach the disk, oldest first; None for a
@@ -312,7 +344,7 @@ class Server(VirtualRole):
         for _, persist in list(self._unsynced)[:keep]:
             self.disk.sync(persist)
         self._unsynced.clear()
-        self.node = self.repair = self._traffic = None
+        self.node = self.repair = self._discovery = self._traffic = None
 
     def move(self) -> None:
         """Change the address of the server's computer."""
@@ -386,6 +418,38 @@ class Server(VirtualRole):
                     repair.on_list(item.rows)
             repair.tick(now)
             self._finish_repair_turn(repair)
+        elif self._discovery is not None:
+            self._search_for_cluster(self._discovery, inputs)
+
+    def _search_for_cluster(self, discovery: ClusterDiscovery, inputs: list[Input]) -> None:
+        """Take a turn as a server with an empty disk (replication.md M1)."""
+        for item in inputs:
+            if isinstance(item, ListReply):
+                discovery.on_list(item.rows)
+            elif isinstance(item, MembersReply):
+                discovery.on_members(item.data)
+        if discovery.initial_config is not None:
+            self.disk.cluster = discovery.cluster
+            self.disk.initial_config = discovery.initial_config
+            self._discovery = None
+            self._boot()
+        elif discovery.has_timed_out(self._world.now):
+            self.crash(reason="crashed")
+            self._world.after(JOIN_AGAIN_AFTER, self._start_if_down)
+        else:
+            self._ask_for_cluster_if_due(discovery)
+            self._set_alarm(discovery.deadline())
+
+    def _ask_for_cluster_if_due(self, discovery: ClusterDiscovery) -> None:
+        broker = self._cluster.broker
+        if discovery.begin_round_if_due(self._world.now, reaches_broker=broker is not None and broker.is_up):
+            self._cluster.ask_reference(self.name, ListServers())
+            for address, request in discovery.server_requests():
+                self._cluster.ask_member(self.name, address, request)
+
+    def _start_if_down(self) -> None:
+        if not self.is_up:
+            self.start()
 
     def _handle_input(self, node: Node, item: Input, now: float) -> None:
         traffic = self._traffic
@@ -408,7 +472,7 @@ class Server(VirtualRole):
         elif isinstance(item, StreamChanged):
             for sequence, batches in enumerate(self._cluster.stream, 1):
                 node.on_stream(sequence, batches, now)
-        else:
+        elif isinstance(item, ConnectionBroken):
             node.on_disconnected(item.peer, now)
 
     def _finish_turn(self, node: Node) -> None:
@@ -510,8 +574,7 @@ class Server(VirtualRole):
                 self._record(event)
                 self._cluster.show(self.name, event)
             case ReplyTo(route, body):
-                self._check_reply(body)
-                self._cluster.answer(route, body)
+                self._reply(route, body)
             case Connect(replica, name, address):
                 self._connect_peer(replica, name, address)
             case Reload():
@@ -547,6 +610,13 @@ class Server(VirtualRole):
         self.halted = str(effect.reason)
         if not self.may_halt:
             self._checkers.halted(self.name, self.halted)
+
+    def _reply(self, route: Route, body: bytes) -> None:
+        if route[0] == NEW_SERVER:
+            self._cluster.answer_new_server(self.name, route[1].decode(), body)
+        else:
+            self._check_reply(body)
+            self._cluster.answer(route, body)
 
     def _check_reply(self, body: bytes) -> None:
         """Check a reply that the server sends directly, not through the broker (replication.md §13, I7)."""
@@ -712,9 +782,22 @@ class Cluster(ABC):
 
     def ask_reference(self, source: str, request: Request) -> None:
         if self.reference is not None:
-            fields = {key: getattr(request, key) for key in request.__struct_fields__}
-            raw = write_request(str(request.__struct_config__.tag), fields, 1, self.world.now)
-            self.carry(source, REFERENCE, request, partial(self.reference.on_request, source, raw))
+            self.carry(source, REFERENCE, request, partial(self.reference.on_request, source, self._encode(request)))
+
+    def ask_member(self, source: str, address: str, request: Request) -> None:
+        """Send the request of a new server to the server at an address, if there is one."""
+        if member := self.server_living_at(address):
+            direct_request = DirectRequest((NEW_SERVER, source.encode()), self._encode(request))
+            self.carry(source, member.name, request, partial(member.receive, direct_request))
+
+    def answer_new_server(self, source: str, target: str, body: bytes) -> None:
+        _service, data = read_reply(body)
+        reply = MembersReply(data)
+        self.carry(source, target, reply, partial(self.servers[target].receive, reply))
+
+    def _encode(self, request: Request) -> bytes:
+        fields = {key: getattr(request, key) for key in request.__struct_fields__}
+        return write_request(str(request.__struct_config__.tag), fields, 1, self.world.now)
 
     def answer_server(self, name: str, answer: RankReply | ListReply) -> None:
         self.carry(REFERENCE, name, answer, partial(self.servers[name].receive, answer))

@@ -63,6 +63,7 @@ class Disk:
         self.name = name
         self.replica = replica
         self.cluster = cluster
+        """Empty until a new server has found its cluster."""
         self.initial_config = initial_config
         self.incarnation = 0
         self.batches: list[Batch] = []
@@ -171,8 +172,8 @@ class Disk:
         position = self._position_of(batch.first)
         return self.batches[position - 1].chain if position else 0
 
-    def damages(self) -> tuple[DamagedRange, ...]:
-        """Return the damaged ranges in order."""
+    def damages(self, *, tail_only: bool = False) -> tuple[DamagedRange, ...]:
+        """Return the damaged ranges in order. A simulated log is short, so all of it counts as its tail."""
         ranges = []
         for position, batch in enumerate(self.batches):
             if batch.first in self.damaged:

@@ -45,6 +45,8 @@ HEADER_INTACT = 0.7
 """Probability that a damaged batch still has the right chain hash."""
 ROW_VANISHES = 0.2
 """Probability that damage removes a row of a derived table, instead of changing it."""
+ERASED_AGAIN = 0.3
+"""Probability that the next disk to be erased is that of the same server as before."""
 RETURN_HIGH = 1.0
 """Maximum seconds until a server with an erased disk is restarted."""
 SKEW_EVERY = 4.0
@@ -270,6 +272,8 @@ class Churn:
         self._random = random.Random()
         self._erased: set[str] = set()
         """Replica ids of servers whose disk was erased."""
+        self._last_broken: Server | None = None
+        """The server whose disk was erased or damaged last."""
         self.changes = 0
 
     def happen(self, random: random.Random) -> None:
@@ -282,9 +286,12 @@ class Churn:
 
     def _erase_disk(self) -> bool:
         victim = self._random.choice(list(self._cluster.servers.values()))
-        if not self._may_break_disk():
+        if self._last_broken is not None and self._random.random() < ERASED_AGAIN:
+            victim = self._last_broken  # the others lose nothing, so this is allowed even before it votes again
+        elif not self._may_break_disk():
             return False
-        if victim.node is not None:
+        self._last_broken = victim
+        if victim.is_up:
             victim.crash()
         self._erased.add(victim.disk.replica)
         self._cluster.replace_disk(victim)
@@ -295,6 +302,7 @@ class Churn:
         victim = self._random.choice(list(self._cluster.servers.values()))
         if not victim.disk.batches or not self._may_break_disk():
             return False
+        self._last_broken = victim
         batch = self._random.choice(victim.disk.batches[-DAMAGE_REACH:])
         victim.disk.damaged[batch.first] = self._random.random() < HEADER_INTACT
         return True

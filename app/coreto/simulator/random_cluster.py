@@ -15,6 +15,7 @@ from coreto.simulator.broker import Broker
 from coreto.simulator.checkers import Checkers, StreamCheckers, ViolationError
 from coreto.simulator.clients import Subscriber
 from coreto.simulator.cluster import CLUSTER, REPLICA_PREFIX, Cluster, Server, Synced
+from coreto.simulator.disk import Disk
 from coreto.simulator.fault_profile import Profile, calmed, draw_profile
 from coreto.simulator.reference import Reference
 from coreto.simulator.virtual_time import World
@@ -61,23 +62,30 @@ class SeededCluster(Cluster):
         self.checkers = stream_checkers if full_profile.is_streamed else Checkers(world, self._initial_config)
         self.broker = Broker(self)
         self.reference = Reference(self)
-        for _ in names:
-            self.add_server()
+        for rank, name in enumerate(names, 1):
+            disk = self.blank_disk(name, CLUSTER, self._initial_config)
+            if not full_profile.looks_up_peers:
+                disk.meta["rank"] = (rank,)
+            self.servers[name] = Server(self, disk, self.checkers)
 
     def start(self) -> None:
-        """Start the servers one after another."""
+        """Start the servers one after another. Those on one computer wait for the last, as with `coreto up` (E8)."""
         for position, server in enumerate(self.servers.values()):
-            self.world.after(0.01 * position, server.start)
+            expects_higher_rank = not self.profile.looks_up_peers and position < self.initial_size - 1
+            self.world.after(0.01 * position, partial(server.start, expects_higher_rank=expects_higher_rank))
 
     def add_server(self) -> Server:
-        """Add a server. If the cluster has already started, the new server is a learner."""
+        """Add a server with an empty disk. Once started, it searches for the cluster, and joins it as a learner."""
         name = f"s{len(self.servers) + 1}"
-        server = self.servers[name] = Server(self, self.blank_disk(name, CLUSTER, self._initial_config), self.checkers)
+        server = self.servers[name] = Server(self, self._empty_disk(name), self.checkers)
         return server
 
     def replace_disk(self, server: Server) -> None:
         """Give a server an empty disk. The server returns as a new replica, but keeps its name (replication.md M5)."""
-        server.insert(self.blank_disk(server.name, CLUSTER, self._initial_config))
+        server.insert(self._empty_disk(server.name))
+
+    def _empty_disk(self, name: str) -> Disk:
+        return self.blank_disk(name, cluster="", initial_config=Config(()))
 
     def calm(self) -> None:
         """Start the calm phase, in which no message is lost or late."""

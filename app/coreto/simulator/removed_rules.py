@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
+from math import inf
 from typing import Any
 
 import msgspec
@@ -17,6 +18,7 @@ from coreto.core.chat.deduplication import Deduplicator
 from coreto.core.chat.outcome import Execute, Outcome
 from coreto.core.client.inbox import Inbox
 from coreto.core.consensus import candidacy, check_quorum, election, membership, replica
+from coreto.core.consensus.bootstrap import ClusterDiscovery
 from coreto.core.consensus.candidacy import Candidacy
 from coreto.core.consensus.check_quorum import CheckQuorum
 from coreto.core.consensus.election import Election
@@ -26,6 +28,7 @@ from coreto.core.consensus.membership import Membership
 from coreto.core.consensus.outbox import Outbox
 from coreto.core.consensus.peer_memory import PeerDiskState, PeerMemory
 from coreto.core.consensus.pre_vote_round import RoundState
+from coreto.core.consensus.readiness import Readiness
 from coreto.core.consensus.repair import Repair
 from coreto.core.consensus.replica import Replica, Role
 from coreto.core.consensus.replication import CoordinatorState, reached_by_majority
@@ -57,7 +60,7 @@ def instead(rule: str, owner: Any, name: str) -> Callable[[Callable[..., Any]], 
 
     def register(function: Callable[..., Any]) -> Callable[..., Any]:
         def new(original: Any) -> Callable[..., Any]:
-            return lambda *arguments: function(original, *arguments)
+            return lambda *arguments, **keywords: function(original, *arguments, **keywords)
 
         RULES.setdefault(rule, []).append((owner, name, new))
         return function
@@ -121,7 +124,7 @@ def _retry_failed_sync(original: Any, server: Server) -> None:
 
 
 @instead("D5 damage is not the end of the log", Disk, "damages")
-def _forget_from_the_damage_on(_original: Any, disk: Disk) -> tuple[()]:
+def _forget_from_the_damage_on(_original: Any, disk: Disk, **_options: bool) -> tuple[()]:
     if disk.damaged:
         first = min(disk.damaged)
         disk.batches = [batch for batch in disk.batches if batch.first < first]
@@ -182,6 +185,8 @@ def _run_without_asking(_original: Any, election: Election, now: float) -> None:
 
 # Yield to a server of higher rank for as long as that server answers.
 replace("E3 yield twice at most", election, "YIELDS_MAX", 1 << 30)
+# Hold the first election without waiting for a server of higher rank that is still starting.
+replace("E8 wait for the highest rank", Readiness, "expect_higher_rank", lambda self, now: None)
 # Do not extend the timers by the time in which this process did not run.
 replace("E6 suspended time does not count", Node, "wake", lambda self, now, wall=None: None)
 
@@ -417,6 +422,13 @@ replace(
 def _add_all_learners(_original: Any, members: Membership, _replica: str) -> Config:
     learners = [Voter(replica, learner.name, learner.address) for replica, learner in members.learners.items()]
     return Config((*members._log.config.voters, *learners))
+
+
+@instead("M1 a new server asks again", ClusterDiscovery, "on_list")
+def _ask_only_for_the_first_list(original: Any, discovery: ClusterDiscovery, rows: list[Any]) -> None:
+    """Keep the first list of servers, and ask the servers on it only once."""
+    original(discovery, rows)
+    discovery._round_interval = discovery._timeout_at = inf
 
 
 @instead("M5 the old replica leaves first", Membership, "_begin_replacement")

@@ -37,7 +37,7 @@ ROWS_MAX = 1_000_000
 """Limit for reading all messages."""
 OPERATOR = "operator"
 """The name of the client that changes members."""
-STAGE_USAGE = "stage SERVERS [silent] [broker] [reference] [small] [no-preempt]"
+STAGE_USAGE = "stage SERVERS [silent] [broker] [reference] [small] [no-preempt] [together]"
 GENESIS_USAGE = "genesis NAME ... | NAME ..."
 
 Handler = Callable[[Stage, list[str]], None]

@@ -49,7 +49,7 @@ from coreto.texts import N_
 from coreto.wire.log import Config, Voter
 from coreto.wire.peer import Hello, HelloReply, PeerMessage
 
-FLAGS = ("silent", "broker", "reference", "small", "no-preempt")
+FLAGS = ("silent", "broker", "reference", "small", "no-preempt", "together")
 """Options of a stage (docs/design/scripts.md)."""
 ONE_BATCH = 1
 """Bytes of log in an APPEND on a `small` stage, so that each message carries only one batch."""
@@ -261,11 +261,12 @@ class Stage(Cluster):
         server = self.servers[disk.name] = Server(self, disk, self.checkers_by_cluster[-1])
         return server
 
-    def start(self) -> None:
-        """Start every server."""
+    def start(self, *, together: bool = False) -> None:
+        """Start every server. `together`: all wait for the last one, as with `coreto up` (replication.md E8)."""
+        last_name = list(self.servers)[-1]
         with self.without_details():
             for server in self.servers.values():
-                server.start()
+                server.start(expects_higher_rank=together and server.name != last_name)
             self.greet()
 
     def coordinators(self) -> list[str]:
@@ -462,7 +463,7 @@ def new_stage(count: int, flags: Collection[str] = (), sink: Sink | None = None)
         stage.broker = Broker(stage)
     if "reference" in flags:
         stage.reference = Reference(stage)
-    stage.start()
+    stage.start(together="together" in flags)
     return stage
 
 

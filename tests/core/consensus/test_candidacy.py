@@ -153,6 +153,20 @@ def test_candidate_waits_until_it_has_received_the_better_log():
     assert server.plays(Role.CANDIDATE)
 
 
+def test_candidate_fetches_entries_again_only_after_its_probe_has_overtaken_them():
+    """R1: a probe asks for no entries."""
+    server = server_with_log([OLD])
+    stand(server, "c")
+    server.hear(promise(server, "c", NEW.position))
+    server.turn(DEFAULTS.prepare_again)
+    server.turn(DEFAULTS.prepare_again)
+    assert [message.upto for _, message in server.said(Fetch)] == [2, 0, 0]
+    server.hear(entries_of(server, "c"), entries_of(server, "c"))
+    assert [message.upto for _, message in server.said(Fetch)] == [2]
+    server.hear(entries_of(server, "c", NEW))
+    assert server.plays(Role.ESTABLISHING)
+
+
 def test_entries_from_the_wrong_server_or_for_the_wrong_epoch_are_ignored():
     server = server_with_log([OLD])
     stand(server, "c")

@@ -9,7 +9,7 @@ from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import MembersChanged, VoterMissing
 from coreto.wire.log import Config, Voter
-from coreto.wire.peer import Append, AppendAccepted, PreVote, PreVoteReply, TimeoutNow
+from coreto.wire.peer import Append, AppendAccepted, HandoverRequest, PreVote, PreVoteReply, TimeoutNow
 from tests.core.consensus.coordinator import Coordinator
 from tests.core.server.chatting import Town
 from tests.support.machines import Server, acknowledge, establish, from_peer, promise, request, stand
@@ -290,6 +290,17 @@ def test_new_replica_that_falls_silent_during_its_replacement_leaves_a_majority(
     lead.pass_time(2 * DEFAULTS.quorum_timeout)
     assert lead.replicas == ["b", "c", "a2"]
     assert (lead.node.replica.role, lead.node.replica.commit_index) == (Role.COORDINATOR, lead.node.log.last.index)
+
+
+def test_coordinator_does_not_hand_over_in_the_middle_of_a_replacement(lead):
+    lead.alive.discard("a")
+    lead.pass_time(DEFAULTS.min_tenure + 1)
+    lead.alive.discard("b")
+    lead.learn("a2", name="a")
+    lead.pass_time(0.1)
+    assert lead.replicas == ["b", "c"]
+    lead.hear(from_peer("b", HandoverRequest(epoch=lead.node.replica.epoch, last=lead.node.log.last)))
+    assert lead.node.replica.accepts_commands
 
 
 def test_old_replica_that_another_coordinator_left_beside_the_new_one_is_removed(lead):

@@ -150,7 +150,7 @@ class Membership:
             return
         if self._replacement is not None and self._has_ended(self._replacement, coordinator_state):
             self._replacement = None
-        if now >= self._next_check_at:
+        if now >= self._next_check_at or self._replacement is not None:
             self._next_check_at = now + CHECK_INTERVAL
             self._check_members(coordinator_state, now)
 
@@ -303,6 +303,8 @@ class Membership:
 
     def _learner_with_new_disk(self, now: float) -> str:
         """Return a learner that is ready to replace the one silent voter with its name, or an empty string."""
+        if not self._replica.accepts_commands:
+            return ""  # the coordinator to which we hand over would not finish the replacement
         active = self._active_peers(now) | {self._identity.replica}
         for learner in self._promotable_learners(now):
             name = self.learners[learner].name

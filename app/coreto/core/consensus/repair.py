@@ -105,6 +105,11 @@ class Repair:
         """Whether everything is repaired."""
         return not self._damaged_ranges
 
+    @property
+    def has_peers(self) -> bool:
+        """Whether any other server may have a copy of the log."""
+        return bool(self._peers)
+
     def deadline(self) -> float:
         return self._next_round_at
 

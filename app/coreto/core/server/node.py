@@ -526,7 +526,7 @@ class Node:
             SnapshotRefused: self.snapshot.on_refused,
             Fetch: self.replica.on_fetch,
             Entries: self.replica.on_entries,
-            HandoverRequest: self.replica.on_handover_request,
+            HandoverRequest: self._on_handover_request,
             TimeoutNow: self.replica.on_timeout_now,
             Forward: self._intake.on_forward,
             ForwardReply: self.requests.on_forward_reply,
@@ -554,6 +554,10 @@ class Node:
         self._peer_memory.record(message.sender, message.incarnation, message.epoch, message.match)
         self._divergence.hashes.record_peer(message.sender, message.state_hash, is_unverified=message.is_unverified)
         self.replica.on_append_accepted(message, now)
+
+    def _on_handover_request(self, message: HandoverRequest, now: float) -> None:
+        if not self.membership.is_replacing:  # only the coordinator that began a replacement finishes it (M5)
+            self.replica.on_handover_request(message, now)
 
     def _on_pre_vote(self, message: PreVote, now: float) -> None:
         self.election.on_pre_vote(
