@@ -41,7 +41,7 @@ FOUND_BY = {
     "protecting a name is a decision": (3, range(6, 46)),
     "the sender is warned": (3, range(6, 46)),
     "read positions never fall": (3, range(3)),
-    "no read before the start is known": (3, range(48, 49)),
+    "no read before the start is known": (3, range(41, 42)),
     "everybody reads behind what anybody was shown": (3, range(3)),
     "who lives knows where to join": (3, range(33, 35)),
     "who moved says where it is": (3, range(3)),
