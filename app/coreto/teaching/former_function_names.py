@@ -168,7 +168,7 @@ RENAMED_FUNCTIONS = {
         "_ask_missing": "_send_prepares",
         "_best": "_best_promise",
         "_configs": "_send_prepares",
-        "_fetch": "_send_fetch",
+        "_fetch": "_fetch_if_due",
         "_largest": "_most_up_to_date",
         "_own": "_own_promise",
         "_shared_with": "_common_prefix_end",
@@ -279,7 +279,7 @@ RENAMED_FUNCTIONS = {
         "tick": "core.server.handshake:tick",
     },
     "core.consensus.repair": {
-        "_ask": "_request_entries",
+        "_ask": "_send_round",
         "_end": "_finish",
         "_held": "_unverified_count",
         "_mend": "_repair_range",
