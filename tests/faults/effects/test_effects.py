@@ -23,7 +23,7 @@ READING_COMMANDS = {
 """The commands for the cluster that only show something."""
 NETWORK_COMMANDS = {"invite"}
 """Their effect is seen from another machine, in `tests/networks`."""
-SETUPS = ("threads",)
+SETUPS = ("threads", "processes", "joined")
 SERVER_ROWS = [row for row in TABLE if not row.targets or set(row.targets) & set(JOINED)]
 OTHER_ROWS = [row for row in TABLE if row not in SERVER_ROWS]
 """No server takes part in these, so joined servers add nothing to them."""

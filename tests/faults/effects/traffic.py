@@ -171,11 +171,15 @@ class InnerMessages(Traffic):
         self._journal.send_multipart([b"", msgpack.packb(request)])
         assert self._journal.poll(JOURNAL_MS), "the journal does not answer"
         events = msgpack.unpackb(self._journal.recv_multipart()[-1])["events"]
-        self.sent_at = {}
+        sent = [event for event in events if event["event"] == "sent" and event["peer"] == self._target]
+        others_ids = {_id_of(event) for event in sent if event["lane"] != self._source}
+        self.sent_at = {_id_of(event): event["time"] for event in sent if _id_of(event) not in others_ids}
         self.arrivals = []
         for event in events:
-            if (event["event"], event["lane"], event.get("peer")) == ("sent", self._source, self._target):
-                self.sent_at[event["message"]] = event["time"]
-        for event in events:
             if (event["event"], event["lane"]) == ("received", self._target):
-                self._on_arrival(event.get("message", ""), event["time"])
+                self._on_arrival(_id_of(event), event["time"])
+
+
+def _id_of(event: dict) -> str:
+    """A request for the reference's list has no id. Its Lamport value may also be that of another server's request."""
+    return event.get("message") or f"{event['kind']} {event.get('stamp')}"

@@ -170,7 +170,9 @@ class ControlClient(JournalClient):
 
     def key(self) -> ClusterKey | None:
         """Return the key that the cluster requires now, or None while only this computer can reach it."""
-        return read_key(self._control_file.parent) if is_open(self.info()["broker"]) else None
+        info = self.info()
+        has_key = "near" in info or is_open(info["broker"])  # with --advertise, an open cluster may name loopback
+        return read_key(self._control_file.parent) if has_key else None
 
     def publisher_address(self) -> str:
         """Return the proxy's address for publishers on this computer."""
