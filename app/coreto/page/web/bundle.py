@@ -22,13 +22,17 @@ _EXPORT_LIST = re.compile(r"\bexport ?\{([\w\s,$]*)\};")
 _UNSUPPORTED_FORM = re.compile(r"^(?:import|export)\b.*", re.MULTILINE)
 _COMMENT = re.compile(r"^ *(?://.*|/\*\*(?:[^*]|\*(?!/))*\*/)\n", re.MULTILINE)
 """A comment with lines of its own. Without these, the script is a sixth smaller."""
+_TYPE_CAST = re.compile(r"/\*\* @type .*?\*/ ?")
+_INDENTATION = re.compile(r"^ +", re.MULTILINE)
+_CSS_COMMENT = re.compile(r"^/\*.*\*/\n", re.MULTILINE)
 _CSS_IMPORT = re.compile(r'^@import "(\./[\w./-]+)";$', re.MULTILINE)
 
 
 def bundle(name: str) -> str:
     """Return a style sheet or a module, together with everything that it imports."""
     if name.endswith(".css"):
-        return _CSS_IMPORT.sub(lambda match: text_of(resolve(name, match[1])), text_of(name))
+        style_sheet = _CSS_IMPORT.sub(lambda match: text_of(resolve(name, match[1])), text_of(name))
+        return _CSS_COMMENT.sub("", style_sheet)
     wrapped_modules: dict[str, str] = {}
     _add_module(name, wrapped_modules, ())
     return "const modules = {};\n" + "".join(wrapped_modules.values())
@@ -55,13 +59,18 @@ def _add_module(name: str, wrapped_modules: dict[str, str], importers: tuple[str
         exports.extend(":".join(reversed(export.split(" as "))) for export in match[1].split(",") if export.strip())
         return ""
 
-    source = text_of(name) if name.endswith(".mjs") else _COMMENT.sub("", text_of(name))  # libraries keep their notices
+    source = text_of(name) if name.endswith(".mjs") else _minified(text_of(name))  # libraries keep their notices
     body = _EXPORT_LIST.sub(
         replace_export_list, _EXPORTED_DECLARATION.sub(replace_declaration, _IMPORT.sub(replace_import, source))
     )
     if other := _UNSUPPORTED_FORM.search(body):
         raise ValueError(f"{name} cannot be joined with the other modules: {other[0]}")
     wrapped_modules[name] = f'modules["{name}"] = (() => {{\n{body}\nreturn {{ {", ".join(exports)} }};\n}})();\n'
+
+
+def _minified(source: str) -> str:
+    """Remove comments and indentation. No template of the page depends on the spaces at the start of a line."""
+    return _INDENTATION.sub("", _TYPE_CAST.sub("", _COMMENT.sub("", source)))
 
 
 def _as_pattern(names: str) -> str:

@@ -81,9 +81,10 @@ export function giveVectors(events, lanes) {
   for (const event of events) {
     const ownVector = vectorBySource.get(event.who);
     const carriedVector = event.sent && vectorBySource.get(event.sent);
-    event.vector = lanes.map(
-      (lane, index) => Math.max(ownVector?.[index] ?? 0, carriedVector?.[index] ?? 0) + Number(lane === event.who),
-    );
+    event.vector = lanes.map((lane, index) => {
+      const larger = Math.max(ownVector?.[index] ?? 0, carriedVector?.[index] ?? 0);
+      return lane === event.who ? larger + 1 : larger;
+    });
     vectorBySource.set(event.who, event.vector);
     if (event.type === "send") vectorBySource.set(event, event.vector);
   }
