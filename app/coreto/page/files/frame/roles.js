@@ -2,7 +2,7 @@
 
 import { html } from "../base/view.js";
 import { fate, isCutOff, isPresent, servers, unknownServers } from "../model/health.js";
-import { hasSeveralMachines, isLearner } from "../model/machines.js";
+import { hasSeveralMachines, isExternal, isLearner } from "../model/machines.js";
 import { timeOfDay } from "../texts/catalogue.js";
 import { frameTexts } from "../texts/frame.js";
 import { page } from "./app.js";
@@ -17,6 +17,7 @@ const SIGNS = { down: "✕", paused: "‖", unknown: "?" };
 /** "follower", "✕ down" … A learner is always called one; the sign says what has happened to it. @param {Role} role */
 export function partOf({ name, life, part }) {
   const { parts } = frameTexts();
+  if (isExternal(page.state, name)) return parts.external;
   const learner = isLearner(page.state, name) && parts.learner;
   if (life !== "up") return `${SIGNS[life]} ${learner || parts[life]}`;
   if (isCutOff(page.state, name)) return `✂ ${learner || parts.cutOff}`;
@@ -28,7 +29,7 @@ export function partOf({ name, life, part }) {
 export const partLook = (role) => (role.life !== "up" || isCutOff(page.state, role.name) ? "part bad strong" : role.part === "follower" || !role.part ? "part soft" : "part strong");
 
 /** The classes of a server's picture. @param {Role} role */
-export const lookOf = ({ name, life }) => (isLearner(page.state, name) ? `${life} learner` : life);
+export const lookOf = ({ name, life }) => (isLearner(page.state, name) || isExternal(page.state, name) ? `${life} learner` : life);
 
 /** "since 12:00:03" for a server that cannot be reached, or "". @param {Role} role */
 export const unknownSince = ({ life, since }) => (life === "unknown" ? frameTexts().since(timeOfDay(since)) : "");

@@ -12,7 +12,7 @@ import { lookOf, partLook, partOf, unknownSince, wearsRoof } from "../frame/role
 import { NextButton, currentStep } from "../frame/walk.js";
 import { hasUnknownVoter, isCut, isCutOff, majorityOf, quorum, servers } from "../model/health.js";
 import { columnsOf, commitOf, entryOf, focusOf, isMessage, lengthOf, standingAt, standingOf } from "../model/log.js";
-import { hasSeveralMachines, isLearner, machinesOf } from "../model/machines.js";
+import { hasSeveralMachines, isExternal, isLearner, machinesOf } from "../model/machines.js";
 import { pinnedColumns } from "../model/pinned.js";
 import { frameTexts } from "../texts/frame.js";
 import { logTexts } from "../texts/log.js";
@@ -106,7 +106,8 @@ function Row({ role, above, picture }) {
   const missingIndexes = indexes.slice(heldIndexes.length);
   const isUnknown = role.life === "unknown";
   const committedMissing = missingIndexes.filter((index) => isUnknown || index <= commitOf(state));
-  const reason = role.life === "down" ? texts.copiesLater : texts.lacks;
+  let reason = role.life === "down" ? texts.copiesLater : texts.lacks;
+  if (isExternal(state, role.name)) reason = texts.external;
   const shortLogText = !heldIndexes.length && role.log ? texts.endsAt(lengthOf(role)) : reason;
   const missingText = isUnknown ? `${frameTexts().parts.unknown} ${unknownSince(role)}` : shortLogText;
   /** @param {number} index */

@@ -13,7 +13,7 @@ import { NextButton, currentStep, nextStep } from "../frame/walk.js";
 import { hasUnknownVoter, health, majorityOf, servers, votersOf } from "../model/health.js";
 import { isSame } from "../model/log-tail.js";
 import { entryOf, isReported, standingOf } from "../model/log.js";
-import { hasSeveralMachines, isLearner, machinesOf } from "../model/machines.js";
+import { hasSeveralMachines, isExternal, isLearner, machinesOf } from "../model/machines.js";
 import { logTexts } from "../texts/log.js";
 import { journeySteps, labelOf, latestMessage } from "./entries.js";
 
@@ -102,7 +102,8 @@ const isOnDisk = (role, standing) =>
 /** @param {{ role: Role, standing?: Standing }} props */
 function Server({ role, standing }) {
   const has = isOnDisk(role, standing);
-  const text = unknownSince(role) || (!standing ? "" : has ? labelOf(standing.entry).text : logTexts().overview.notYet);
+  const lack = isExternal(page.state, role.name) ? logTexts().overview.noCopy : logTexts().overview.notYet;
+  const text = unknownSince(role) || (!standing ? "" : has ? labelOf(standing.entry).text : lack);
   return html`<div class="machine ${lookOf(role)}" data-server=${role.name}>
     ${wearsRoof(role) ? html`<${Roof} />` : html`<${Copy} role=${role} standing=${standing} />`}
     <button class="server" aria-pressed=${page.selected === role.name} onClick=${() => toggleRole(role.name)}><b>${role.name}</b><span class=${partLook(role)}>${partOf(role)}</span></button>
@@ -115,7 +116,7 @@ function Server({ role, standing }) {
 /** Whether a follower has its copy. @param {{ role: Role, standing?: Standing }} props */
 function Copy({ role, standing }) {
   const words = logTexts().overview;
-  if (!standing || !page.state.coordinator || role.life !== "up" || standing.entry.owner === role.name) return null;
+  if (!standing || !page.state.coordinator || role.life !== "up" || standing.entry.owner === role.name || isExternal(page.state, role.name)) return null;
   const has = isOnDisk(role, standing);
   return html`<p class="copy ${has ? "ok" : "soft"}">${has ? words.copied(standing.entry.owner) : words.copying}</p>`;
 }

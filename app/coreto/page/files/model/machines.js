@@ -5,14 +5,27 @@ import { servers } from "./health.js";
 /** @typedef {import("./types.js").State} State */
 /** @typedef {import("./types.js").Role} Role */
 
+/** @param {State} state @param {string} name */
+const isNonVoter = ({ voters, roles }, name) => roles[name]?.kind === "server" && voters?.includes(name) === false;
+
+/**
+ * Whether a server is somebody's own program. It gets no copy of the log, and only the reference has reported it.
+ * @param {State} state
+ * @param {string} name
+ */
+export function isExternal(state, name) {
+  if (!isNonVoter(state, name)) return false;
+  const { log, timer, part, clock, host } = state.roles[name];
+  return !log && !timer && !part && !clock && !host;
+}
+
 /** Whether a server copies the log, but counts for no majority. @param {State} state @param {string} name */
-export const isLearner = ({ voters, roles }, name) =>
-  roles[name]?.kind === "server" && voters?.includes(name) === false;
+export const isLearner = (state, name) => isNonVoter(state, name) && !isExternal(state, name);
 
 /** The servers of each machine. Voters come first, and so do their machines. @param {State} state @returns {Role[][]} */
 export function machinesOf(state) {
   const votersFirst = servers(state).sort(
-    (first, second) => +isLearner(state, first.name) - +isLearner(state, second.name),
+    (first, second) => +isNonVoter(state, first.name) - +isNonVoter(state, second.name),
   );
   return [...new Set(votersFirst.map(({ host }) => host))].map((host) =>
     votersFirst.filter((role) => role.host === host),

@@ -16,7 +16,7 @@ const en = {
   epoch: (/** @type {number | string} */ number) => `epoch ${number}`,
   health: { starting: "Starting", healthy: "Healthy", degraded: "Degraded", electing: "Electing", refused: "No majority", unsent: "No broker", over: "Finished", violated: "Rule broken" },
   /** @type {Record<string, string>} */
-  parts: { coordinator: "coordinator", establishing: "elected", candidate: "candidate", follower: "follower", learner: "learner", down: "down", cutOff: "cut off", paused: "paused", unknown: "unknown", "": "starting" },
+  parts: { coordinator: "coordinator", establishing: "elected", candidate: "candidate", follower: "follower", learner: "learner", external: "external", down: "down", cutOff: "cut off", paused: "paused", unknown: "unknown", "": "starting" },
   since: (/** @type {string} */ time) => `since ${time}`,
   unknown: (/** @type {string} */ name, /** @type {string} */ time) => `${name}: unknown since ${time}`,
   machine: (/** @type {string} */ host) => `machine ${host}`,
@@ -78,7 +78,7 @@ const pt = {
   of: (count, all) => `${count} de ${all}`,
   epoch: (number) => `época ${number}`,
   health: { starting: "Iniciando", healthy: "Saudável", degraded: "Com falhas", electing: "Em eleição", refused: "Sem maioria", unsent: "Sem broker", over: "Terminou", violated: "Regra violada" },
-  parts: { coordinator: "coordenador", establishing: "eleito", candidate: "candidato", follower: "seguidor", learner: "aprendiz", down: "fora do ar", cutOff: "isolado", paused: "pausado", unknown: "sem sinal", "": "iniciando" },
+  parts: { coordinator: "coordenador", establishing: "eleito", candidate: "candidato", follower: "seguidor", learner: "aprendiz", external: "externo", down: "fora do ar", cutOff: "isolado", paused: "pausado", unknown: "sem sinal", "": "iniciando" },
   since: (time) => `desde ${time}`,
   unknown: (name, time) => `${name}: sem sinal desde ${time}`,
   machine: (host) => `máquina ${host}`,
