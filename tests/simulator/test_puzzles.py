@@ -5,6 +5,7 @@ import pytest
 from coreto.page.teaching.progress import ProgressFile
 from coreto.page.teaching.puzzle_games import TEXT_FIELDS, PuzzleGames
 from coreto.page.web.static_files import text_of
+from coreto.simulator.puzzles.board import Note
 from coreto.simulator.puzzles.game import MOVES_MAX, PuzzleGame, with_rule
 from coreto.simulator.puzzles.reading import code_of, puzzles
 from coreto.teaching.learning_path import steps
@@ -145,3 +146,50 @@ def test_solved_puzzle_and_the_place_in_a_lesson_keep_each_other(tmp_path):
     progress = ProgressFile(tmp_path).read()
     assert (progress.lesson, progress.card) == ("failover", 2)
     assert progress.solved == ("puzzle/pizza-twice", "puzzle/broken-promise")
+
+
+def test_two_winners_of_one_number_have_different_epochs():
+    moves = "crash s3, wait, restart s3, deliver s2 s1 prepare, deliver s3 s1 prepare, "
+    moves += "deliver s1 s2 promise, deliver s1 s3 promise"
+    _s1, s2, s3 = played("majority-of-one", moves.split(", ")).boards[-1].servers
+    assert [(server.role, server.epoch, server.owner) for server in (s2, s3)] == [
+        ("establishing", 2, "s2"),
+        ("establishing", 2, "s3"),
+    ]
+
+
+def test_old_coordinator_that_lacks_a_confirmed_message_is_explained_as_no_harm():
+    moves = "cut s1 s3, cut s2 s3, wait, deliver s2 s1 prepare, deliver s1 s2 promise, deliver s2 s1 append, "
+    moves += "deliver s1 s2 ack, write s2, deliver ana s2 request, deliver s2 s1 append, deliver s1 s2 ack, "
+    moves += "deliver s2 ana confirmed"
+    board = played("majority-of-one", moves.split(", ")).boards[-1]
+    assert (board.harm, board.outlook) == (None, Note("outdated", "s3", "samba"))
+
+
+def test_figure_8_is_called_lost_once_a_majority_has_the_noop_and_never_on_the_way_to_a_win():
+    puzzle = puzzles()["majority-is-not-enough"]
+    assert not any(board.outlook for board in played(puzzle.name, puzzle.solution).boards)
+    assert played(puzzle.name, ["deliver s3 s1 append"] * 2).boards[-1].outlook == Note("safe", about="pizza")
+    for seed in range(repetitions(5)):
+        boards = random_game(puzzle, seed, lacks_rule=True).boards
+        safe_texts = {board.outlook.about for board in boards if board.outlook and board.outlook.kind == "safe"}
+        assert boards[-1].harm is None or boards[-1].harm.text not in safe_texts, seed
+
+
+def test_sentence_about_the_difference_is_used_only_for_games_like_the_solution():
+    solution = puzzles()["majority-of-one"].solution
+    other_win = ("cut s1 s3", "cut s2 s3", "wait", "deliver ana s3 request", "deliver s3 ana confirmed", *solution[-4:])
+    answers = [PuzzleGames().answer("majority-of-one", moves, 0) for moves in (solution, other_win)]
+    assert [answer["is_like_solution"] for answer in answers] == [True, False]
+
+
+@every_puzzle
+def test_rest_of_a_won_game_with_the_rule_keeps_every_confirmed_message(puzzle):
+    games = PuzzleGames()
+    sequel = games.answer(puzzle.name, puzzle.solution, 0)["sequel"]
+    board = games.answer(puzzle.name, tuple(sequel), 0, has_rule=True)["boards"][-1]
+    (coordinator,) = (server for server in board.servers if server.role == "coordinator")
+    is_confirmed = board.written == (("pizza", "confirmed"),)
+    assert is_confirmed == (puzzle.name in ("pizza-twice", "stubborn-winner"))
+    assert coordinator.chat == ("pizza",) or not is_confirmed
+    assert board.harm is None

@@ -47,6 +47,8 @@ class ScriptRequest(msgspec.Struct, frozen=True):
     """Number of steps that the browser already has."""
     puzzle: str = ""
     """The name of a puzzle, instead of a lesson."""
+    has_rule: bool = False
+    """Whether the puzzle's rule is on."""
 
 
 class ProtocolScripts:
@@ -121,7 +123,9 @@ def answer(lessons: dict[str, ScriptPlayer], request_line: bytes, games: PuzzleG
         return {"error": str(error)}
     with speaking(request.lang):
         if request.puzzle:
-            return (games or PuzzleGames()).answer(request.puzzle, request.moves, request.known)
+            return (games or PuzzleGames()).answer(
+                request.puzzle, request.moves, request.known, has_rule=request.has_rule
+            )
         if not request.lesson:
             return {
                 "lessons": [_summary(script, request.lang) for script in lessons.values()],

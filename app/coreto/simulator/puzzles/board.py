@@ -9,7 +9,7 @@ import msgspec
 
 from coreto.core.server.node import Node
 from coreto.simulator.cluster import Server
-from coreto.wire.log import Batch, Command, Entry, Noop
+from coreto.wire.log import EPOCH_ZERO, Batch, Command, Entry, Epoch, Noop
 
 CHAT_MAX = 200
 """Maximum messages that are read from a server's chat; more than the moves of a game can write."""
@@ -22,6 +22,8 @@ class Tile(msgspec.Struct, frozen=True):
     epoch: int
     text: str
     """Empty for a noop."""
+    owner: str = ""
+    """The server whose epoch this is. Two candidates may use the same number."""
 
 
 class MessageContent(msgspec.Struct, frozen=True):
@@ -35,6 +37,8 @@ class MessageContent(msgspec.Struct, frozen=True):
     """The entries that it carries, or the entry that it speaks of."""
     text: str = ""
     """The chat message that a request or a reply is about."""
+    owner: str = ""
+    """The server whose epoch this is."""
 
 
 class MessageInFlight(msgspec.Struct, frozen=True):
@@ -59,6 +63,8 @@ class ServerState(msgspec.Struct, frozen=True):
     durable: int
     commit: int
     chat: tuple[str, ...]
+    owner: str = ""
+    """The server whose epoch it has promised."""
 
 
 class Note(msgspec.Struct, frozen=True):
@@ -90,13 +96,20 @@ class Board(msgspec.Struct, frozen=True):
     harm: Harm | None
     moves: tuple[str, ...]
     """Every move that is possible now."""
+    outlook: Note | None = None
+    """Why this board is no win, if it looks like one or cannot lead to one (see `judge.outlook`)."""
+
+
+def owner_of(epoch: Epoch) -> str:
+    """Return the name of the server whose epoch this is. In the simulator, the replica id of `s1` is `r-s1`."""
+    return epoch.replica.removeprefix("r-")
 
 
 def tiles_in(batches: Iterable[Batch]) -> tuple[Tile, ...]:
     entries = []
     for batch in batches:
         for index, entry in enumerate(batch.entries(), batch.first):
-            entries.append((index, batch.epoch.counter, entry))
+            entries.append((index, batch.epoch, entry))
     return _tiles(entries)
 
 
@@ -105,17 +118,17 @@ def log_of(server: Server) -> tuple[Tile, ...]:
         return tiles_in(server.disk.batches)
     log = server.node.log
     entries = log.entries(1, log.last.index)
-    return _tiles((index, log.position_at(index).epoch.counter, entry) for index, entry in entries)
+    return _tiles((index, log.position_at(index).epoch, entry) for index, entry in entries)
 
 
-def _tiles(entries: Iterable[tuple[int, int, Entry]]) -> tuple[Tile, ...]:
-    """Return a tile for each noop and chat message. `entries` holds the index, the epoch's counter and the entry."""
+def _tiles(entries: Iterable[tuple[int, Epoch, Entry]]) -> tuple[Tile, ...]:
+    """Return a tile for each noop and chat message. `entries` holds the index, the epoch and the entry."""
     tiles = []
     for index, epoch, entry in entries:
         if isinstance(entry.body, Noop):
-            tiles.append(Tile(index, epoch, ""))
+            tiles.append(Tile(index, epoch.counter, "", owner_of(epoch)))
         elif isinstance(entry.body, Command) and entry.body.kind == "publish":
-            tiles.append(Tile(index, epoch, entry.body.text))
+            tiles.append(Tile(index, epoch.counter, entry.body.text, owner_of(epoch)))
     return tuple(tiles)
 
 
@@ -133,9 +146,12 @@ def state_of(server: Server) -> ServerState:
     node = server.node
     log = log_of(server)
     if node is None:
-        promised_counter = int(server.disk.meta.get("promised", (0,))[0])
+        counter, replica = server.disk.meta.get("promised", EPOCH_ZERO)
+        promised = Epoch(int(counter), str(replica))
         last_index = log[-1].index if log else 0
-        return ServerState(server.name, "down", promised_counter, log, durable=last_index, commit=0, chat=())
+        return ServerState(
+            server.name, "down", promised.counter, log, durable=last_index, commit=0, chat=(), owner=owner_of(promised)
+        )
     indexes_in_chat = {row[0] for _key, row in node.chat.tables.scan("messages", (), limit=CHAT_MAX)}
     return ServerState(
         name=server.name,
@@ -145,4 +161,5 @@ def state_of(server: Server) -> ServerState:
         durable=node.log.durable_index,
         commit=node.replica.commit_index,
         chat=tuple(tile.text for tile in log if tile.index in indexes_in_chat),
+        owner=owner_of(node.replica.promised),
     )

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import nullcontext
-from functools import partial
+from functools import cache, partial
 from itertools import combinations
 
-from coreto.simulator.puzzles.board import Board, MessageInFlight, Note, ServerState, state_of
-from coreto.simulator.puzzles.judge import harms
+from coreto.simulator.puzzles.board import Board, MessageInFlight, Note, ServerState, owner_of, state_of
+from coreto.simulator.puzzles.judge import harms, outlook
 from coreto.simulator.puzzles.reading import Puzzle
 from coreto.simulator.puzzles.stage import TEXTS, PuzzleStage, WaitingMessage
 from coreto.simulator.removed_rules import without
@@ -19,6 +19,8 @@ from coreto.texts.user_text import excerpt
 
 MOVES_MAX = 120
 """Maximum moves of one game; the longest solution has about 20."""
+SEQUEL_EXTRA_MOVES_MAX = 30
+"""Maximum moves that `sequel` adds to those of the player."""
 
 
 class MoveError(Exception):
@@ -29,6 +31,7 @@ class PuzzleGame:
     """The rule is off only during a move, so games with different rules can take turns in one thread."""
 
     def __init__(self, puzzle: Puzzle, *, lacks_rule: bool = True) -> None:
+        self._best_log_wins = puzzle.best_log_wins
         self._removed_rule = puzzle.removal if lacks_rule else ""
         self._stage = stage = PuzzleStage(puzzle.servers, puzzle.flags, is_checked=not lacks_rule)
         for line in puzzle.opening:
@@ -104,7 +107,8 @@ class PuzzleGame:
         node = stage.servers[content.target].node
         if node is None:
             return
-        has_promised = node.replica.promised.counter >= content.epoch
+        promised = node.replica.promised
+        has_promised = (promised.counter, owner_of(promised)) >= (content.epoch, content.owner)
         if not has_promised and node.replica.has_live_coordinator(stage.world.now):
             stage.notes.append(Note("loyal", content.target))
 
@@ -137,15 +141,17 @@ class PuzzleGame:
             notes=tuple(dict.fromkeys([*changes, *stage.notes])),
             harm=harm,
             moves=() if harm else tuple(self._possible_moves()),
+            outlook=None if harm else outlook(stage, states, best_log_wins=self._best_log_wins),
         )
 
 
 def _notes_on_changes(old: ServerState, new: ServerState) -> Iterator[Note]:
     is_running = "down" not in (old.role, new.role)
+    epoch_name = f"{new.epoch}.{new.owner}"
     if is_running and new.role != old.role:
-        yield Note(new.role, new.name, str(new.epoch))
-    elif new.epoch > old.epoch:
-        yield Note("promised", new.name, str(new.epoch))
+        yield Note(new.role, new.name, epoch_name)
+    elif (new.epoch, new.owner) > (old.epoch, old.owner):
+        yield Note("promised", new.name, epoch_name)
     for tile in old.log:
         if tile.text and tile not in new.log:
             yield Note("replaced" if is_running else "forgotten", new.name, tile.text)
@@ -170,3 +176,45 @@ def with_rule(puzzle: Puzzle, played_game: PuzzleGame) -> list[Board]:
         ):
             break
     return game_with_rule.boards
+
+
+def is_like_solution(puzzle: Puzzle, played_game: PuzzleGame, boards_with_rule: Sequence[Board]) -> bool:
+    """Whether the rule makes the same difference in a won game as in the solution, which `Puzzle.difference` words."""
+    return _difference(played_game, boards_with_rule) == _difference_in_solution(puzzle)
+
+
+@cache
+def _difference_in_solution(puzzle: Puzzle) -> list[object]:
+    game = PuzzleGame(puzzle)
+    for move in puzzle.solution:
+        game.play(move)
+    return _difference(game, with_rule(puzzle, game))
+
+
+def _difference(played_game: PuzzleGame, boards_with_rule: Sequence[Board]) -> list[object]:
+    """Return the servers and the waiting messages after the first move that differs, with the rule and without it."""
+    boards = (boards_with_rule[-1], played_game.boards[len(boards_with_rule) - 1])
+    return [(board.servers, {message.content for message in board.messages}) for board in boards]
+
+
+def sequel(puzzle: Puzzle, winning_moves: Sequence[str]) -> list[str]:
+    """Return a whole game with the rule on: the winning moves that stay possible, and then those that let it settle."""
+    game = PuzzleGame(puzzle, lacks_rule=False)
+    for move in winning_moves:
+        if move in game.boards[-1].moves:
+            game.play(move)
+    for _count in range(min(SEQUEL_EXTRA_MOVES_MAX, MOVES_MAX - len(game.moves))):
+        board = game.boards[-1]
+        if board.messages:
+            game.play(f"deliver {board.messages[0].selector}")
+        elif not _is_at_rest(board):
+            game.play("wait")
+    return game.moves
+
+
+def _is_at_rest(board: Board) -> bool:
+    """Whether the coordinators show everything that they have, or waiting has just changed nothing."""
+    coordinators = [server for server in board.servers if server.role == "coordinator"]
+    if len(coordinators) == 1 and coordinators[0].commit >= coordinators[0].log[-1].index:
+        return True
+    return any(note.kind in ("calm", "no_majority") for note in board.notes)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import combinations
 
-from coreto.simulator.puzzles.board import Harm, ServerState
+from coreto.simulator.puzzles.board import Harm, Note, ServerState
 from coreto.simulator.puzzles.stage import PuzzleStage
 
 
@@ -43,3 +43,50 @@ def _lost_confirmations(stage: PuzzleStage, states: Sequence[ServerState]) -> It
                 yield Harm("gone", text, state.name)
             elif halted_names:
                 yield Harm("halted", text, state.name, halted_names[0])
+
+
+def outlook(stage: PuzzleStage, states: Sequence[ServerState], *, best_log_wins: bool) -> Note | None:
+    """Return why a board without harm is no win, if the player needs to be told.
+
+    `best_log_wins`: whether elections and disks work as they should, so that we can tell when a message is safe.
+    """
+    if not stage.writes:
+        return None
+    last_text = list(stage.writes)[-1]
+    if best_log_wins and all(_is_safe(text, states) for text in stage.writes):
+        return Note("safe", about=last_text)
+    if all(_is_erased_unconfirmed(text, stage, states) for text in stage.writes):
+        return Note("erased", about=last_text)
+    for text, write in stage.writes.items():
+        for state in states:
+            if write.confirmed_in and state.role == "coordinator" and not _has(state, text):
+                return Note("outdated", state.name, text)
+    return None
+
+
+def _has(state: ServerState, text: str) -> bool:
+    return any(tile.text == text for tile in state.log)
+
+
+def _is_safe(text: str, states: Sequence[ServerState]) -> bool:
+    """Whether every winner of an election will have a message: it is in the best log of every majority."""
+    if any(state.role not in ("follower", "down") and not _has(state, text) for state in states):
+        return False
+    majorities = combinations(states, len(states) // 2 + 1)
+    return all(_has(max(majority, key=_last_position), text) for majority in majorities)
+
+
+def _last_position(state: ServerState) -> tuple[int, str, int]:
+    last_tile = state.log[-1]
+    return last_tile.epoch, last_tile.owner, last_tile.index
+
+
+def _is_erased_unconfirmed(text: str, stage: PuzzleStage, states: Sequence[ServerState]) -> bool:
+    """Whether a message without a ✓ is in no log, and nothing on its way could bring it back."""
+    if stage.writes[text].confirmed_in or text in stage.texts_to_retry() or any(_has(state, text) for state in states):
+        return False
+    for message in stage.waiting_messages:
+        content = message.content
+        if content.kind == "forward" or content.text == text or any(tile.text == text for tile in content.tiles):
+            return False
+    return True

@@ -50,6 +50,8 @@ class Puzzle(msgspec.Struct, frozen=True):
     caption: Words
     """The rule's code in plain words."""
     removal: str
+    best_log_wins: bool
+    """Whether the removed rule leaves elections and disks alone (see `judge.outlook`)."""
     code: str
     """`FILE FUNCTION BEFORE AFTER TEXT`: the line with this text, and so many lines around it."""
     servers: int
@@ -87,6 +89,7 @@ def _read(file: Path) -> Puzzle:
         difference=headers["difference"][0],
         caption=headers["caption"][0],
         removal=headers["mutation"][0].en,
+        best_log_wins="best log wins" in headers,
         code=headers["code"][0].en,
         servers=int(count),
         flags=tuple(flags),

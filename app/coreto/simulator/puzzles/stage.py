@@ -20,11 +20,11 @@ from coreto.core.settings import DEFAULTS
 from coreto.journal.events import Event
 from coreto.simulator.checkers import Checkers
 from coreto.simulator.cluster import CLUSTER, DirectRequest, Server, Synced
-from coreto.simulator.puzzles.board import MessageContent, Note, log_of, role_of, tiles_in
+from coreto.simulator.puzzles.board import MessageContent, Note, Tile, log_of, owner_of, role_of, tiles_in
 from coreto.simulator.script_stage import FLOW_ROUNDS_MAX, ONE_BATCH, Stage
 from coreto.simulator.script_text import kind_of
 from coreto.wire.envelope import read_reply, write_request
-from coreto.wire.log import Epoch
+from coreto.wire.log import EPOCH_ZERO, Epoch
 from coreto.wire.peer import (
     Append,
     AppendAccepted,
@@ -118,19 +118,22 @@ class PuzzleStage(Stage):
 
     def _content_if_it_matters(self, source: str, target: str, message: msgspec.Struct) -> MessageContent | None:
         """Return None for a routine message."""
-        make_content = partial(MessageContent, source, target, kind_of(message))
+
+        def make_content(epoch: Epoch = EPOCH_ZERO, tiles: tuple[Tile, ...] = ()) -> MessageContent:
+            return MessageContent(source, target, kind_of(message), epoch.counter, tiles, owner=owner_of(epoch))
+
         match message:
             case Append() | Entries() if message.batches:
-                return make_content(message.epoch.counter, tiles_in(message.batches))
+                return make_content(message.epoch, tiles_in(message.batches))
             case AppendAccepted() if self._advances_match_index(message, self.servers[target]):
                 matched_tiles = tuple(tile for tile in log_of(self.servers[target]) if tile.index <= message.match)
-                return make_content(message.epoch.counter, matched_tiles[-1:])
+                return make_content(message.epoch, matched_tiles[-1:])
             case Promise():
-                return make_content(message.epoch.counter, log_of(self.servers[source])[-1:])
+                return make_content(message.epoch, log_of(self.servers[source])[-1:])
             case Prepare() | Fetch():
-                return make_content(message.epoch.counter)
+                return make_content(message.epoch)
             case StaleEpoch():
-                return make_content(message.promised.counter)
+                return make_content(message.promised)
             case Forward() | ForwardReply():
                 return make_content()
         return None
@@ -173,7 +176,7 @@ class PuzzleStage(Stage):
                 partial(self.servers[write.server].receive, request),
             )
 
-    def _texts_to_retry(self) -> list[str]:
+    def texts_to_retry(self) -> list[str]:
         """Return the texts that the client will send again."""
         if "retries" not in self._flags:
             return []
@@ -266,7 +269,7 @@ class PuzzleStage(Stage):
                 self.notes.append(Note(self._why_nothing_happens()))
                 return
             self.world.run_until(self.world.now + STEP_SECONDS)
-            for text in self._texts_to_retry():
+            for text in self.texts_to_retry():
                 if self.world.now >= self.writes[text].sent_at + DEFAULTS.client_attempt:
                     self._send(text, "retry")
             self.run_routine()
@@ -286,7 +289,7 @@ class PuzzleStage(Stage):
         without_coordinator = [name for name, node in nodes.items() if not node.replica.has_live_coordinator(now)]
         may_elect = any(self._reaches_majority(candidate, without_coordinator) for candidate in without_coordinator)
         may_step_down = any(map(self._may_step_down, nodes.values()))
-        return may_elect or may_step_down or bool(self._texts_to_retry())
+        return may_elect or may_step_down or bool(self.texts_to_retry())
 
     def _reaches_majority(self, candidate: str, voters: list[str]) -> bool:
         reachable_voters = [voter for voter in voters if not self.is_cut(candidate, voter)]

@@ -95,10 +95,11 @@ export function Wires({ wires }) {
 export function LogTiles({ log, durable, commit, most }) {
   const texts = boardTexts();
   /** @param {Tile} tile */
-  const drawTile = ({ index, epoch, text }) => {
-    const state = index > durable ? "memory" : index <= commit ? "committed" : "disk";
-    return html`<li key="${index} ${epoch}" class="log-tile in-${state} ${hueClass(epoch)}" title=${texts.states[state]}>
-      <b>${text || "noop"}</b><small>${state === "memory" ? texts.memory : texts.epoch(epoch)}</small>
+  const drawTile = ({ index, epoch, text, epochName = String(epoch), hue = epoch }) => {
+    let state = /** @type {keyof typeof texts.states} */ (index <= commit ? "committed" : "disk");
+    if (index > durable) state = "memory";
+    return html`<li key="${index} ${epoch}" class="log-tile in-${state} ${hueClass(hue)}" title=${texts.states[state]}>
+      <b>${text || "noop"}</b><small>${state === "memory" ? texts.memory : texts.epoch(epochName)}</small>
       <span class="unseen">${texts.states[state]}</span></li>`;
   };
   return html`<ol class="log-tiles">${log.length > most && html`<li class="soft">…</li>`}${log.slice(-most).map(drawTile)}</ol>`;

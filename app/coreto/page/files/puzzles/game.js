@@ -39,12 +39,13 @@ function show(newGame) {
   clearTimeout(timer);
   game = newGame;
   keepInTab("puzzle", newGame ? [newGame.name, ...newGame.moves].join() : "");
+  keepInTab("puzzle has rule", newGame?.hasRule ? "yes" : "");
   app.draw();
 }
 
-/** @param {string} puzzle @param {string[]} moves @param {number} knownBoards */
-const requestBoards = (puzzle, moves, knownBoards) =>
-  app.link.post("lesson", { lang: language(), puzzle, moves, known: knownBoards });
+/** @param {Game} game @param {string[]} moves @param {number} knownBoards */
+const requestBoards = ({ name, hasRule }, moves, knownBoards) =>
+  app.link.post("lesson", { lang: language(), puzzle: name, has_rule: hasRule, moves, known: knownBoards });
 
 /** @param {string} move */
 function animate(move) {
@@ -56,31 +57,28 @@ function animate(move) {
 /** Return the new state, unless it failed or is no longer wanted. @param {Game} oldGame @param {string[]} moves */
 async function advance(oldGame, moves) {
   pendingGame = oldGame;
-  const {
-    boards,
-    ruled = [],
-    code = null,
-    error = "",
-  } = await requestBoards(oldGame.name, moves, oldGame.boards.length);
+  const answer = await requestBoards(oldGame, moves, oldGame.boards.length);
+  const { boards, ruled = [], code = null, error = "", sequel = oldGame.sequel } = answer;
+  const isLikeSolution = Boolean(answer.is_like_solution);
   if (game !== oldGame) return null;
   if (error) return void show({ ...oldGame, error, isPlayingItself: false });
   animate(moves.at(-1) ?? "");
-  show({ ...oldGame, moves, boards: [...oldGame.boards, ...boards], ruled, code, error });
+  show({ ...oldGame, moves, boards: [...oldGame.boards, ...boards], ruled, code, error, sequel, isLikeSolution });
   return game;
 }
 
-const UNDECIDED = { ruled: [], code: null, ruledAt: -1, isPlayingItself: false, error: "" };
+const UNDECIDED = { ruled: [], code: null, isLikeSolution: false, ruledAt: -1, isPlayingItself: false, error: "" };
 
 /** @param {string} name @param {string[]} moves */
-export function openPuzzle(name, moves = []) {
-  const newGame = { ...UNDECIDED, name, moves: [], boards: [], hints: 0 };
+export function openPuzzle(name, moves = [], hasRule = false) {
+  const newGame = { ...UNDECIDED, name, moves: [], boards: [], hints: 0, sequel: [], hasRule };
   show(newGame);
   advance(newGame, moves);
 }
 
 export function resumeAfterReload() {
   const [name, ...moves] = keptInTab("puzzle").split(",");
-  if (name && !game) openPuzzle(name, moves);
+  if (name && !game) openPuzzle(name, moves, Boolean(keptInTab("puzzle has rule")));
 }
 
 export const closePuzzle = () => show(null);
@@ -97,10 +95,10 @@ export async function play(move) {
 export function goBackTo(count) {
   if (!game) return;
   const moves = game.moves.slice(0, count);
-  const { name } = game;
-  show({ ...game, ...UNDECIDED, moves, boards: game.boards.slice(0, count + 1) });
+  const newGame = { ...game, ...UNDECIDED, moves, boards: game.boards.slice(0, count + 1) };
+  show(newGame);
   // The simulator cannot go back. It plays these moves again while the player thinks.
-  timer = setTimeout(() => requestBoards(name, moves, count + 1), 150);
+  timer = setTimeout(() => requestBoards(newGame, moves, count + 1), 150);
 }
 
 export function showHint() {
@@ -108,18 +106,23 @@ export function showHint() {
   app.draw();
 }
 
-/** @param {string[]} solution */
-export function playSolution(solution) {
+/** Let a game play itself. `keepsMoves`: whether it goes on after the moves that are made already. @param {string[]} moves */
+export function playItself(moves, keepsMoves = false) {
+  if (!game) return;
   const step = async () => {
-    const newGame = game && (await advance(game, solution.slice(0, game.moves.length + 1)));
-    if (newGame && newGame.moves.length < solution.length) timer = setTimeout(step, SOLUTION_MS);
+    const newGame = game && (await advance(game, moves.slice(0, game.moves.length + 1)));
+    if (!newGame) return;
+    if (newGame.moves.length < moves.length) timer = setTimeout(step, SOLUTION_MS);
+    else show({ ...newGame, isPlayingItself: false });
   };
-  goBackTo(0);
+  const playedMoves = keepsMoves ? game.moves : [];
+  const firstNewMove = moves.findIndex((move, index) => move !== playedMoves[index]);
+  goBackTo(Math.max(0, firstNewMove));
   show(game && { ...game, isPlayingItself: true });
   timer = setTimeout(step, SOLUTION_MS);
 }
 
-/** Show the winning moves with the rule on, from the board at this place. @param {number} moveCount */
+/** Show the winning moves with the rule on, from the board after this many moves. @param {number} moveCount */
 export function replayWithRule(moveCount) {
   if (!game) return;
   const { moves, ruled } = game;
@@ -127,4 +130,11 @@ export function replayWithRule(moveCount) {
   show({ ...game, ruledAt: moveCount });
   const pause = Math.min(REPLAY_MS, REPLAY_MS_MAX / ruled.length);
   if (moveCount + 1 < ruled.length) timer = setTimeout(() => replayWithRule(moveCount + 1), pause);
+}
+
+/** Take over the game with the rule on, at the move where the rule has made the difference. */
+export function playOnWithRule() {
+  if (!game) return;
+  const { moves, ruled } = game;
+  show({ ...game, ...UNDECIDED, hasRule: true, moves: moves.slice(0, ruled.length - 1), boards: ruled });
 }

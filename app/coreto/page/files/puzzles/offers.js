@@ -25,6 +25,16 @@ export function PuzzlesOf({ lesson }) {
   );
 }
 
+/** A small button for each puzzle, in the row of its lesson. @param {{ lesson: string }} props */
+export function PuzzleShortcuts({ lesson }) {
+  const lessonPuzzles = guide().puzzles.filter((puzzle) => puzzle.lesson === lesson);
+  return lessonPuzzles.map(
+    ({ name, title }) =>
+      html`<button class="lesson-extra" data-offer=${name} title=${title} onClick=${() => openPuzzle(name)}>
+        <${Badge} name=${name} />${puzzleTexts().kind}<span class="unseen">: ${title}</span></button>`,
+  );
+}
+
 export function AllPuzzles() {
   const texts = puzzleTexts();
   return html`<div class="row wrapped"><h2>${texts.title}</h2><p class="soft">${texts.help}</p></div>

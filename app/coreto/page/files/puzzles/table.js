@@ -45,11 +45,11 @@ export function MoveButton({ shown: { board, isOpen, advised }, move, shortcut, 
 /** @param {{ shown: Shown, message: import("./types.js").Travelling }} props */
 function Message({ shown, message }) {
   const texts = boardTexts();
-  const { source, target, kind, epoch } = message.content;
+  const { source, target, kind, epoch, epochName = "", hue = 0 } = message.content;
   const digit = KEYS.message[message.slot];
-  return html`<${Letter} source=${source} target=${target} look=${COLOUR_BY_KIND[kind] ?? (epoch ? hueClass(epoch) : "act")}>
+  return html`<${Letter} source=${source} target=${target} look=${COLOUR_BY_KIND[kind] ?? (epoch ? hueClass(hue) : "act")}>
     <${MoveButton} shown=${shown} move="deliver ${message.selector}" shortcut=${digit} look="deliver">
-      <span><small>${source} → ${target}${epoch > 0 && ` · ${texts.epoch(epoch)}`}</small>${texts.says[kind](message.content)}</span><//>
+      <span><small>${source} → ${target}${epoch > 0 && ` · ${texts.epoch(epochName)}`}</small>${texts.says[kind](message.content)}</span><//>
     <${MoveButton} shown=${shown} move="drop ${message.selector}" shortcut=${digit && `⇧${digit}`} look="lose">✕<//><//>`;
 }
 
@@ -73,7 +73,7 @@ function Lane({ shown, ends, shortcut }) {
 /** @param {{ shown: Shown, place: number }} props */
 function Server({ shown, place }) {
   const { servers, harm } = shown.board;
-  const { name, role, epoch, log, durable, commit, chat } = servers[place];
+  const { name, role, epochName = "", hue = 0, log, durable, commit, chat } = servers[place];
   const isDown = role === "down";
   const look = isDown ? "down" : role === "follower" ? "" : "runs";
   const missing =
@@ -81,10 +81,10 @@ function Server({ shown, place }) {
     !chat.includes(harm.text) &&
     html`<span class="posted">${puzzleTexts().missing(harm.text)}</span>`;
   const isWriting = log.some(({ index }) => index > durable);
-  return html`<section class="station ${look} ${hueClass(epoch)} ${harm?.name === name ? "harmed" : ""}" data-place=${name} aria-label=${name}>
+  return html`<section class="station ${look} ${hueClass(hue)} ${harm?.name === name ? "harmed" : ""}" data-place=${name} aria-label=${name}>
     ${role === "coordinator" && html`<${Roof} />`}
     <div class="row"><h2>${name}</h2>
-      <p class="standing"><b class=${isDown ? "bad" : ""}>${frameTexts().parts[role]}</b><span class="tinted">${boardTexts().epoch(epoch)}</span></p>
+      <p class="standing"><b class=${isDown ? "bad" : ""}>${frameTexts().parts[role]}</b><span class="tinted">${boardTexts().epoch(epochName)}</span></p>
       <${MoveButton} shown=${shown} move="${isDown ? "restart" : "crash"} ${name}" shortcut=${KEYS.life[place]} look="minor end" /></div>
     <div class="row"><small>log</small><${LogTiles} log=${log} durable=${durable} commit=${commit} most=${TILES_MAX} /></div>
     <div class="row shown-chat"><small>chat</small>${chat.map((text) => html`<span class="posted">${text}</span>`)}

@@ -1,15 +1,17 @@
 // What Coreto sends about puzzles (simulator/puzzles/board.py, page/teaching/puzzle_games.py).
 
-export type Tile = { index: number; epoch: number; text: string };
-export type Content = { source: string; target: string; kind: string; epoch: number; tiles: Tile[]; text: string };
+/** Anything with an epoch. `withEpochNames` (model/epoch-names.js) adds how the epoch is written, and the number of its colour. */
+export type InEpoch = { epoch: number; owner?: string; epochName?: string; hue?: number };
+export type Note = { kind: string; name: string; about: string };
+export type Tile = InEpoch & { index: number; text: string };
+export type Content = InEpoch & { source: string; target: string; kind: string; tiles: Tile[]; text: string };
 export type Travelling = { number: number; slot: number; selector: string; content: Content };
 export type Harm = { kind: "twice" | "gone" | "histories" | "halted"; text: string; name: string; other: string };
 export type Excerpt = { file: string; lines: string[]; marked: number };
 
-export interface Machine {
+export interface Machine extends InEpoch {
   name: string;
   role: string;
-  epoch: number;
   log: Tile[];
   durable: number;
   commit: number;
@@ -21,7 +23,9 @@ export interface Board {
   messages: Travelling[];
   cuts: [string, string][];
   written: [string, "waiting" | "confirmed" | "failed"][];
-  notes: { kind: string; name: string; about: string }[];
+  notes: Note[];
+  /** Why this board is no win, if it looks like one or cannot lead to one. */
+  outlook: Note | null;
   harm: Harm | null;
   moves: string[];
 }
@@ -52,6 +56,12 @@ export interface Game {
   code: Excerpt | null;
   /** Which of `ruled` is shown; −1 while the rule is off. */
   ruledAt: number;
+  /** After a win: whether the puzzle's own sentence describes that difference. */
+  isLikeSolution: boolean;
+  /** After a win: the moves of a whole game with the rule on. */
+  sequel: string[];
+  /** Whether the learner plays on with the rule in force. */
+  hasRule: boolean;
   hints: number;
   isPlayingItself: boolean;
   error: string;

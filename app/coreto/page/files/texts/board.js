@@ -5,11 +5,16 @@ import { listOf, section } from "./catalogue.js";
 /** @typedef {import("../puzzles/types.js").Content} Content */
 
 /** @param {Content} content @param {string} noop the words for a noop of the message's own epoch @param {string} older */
-const carried = ({ tiles, epoch }, noop, older) =>
-  listOf(tiles.map((tile) => (tile.text ? `“${tile.text}”` : tile.epoch === epoch ? noop : `${older} ${tile.epoch}`)));
+function carried({ tiles, epochName }, noop, older) {
+  const names = tiles.map((tile) => {
+    if (tile.text) return `“${tile.text}”`;
+    return tile.epochName === epochName ? noop : `${older} ${tile.epochName}`;
+  });
+  return listOf(names);
+}
 
 const en = {
-  epoch: (/** @type {number} */ epoch) => `epoch ${epoch}`,
+  epoch: (/** @type {string} */ epoch) => `epoch ${epoch}`,
   memory: "memory",
   states: { memory: "only in memory", disk: "on disk", committed: "committed" },
   /** @type {Record<string, (content: Content) => string>} */
@@ -22,8 +27,8 @@ const en = {
     ack: (content) => `I stored ${carried(content, "your noop", "the noop of epoch")}`,
     prepare: () => "Promise to follow me",
     promise: ({ tiles: [last] }) =>
-      `I promise. My log ends with ${last.text ? `“${last.text}”` : "the noop"} of epoch ${last.epoch}`,
-    refuse: ({ epoch }) => `No: I promised epoch ${epoch}`,
+      `I promise. My log ends with ${last.text ? `“${last.text}”` : "the noop"} of epoch ${last.epochName}`,
+    refuse: ({ epochName }) => `No: I promised epoch ${epochName}`,
     fetch: () => "Your log is better: send it to me",
     entries: (content) => `Here is ${carried(content, "", "the noop of epoch")}`,
     forward: () => "A request from ana",
@@ -81,8 +86,8 @@ const pt = {
     ack: (content) => `Guardei ${carried(content, "seu noop", "o noop da época")}`,
     prepare: () => "Prometa me seguir",
     promise: ({ tiles: [last] }) =>
-      `Prometo. Meu log termina ${last.text ? `em “${last.text}”` : "no noop"} da época ${last.epoch}`,
-    refuse: ({ epoch }) => `Não: prometi a época ${epoch}`,
+      `Prometo. Meu log termina ${last.text ? `em “${last.text}”` : "no noop"} da época ${last.epochName}`,
+    refuse: ({ epochName }) => `Não: prometi a época ${epochName}`,
     fetch: () => "Seu log é melhor: mande para mim",
     entries: (content) => `Aqui vai ${carried(content, "", "o noop da época")}`,
     forward: () => "Uma requisição da ana",

@@ -50,12 +50,37 @@ const en = {
   compare: "Same moves, rule on",
   replaying: "The same moves again, now with the rule …",
   differs: (/** @type {number} */ move) => `The rule makes the difference at move\u00a0${move}.`,
+  withRule: "With the rule:",
+  withoutRule: "Without the rule:",
+  nothingHappens: "none of that happens.",
+  /** @type {(source: string, target: string, text: string) => string} */
+  sends: (source, target, text) => `${source} → ${target}: “${text}”.`,
+  playOn: "Play on with the rule",
+  tryAgain: "Try to do the same harm now. Make your own moves, or watch the rest of your game.",
+  watchRest: "Rest of my game",
+  switchOff: "Rule off again",
+  /** @type {(text: string, name: string) => string} */
+  survives: (text, name) => `“${text}” has its ✓, and the coordinator ${name} shows it, once.`,
+  unconfirmed: "ana has no ✓, so nothing was promised to her.",
+  /** @type {Record<string, (name: string, text: string) => string>} */
+  outlooks: {
+    safe: (_name, text) =>
+      `You cannot lose “${text}” any more: whoever wins an election will have it. Undo, or start again.`,
+    erased: (_name, text) => `“${text}” is gone, but it never had a ✓, so that is no harm. Undo, or write another message.`,
+    outdated: (name, text) => `${name} lacks “${text}”, but that is no harm: its epoch is over, and it will catch up.`,
+  },
   allSolved: "You have solved them all, and seen why a ✓ needs each of these rules.",
   termsTitle: "Words on the board",
   terms: [
     ["log", "a server's list of entries. Its chat shows the committed ones."],
-    ["committed", "known to be on a majority of the disks. A server may forget this in a crash, and learn it again."],
-    ["epoch", "one coordinator's term. Each has a colour."],
+    [
+      "committed",
+      "final: no election can erase it. A majority of the disks must have it, and also the noop of the present coordinator.",
+    ],
+    [
+      "epoch",
+      "one candidate's term, with its own colour. If two use the same number, the name decides: 2.s3 is newer than 2.s2.",
+    ],
     ["noop", "the empty entry that begins an epoch."],
     ["rank", "priority in elections: s3, s2, s1."],
   ],
@@ -108,15 +133,35 @@ const pt = {
   compare: "Repetir com a regra",
   replaying: "As mesmas jogadas, agora com a regra …",
   differs: (move) => `A regra faz a diferença na jogada\u00a0${move}.`,
+  withRule: "Com a regra:",
+  withoutRule: "Sem a regra:",
+  nothingHappens: "nada disso acontece.",
+  sends: (source, target, text) => `${source} → ${target}: “${text}”.`,
+  playOn: "Continuar com a regra",
+  tryAgain: "Tente causar o mesmo estrago agora. Faça as suas jogadas, ou assista ao resto da sua partida.",
+  watchRest: "Resto da partida",
+  switchOff: "Desligar a regra",
+  survives: (text, name) => `“${text}” tem o ✓, e o coordenador ${name} mostra a mensagem, uma vez só.`,
+  unconfirmed: "A ana não tem nenhum ✓, então nada foi prometido a ela.",
+  outlooks: {
+    safe: (_name, text) =>
+      `Não dá mais para perder “${text}”: quem ganhar uma eleição terá a mensagem. Desfaça, ou recomece.`,
+    erased: (_name, text) => `“${text}” sumiu, mas nunca teve ✓, então não há estrago. Desfaça, ou envie outra mensagem.`,
+    outdated: (name, text) =>
+      `O ${name} não tem “${text}”, mas isso não é estrago: a época dele passou, e ele vai se atualizar.`,
+  },
   allSolved: "Você resolveu todos, e viu por que um ✓ depende de cada uma dessas regras.",
   termsTitle: "Termos do tabuleiro",
   terms: [
     ["log", "a lista de entradas do servidor. O chat mostra as confirmadas."],
     [
       "confirmada",
-      "o servidor sabe que está na maioria dos discos. Se cair, pode esquecer, e depois fica sabendo de novo.",
+      "definitiva: nenhuma eleição a apaga. A maioria dos discos precisa ter a entrada, e também o noop do coordenador atual.",
     ],
-    ["época", "o mandato de um coordenador. Cada uma tem uma cor."],
+    [
+      "época",
+      "o mandato de um candidato, com cor própria. Se dois usam o mesmo número, o nome desempata: 2.s3 é mais nova que 2.s2.",
+    ],
     ["noop", "a entrada vazia que abre uma época."],
     ["rank", "a prioridade nas eleições: s3, s2, s1."],
   ],
