@@ -127,7 +127,7 @@ FIXED_PICTURES = {
     ("publish-subscribe", 4): [holds(s3="s1, s2")],
     ("publish-subscribe", 5): [holds(s3="s1")],
     ("publish-subscribe", 6): [holds(s1="s2", s3="nothing")],
-    ("publish-subscribe", 7): [has(".stage .down", "proxy")],
+    ("publish-subscribe", 7): [has(".stage .down", "proxy"), has(".lesson-stored", "✓")],
     ("publish-subscribe", 8): [has(".health", "Healthy")],
     ("clocks", 0): [has(".lesson-bars .right", "10:00:01")],
     ("clocks", 3): [headline("all are off by +")],

@@ -73,3 +73,45 @@ def test_key_is_drawn_at_once_while_news_of_the_cluster_waits_for_a_frame(browse
         wait_until(lambda: page.evaluate("globalThis.awaitsFrame"), "the cluster has sent news")
         press(page, "r")
         assert page.get_attribute(".puzzle-play", "data-moves") == "0"
+
+
+def test_win_is_in_view_on_a_phone_and_the_message_survives_the_rest_of_the_game_with_the_rule(browser, shown):
+    puzzle = puzzles()["pizza-twice"]
+    with tab(browser, shown.address, reduced_motion="reduce") as page:
+        open_puzzle(page, puzzle.name)
+        page.set_viewport_size({"width": 390, "height": 400})
+        make_moves(page, puzzle.solution)
+        expect(page.locator(".puzzle-won")).to_be_in_viewport(ratio=0.9)
+        press(page, "n")
+        page.get_by_role("button", name="Play on with the rule").click()
+        expect(page.locator(".puzzle-fate")).to_contain_text("no ✓")
+        press(page, "p")
+        expect(page.locator(".puzzle-fate")).to_contain_text("“pizza” has its ✓")
+        expect(page.locator("[data-place=s1] .posted")).to_have_text(["pizza"])
+
+
+def test_puzzle_stands_beside_its_lesson_and_back_closes_it_and_then_shows_the_earlier_tab(browser, shown):
+    with tab(browser, shown.address) as page:
+        page.click("[data-tab=learn]")
+        shortcut = page.locator("[data-lesson=first-chat] [data-offer=pizza-twice]")
+        expect(shortcut).to_be_in_viewport()
+        shortcut.click()
+        wait_for_move(page, 0)
+        page.go_back()
+        expect(page.locator(".puzzle")).to_have_count(0)
+        page.go_back()
+        expect(page.locator("[data-tab=overview]")).to_have_attribute("aria-current", "page")
+
+
+def test_moves_of_a_socket_challenge_survive_a_reload(browser, shown):
+    with tab(browser, shown.address) as page:
+        page.click("[data-tab=learn]")
+        page.click("[data-lesson=request-reply] > .primary")
+        expect(page.locator(".lesson-programs")).to_contain_text("socket.bind(")
+        expect(page.locator(".lesson-card [aria-busy=true]")).to_have_count(0)
+        page.evaluate("() => coreto.app.link.post('present', { lesson: 'request-reply', card: 7 })")
+        page.click(".lesson-onward")
+        page.click("[data-move='request ana s1 ha id=1']")
+        expect(page.locator("[data-holder=s1] b")).to_have_text("ha")
+        page.reload()
+        expect(page.locator("[data-holder=s1] b")).to_have_text("ha")

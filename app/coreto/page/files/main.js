@@ -6,6 +6,7 @@ import { html, render } from "./base/view.js";
 import "./cards/register.js";
 import "./chat/register.js";
 import { app, change, page } from "./frame/app.js";
+import { followBrowserHistory, recordView } from "./frame/browser-history.js";
 import { listenToKeys } from "./frame/keyboard.js";
 import { Layout } from "./frame/layout.js";
 import { messageWatchers, takeLine } from "./frame/stream.js";
@@ -31,6 +32,7 @@ function drawNow() {
   page.state = app.player.state;
   document.documentElement.lang = language();
   render(html`<${Layout} />`, document.body);
+  recordView();
 }
 
 /** Draw once, after everything that the current event changes, and before the next key or click meets the old picture. */
@@ -66,6 +68,7 @@ else {
   app.link.open();
 }
 Object.assign(globalThis, { coreto: { app, page } }); // for the browser's console, and for tests
+followBrowserHistory();
 drawNow();
 listenToKeys();
 setInterval(play, PLAY_MS);

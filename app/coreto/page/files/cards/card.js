@@ -5,6 +5,7 @@ import { unbroken } from "../base/unbroken.js";
 import { html, useState } from "../base/view.js";
 import { CardInvitation } from "../chat/register.js";
 import { app, page } from "../frame/app.js";
+import { Programs } from "../sockets/programs.js";
 import { ballotTexts, letterOf } from "../texts/ballot.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { lessonTexts } from "../texts/lessons.js";
@@ -98,11 +99,13 @@ function Surprises({ shown }) {
 }
 
 /** The answer, and why. A card without a check cannot tell whether a failed message was meant to fail. @param {{ card: Card, shown: Presented }} props */
-export function Result({ card: { answer, choices, result, facts }, shown }) {
+export function Result({ card: { answer, choices, result, facts, lens }, shown }) {
   if (isSurprised()) return html`<${Surprises} shown=${shown} />`;
+  const message = shown.outcomes.at(-1);
+  const hasUnseenTick = lens === "network" && message && message.index > 0; // that lens draws no messages of the chat
   return html`<div class="lesson-result" role="status">
     ${answer !== null && html`<p class="lesson-answer ok">${ballotTexts().answer(letterOf(answer))} ${marked(choices[answer])}</p>`}
-    <p class="lesson-why">${marked(result)}</p>
+    <p class="lesson-why">${hasUnseenTick && html`<b class="ok lesson-stored">“${message.text}” ✓ </b>`}${marked(result)}</p>
     ${!facts.length && failureOf(shown) && html`<p class="bad">${failureOf(shown)}</p>`}</div>`;
 }
 
@@ -186,7 +189,7 @@ export function LargeCard() {
     ${isVote && html`<p role="status"><b>${texts.voted(count, Math.max(count, phones))}</b></p>`}</div>`;
   return html`<section class="lesson-card" data-card=${shown.card}><${CardHeader} lesson=${lesson} shown=${shown} />
     <div class="lesson-middle"><div class="lesson-main"><h1>${card ? marked(card.sentence) : lesson.sheet.length ? texts.sheet : texts.over}</h1>
-        ${card?.shown && html`<pre tabindex="0"><code>${card.shown}</code></pre>`}
+        ${card?.shown && (card.lens.startsWith("sockets") ? html`<${Programs} code=${card.shown} />` : html`<pre tabindex="0"><code>${card.shown}</code></pre>`)}
         ${card ? isVote && html`<${Choices} card=${card} shown=${shown} />` : html`<${Sheet} lesson=${lesson} />`}
         ${card && !isOpen() && html`<${Result} card=${card} shown=${shown} />`}</div>
       ${isInviting() && invitation}

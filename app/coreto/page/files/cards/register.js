@@ -4,9 +4,9 @@ import { html, useEffect, useState } from "../base/view.js";
 import { app, page } from "../frame/app.js";
 import { addKey, addLearnSection, addListener, addPanel } from "../frame/registry.js";
 import { messageWatchers } from "../frame/stream.js";
-import { ExercisesOf } from "../learn/exercises.js";
+import { ExerciseShortcuts, ExercisesOf } from "../learn/exercises.js";
 import { Steps } from "../learn/steps.js";
-import { PuzzlesOf } from "../puzzles/offers.js";
+import { PuzzleShortcuts, PuzzlesOf } from "../puzzles/offers.js";
 import { language } from "../texts/catalogue.js";
 import { learnerTexts } from "../texts/learner.js";
 import { lessonTexts } from "../texts/lessons.js";
@@ -56,6 +56,7 @@ function LessonItem({ lesson, number }) {
     <details><summary><h3>${marked(title)}</h3> <span class="soft">${subtitle}</span></summary>
       <p>${marked(goal)}</p><${Terms} lesson=${lesson} /><${PuzzlesOf} lesson=${name} /><${Steps} names=${further} /><${ExercisesOf} lesson=${name} />
       <p class="printed">${notes.map(([line, text]) => `${texts.own.line} ${line}: ${text}`).join("\n")}</p></details>
+    <${PuzzleShortcuts} lesson=${name} /><${ExerciseShortcuts} lesson=${name} />
     ${isAlone() && html`<${ProgressMark} name=${name} />`}
     ${listing.voted.includes(name) && html`<button onClick=${() => saveVotes(name)}>${texts.saveVotes}</button>`}
     ${number ? html`<a href="guide/${language()}/${name}" target="_blank">${texts.plan}</a>` : html`<code class="soft">${name}</code>`}

@@ -1,5 +1,6 @@
 // Sets the page to what a card shows: its lens, its sandbox or script, its moment, and its own message.
 
+import { keepInTab, keptInTab } from "../base/tab-storage.js";
 import { talk } from "../chat/register.js";
 import { HOME } from "../chat/talk.js";
 import { app, change, goLive, page, showTab } from "../frame/app.js";
@@ -8,10 +9,10 @@ import { stepsNow, walkTo } from "../frame/walk.js";
 import { closeScript, showChapter } from "../learn/script.js";
 import { showBully } from "../lenses/bully.js";
 import { journeySteps, latestMessage } from "../lenses/entries.js";
-import { showLamport } from "../lenses/lamport.js";
+import { sandboxMoves, showLamport } from "../lenses/lamport.js";
 import { commitMoment, fateOf } from "../model/facts.js";
 import { votersOf } from "../model/health.js";
-import { showSocketQuestion, showSockets } from "../sockets/sandbox.js";
+import { sandbox, showSocketChallenge, showSocketQuestion, showSockets } from "../sockets/sandbox.js";
 import { heldMoment } from "../model/stretch.js";
 import { player } from "./learner.js";
 
@@ -49,6 +50,18 @@ export const tabOf = ({ lens }) => lens.split("-")[0];
 /** Whether the journal no longer has the card's moment, as after a reload half an hour later. */
 export const isForgotten = () => player.picture.moment > 0 && player.picture.moment < clusterHistory().first;
 
+/** The moves that the learner had made in this attempt at a challenge when the page was reloaded. @returns {string[]} */
+function storedChallengeMoves() {
+  const { began, moves } = JSON.parse(keptInTab("challenge moves") || "{}");
+  return began === player.notes.attempt.began ? moves : [];
+}
+
+globalThis.addEventListener?.("pagehide", () => {
+  if (player.picture.kind !== "challenge") return;
+  const moves = sandbox.isChallenge ? sandbox.moves : sandboxMoves();
+  keepInTab("challenge moves", JSON.stringify({ began: player.notes.attempt.began, moves }));
+});
+
 /** Show the player's picture. @param {Card | undefined} card or the challenge */
 export function showPicture(card) {
   const { kind, step } = player.picture;
@@ -56,8 +69,8 @@ export function showPicture(card) {
   if (kind === "question") showQuestion(card);
   else if (kind === "result") showResult(card);
   else showPlain(tabOf(card));
-  if (kind === "challenge" && tabOf(card) === "sockets") showSockets(card, true);
-  else if (kind === "challenge" && card.moves.length) showLamport("vector", []);
+  if (kind === "challenge" && tabOf(card) === "sockets") showSocketChallenge(card, storedChallengeMoves());
+  else if (kind === "challenge" && card.moves.length) showLamport("vector", storedChallengeMoves());
   keepMoment();
   if (kind === "result" && card.lens === "log-at-commit" && !card.script) holdCommit();
   if (step) holdStep(step);

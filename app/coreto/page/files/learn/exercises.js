@@ -25,3 +25,20 @@ export function ExercisesOf({ lesson }) {
     </p>`;
   });
 }
+
+/** A small button for each exercise, in the row of its lesson. It shows how to begin. @param {{ lesson: string }} props */
+export function ExerciseShortcuts({ lesson }) {
+  /** @param {{ currentTarget: HTMLElement }} event */
+  const unfoldLesson = ({ currentTarget }) => {
+    const details = currentTarget.closest("[data-lesson]")?.querySelector("details");
+    if (!details) return;
+    details.open = true;
+    details.querySelector(`[data-exercise="${currentTarget.dataset.offer}"] a`)?.scrollIntoView({ block: "nearest" });
+  };
+  const exercises = guide().exercises.filter((exercise) => exercise.lesson === lesson);
+  return exercises.map(({ name, title }) => {
+    const isSolved = listing.progress.solved.includes(SOLVED_PREFIX + name);
+    return html`<button class="lesson-extra" data-offer=${name} title=${title} onClick=${unfoldLesson}>
+      ${isSolved ? html`<span class="num is-solved">✓</span>` : html`<code aria-hidden="true">.py</code>`}${texts().kind}<span class="unseen">: ${title}</span></button>`;
+  });
+}

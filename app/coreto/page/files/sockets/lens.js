@@ -4,6 +4,7 @@ import { html } from "../base/view.js";
 import { addTab } from "../frame/registry.js";
 import { socketTexts } from "../texts/sockets.js";
 import { Bytes, OwnMessage } from "./bytes.js";
+import { Programs } from "./programs.js";
 import { MOVES_MAX, sandbox, showMoves } from "./sandbox.js";
 import { Sequence } from "./sequence.js";
 
@@ -44,6 +45,7 @@ function SocketsLens() {
     <h1 class=${isBytes ? "unseen" : "soft wire-title"}>${socketTexts().title}</h1>
     ${isBytes && !isAsking && html`<${OwnMessage} />`}
     ${error && html`<p class="notice bad" role="alert">${error}</p>`}${picture || html`<div class="card wire" />`}
+    ${!isChallenge && card?.shown && html`<${Programs} code=${card.shown} />`}
     ${isChallenge && card && html`<${Buttons} solution=${card.moves} />`}</div>`;
 }
 

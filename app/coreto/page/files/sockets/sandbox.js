@@ -1,6 +1,7 @@
 // The state of the Sockets lens: the moves that are shown, and what real sockets did with them.
 
 import { app } from "../frame/app.js";
+import { requestIdMistakes } from "../model/request-ids.js";
 import { language } from "../texts/catalogue.js";
 import { socketTexts } from "../texts/sockets.js";
 
@@ -40,10 +41,16 @@ export async function showMoves(moves) {
   app.draw();
 }
 
-/** Show the moves of a card; for a challenge, none yet. Without a card, the lens is not offered. @param {Card | null} card */
-export function showSockets(card, isChallenge = false) {
-  Object.assign(sandbox, { card, isChallenge, isAsking: false });
-  if (card) showMoves(isChallenge ? [] : [...card.moves]);
+/** Show the moves of a card. Without a card, the lens is not offered. @param {Card | null} card */
+export function showSockets(card) {
+  Object.assign(sandbox, { card, isChallenge: false, isAsking: false });
+  if (card) showMoves([...card.moves]);
+}
+
+/** Show a challenge, with the moves that the learner has made in it. @param {Card} card @param {string[]} moves */
+export function showSocketChallenge(card, moves) {
+  Object.assign(sandbox, { card, isChallenge: true, isAsking: false });
+  showMoves(moves);
 }
 
 /** Show the programs of a card, and the moves before its question. @param {Card} card */
@@ -69,5 +76,9 @@ export async function socketSurprises({ moves, facts, answer }, isChallenge = fa
       ? [texts.instead(texts.counts[kind](name), count, expectedCount)]
       : [];
   });
+  if (isChallenge && !sentences.length) {
+    const { trace: solution = trace } = await runExperiment(moves, moves);
+    sentences.push(...requestIdMistakes(trace, solution).map(({ kind, request }) => texts.idMistakes[kind](request)));
+  }
   return sentences.length ? [{ kind: "error", text: sentences.slice(0, 2).join(" ") }] : [];
 }

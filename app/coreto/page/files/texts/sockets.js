@@ -56,6 +56,11 @@ const en = {
   },
   /** @type {(what: string, count: number, wanted: string) => string} */
   instead: (what, count, wanted) => `${what}: ${count}, instead of ${wanted}.`,
+  /** @type {Record<string, (request: string) => string>} */
+  idMistakes: {
+    abandoned: (request) => `“${request}” never got its OK: a retry needs the same id.`,
+    reused: (request) => `“${request}” was sent again after its OK, and was dropped: a new message needs a new id.`,
+  },
   heads: { text: "text", map: "map", number: "number" },
   legend: "Bytes in hexadecimal. Blue says what follows: “map 2” is 2 fields, “text 7” is 7 bytes.",
   own: "Type your own message, and see its bytes",
@@ -112,6 +117,11 @@ const pt = {
     listed: (name) => `Servidores na lista de ${name}`,
   },
   instead: (what, count, wanted) => `${what}: ${count}, em vez de ${wanted}.`,
+  idMistakes: {
+    abandoned: (request) => `“${request}” ficou sem OK: o reenvio precisa do mesmo id.`,
+    reused: (request) =>
+      `“${request}” foi enviada de novo depois do OK, e foi descartada: mensagem nova precisa de id novo.`,
+  },
   heads: { text: "texto", map: "mapa", number: "número" },
   legend: "Bytes em hexadecimal. O azul diz o que vem: “mapa 2” são 2 campos, “texto 7” são 7 bytes.",
   own: "Digite a sua mensagem e veja os bytes dela",

@@ -1,0 +1,15 @@
+// Calls one function of the page's models: reads its name and arguments as JSON, and prints its result.
+
+import { readFileSync } from "node:fs";
+import { withEpochNames } from "../../app/coreto/page/files/model/epoch-names.js";
+import { isExternal, isLearner } from "../../app/coreto/page/files/model/machines.js";
+import { requestIdMistakes } from "../../app/coreto/page/files/model/request-ids.js";
+import { NOTHING, fold } from "../../app/coreto/page/files/model/state.js";
+
+function externalsAndLearners(events) {
+  const state = events.reduce((before, event) => fold(before, { event }), NOTHING);
+  return [isExternal, isLearner].map((holds) => Object.keys(state.roles).filter((name) => holds(state, name)));
+}
+
+const [name, ...values] = JSON.parse(readFileSync(0, "utf8"));
+console.log(JSON.stringify({ withEpochNames, requestIdMistakes, externalsAndLearners }[name](...values)));
