@@ -58,7 +58,7 @@ def announce_coordinator(context: Context, proxy: str, server: ListedServer, key
 
     `proxy` is the proxy's address for publishers.
     """
-    frames = write_announcement(server.name, server.rank, 0, 1, time.time())
+    frames = write_announcement(server.name, server.rank, epoch=0, clock=1, time=time.time())
     return publish_direct(context, proxy, frames, key=key)
 
 

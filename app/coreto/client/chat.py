@@ -1,4 +1,17 @@
-"""One object for everything that a user at the prompt needs: requests, subscriptions, and the state of the servers."""
+"""One object for everything that a user at the prompt needs: requests, subscriptions, and the state of the servers.
+
+A `Client` sends one request at a time, and a message may wait for seconds during an election. So `NetworkChat` has
+several clients, which do not wait for each other:
+
+- itself, for the user's commands;
+- `_poll_client`, for the regular check of the cluster's state;
+- `_admin`, for the user's questions about the cluster;
+- `background`, for other requests that the user does not wait for.
+
+Incoming messages arrive through an `InboxWorker`, a thread. The *reference* is the registry that lists the live
+servers. *Voters* count for majorities, and *learners* only copy the log. The *teacher* runs the cluster. A *protected*
+name works only with its secret *code*.
+"""
 
 from __future__ import annotations
 
@@ -90,7 +103,7 @@ class NetworkChat(Client):
         `key` returns the cluster's key; a cluster gets one when it is opened to other machines.
 
         `is_reference_guessed`: whether the reference may belong to another cluster than the broker. If so, the client
-        does not enter at its servers.
+        never falls back on the servers which that reference lists.
         """
         self._owns_context = context is None
         shared_context = context or make_context()
@@ -130,6 +143,7 @@ class NetworkChat(Client):
         self._skips_reference_until = -math.inf
         self._is_interactive = False
         self._timed_out_at = -math.inf
+        """When the latest request timed out."""
 
     def serve_person(self) -> None:
         """From now on, give up on a request before a person would take the prompt for frozen. The prompt itself
@@ -140,7 +154,8 @@ class NetworkChat(Client):
     def _request_timeout(self, now: float) -> float:
         if not self._is_interactive:
             return super()._request_timeout(now)
-        return QUEUED_SECONDS if now < self._timed_out_at + CHECK_SECONDS else PERSON_SECONDS
+        has_waited_behind_timeout = now < self._timed_out_at + CHECK_SECONDS
+        return QUEUED_SECONDS if has_waited_behind_timeout else PERSON_SECONDS
 
     def _data_or_raise(self, driver: SessionDriver, result: RequestResult, *, is_write: bool) -> dict[str, Any]:
         if result.code in ("silence", "unknown", "no_coordinator"):
@@ -185,7 +200,7 @@ class NetworkChat(Client):
             return user in self._admin.protected_names()
 
     def admitted_names(self) -> list[str]:
-        """Return the names that are with a device which the teacher has admitted, but not confirmed."""
+        """Return the names that the teacher has given to another device without checking which device has asked."""
         return list(self.ask("users", limit=1).get("admitted", ()))
 
     def has_code(self, user: str, code: str) -> bool:
@@ -241,7 +256,7 @@ class NetworkChat(Client):
         offset = None
         if answer.round_trip <= OFFSET_ROUND_TRIP_MAX:
             offset = answer.clock_offset(TIMESTAMP_KEY)
-        entry_server = self._poll_client.replied_at
+        entry_server = self._poll_client.replied_at  # empty if the reply came through the broker
         if entry_server and self._broker_answers():
             entry_server = ""
         server_rows = self._poll_reference(is_broker_up=not entry_server)
@@ -256,7 +271,8 @@ class NetworkChat(Client):
     def _poll_reference(self, *, is_broker_up: bool) -> list[dict[str, Any]] | None:
         """Return the reference's list of servers, or None if it does not answer."""
         # One lost packet can cost a second. So wait longer before the reference of a live machine counts as down.
-        is_likely_up = self._reference_was_up and is_broker_up and is_open(self._reference)
+        is_remote = is_open(self._reference)
+        is_likely_up = self._reference_was_up and is_broker_up and is_remote
         try:
             server_rows = self._request_server_list(REFERENCE_MS if is_likely_up else POLL_MS)
         except ClientError:

@@ -1,4 +1,15 @@
-"""The client for requests to the cluster. It sends one request at a time, and retries until it has a result."""
+"""The client for requests to the cluster. It sends one request at a time, and retries until it has a result.
+
+Each public method builds a request, and passes it down this chain, in the caller's thread:
+
+    `SocketGuard` (one thread at a time) -> `Session` (retries) -> `SessionDriver` (sockets) -> broker or server
+
+An *operation* is one call of a public method. It needs several requests if its answer has several pages (`Pager`).
+
+A *protected* name works only with its secret *code*. The *teacher* runs the cluster, and can give such a name to
+another device. A *place* is a conversation: a channel, or a user name with @ in front. A message has a `seq`, its
+number in its channel, and an `index`, its position in the replicated log.
+"""
 
 from __future__ import annotations
 
@@ -145,8 +156,9 @@ class Client:
         self._subscriptions: weakref.WeakValueDictionary[int, Subscription] = weakref.WeakValueDictionary()
         self._connect_seconds = SEARCH_SECONDS if self._cluster_id() else CONNECT_SECONDS
         self._operation_token = new_cancel_token()
-        """That of the operation which has used the sockets last."""
+        """The token that cancels the operation which has used the sockets last."""
         self._lifetime_token = new_cancel_token()
+        """Cancels all operations, also later ones."""
         self.replied_at = ""
         """The server at whose own port the latest reply arrived, or an empty string for the broker."""
         self.is_command_line = False
@@ -156,6 +168,7 @@ class Client:
         self.codes = Codes()
         """The codes of protected names. Each request carries the code of its user."""
         self._unconfirmed_codes = Codes()
+        """The codes of `protect` requests that may or may not have succeeded."""
         if cluster is not None:
             cluster._adopt(self)
 
@@ -281,6 +294,7 @@ class Client:
         ask = self._begin_operation()
         state = SubscriptionState(cursors=[], cluster="", index=0)
         for topic, name in names.items():
+            # "linear" (linearizable): the reply reflects every write that has been committed.
             data = ask("history", {"user" if user else "channel": name, "limit": 1, "level": "linear"})
             last_page = read_page(self.address, Fetch(topic, bool(user), LATEST), data)
             state.cursors.append(first_cursor(topic, bool(user), start_seqs.get(topic), last_page))
@@ -371,7 +385,7 @@ class Client:
         except RefusedError as refusal:
             if refusal.rule != "name_admitted":
                 raise
-        # Our code is older than that of the device which has the name now.
+        # The teacher has let another device use the name. Our code is older, so it can take the name back.
         self._ask_once(token, "protect", {"user": data.get(USER_FIELDS[service]), NAME_CODE: data.get(NAME_CODE)})
         return self._ask_once(token, service, data)
 
@@ -387,6 +401,7 @@ class Client:
     def _exchange(
         self, driver: SessionDriver, token: CancelToken, service: str, data: dict[str, Any]
     ) -> dict[str, Any]:
+        """Send a request, and run the driver's loop until the request has a result."""
         self._operation_token = token
         cancellation.check(token, self._lifetime_token)
         started_at = time.monotonic()
@@ -469,6 +484,8 @@ class Client:
     # Results.
 
     def _data_or_raise(self, driver: SessionDriver, result: RequestResult, *, is_write: bool) -> dict[str, Any]:
+        """Return the data of a successful request. The code of any other result is "silence" if no reply has arrived,
+        "unknown" if the request may have taken effect, or else that of a refusal."""
         if result.code == "ok":
             return result.data
         data = result.data
@@ -483,7 +500,8 @@ class Client:
         raise refusal_of(result.code, data, self._unreachable_text())
 
     def _no_reply_error(self, driver: SessionDriver, *, is_write: bool) -> ClientError:
-        if driver.replied_at is None:
+        has_ever_replied = driver.replied_at is not None
+        if not has_ever_replied:
             return UnreachableError(
                 self._no_reply_text() if driver.connections.was_connected else self._unreachable_text(),
                 "silence",

@@ -59,7 +59,8 @@ def best_status(client: Client) -> Answer:
         sent_at = time.perf_counter()
         status = client.status()
         answer = Answer(status, sent_at, received_at=time.perf_counter())
-        if status.get("quorum") is not False or status.get("has_lost_majority"):
+        is_cut_off = status.get("quorum") is False  # external servers do not send this field
+        if not is_cut_off or status.get("has_lost_majority"):
             return answer
         answers.append(answer)
     return answers[0]

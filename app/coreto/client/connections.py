@@ -1,4 +1,16 @@
-"""The connections of one client: to the broker, or to a server while the broker is down."""
+"""The connections of one client: to the broker, or to a server while the broker is down.
+
+The *endpoint* is where requests go: "broker" or "server". The state machine `EndpointChoice` chooses it, and
+`Connections` is its driver: it opens and closes the sockets, and reports to it what happens. A *probe* is a request
+that only tests whether an endpoint works. Each request begins with a *token*, a frame that comes back with its reply.
+ZeroMQ reports the events of a connection on a second socket, its *monitor*.
+
+The teacher's own programs prove who they are with their ZeroMQ routing id (`proves_identity`). The proof is a secret,
+so such a client is careful about where it connects.
+
+After a take-over, the broker runs on another computer. The `Directory`, which the clients of a process share, has its
+new address (`successor`, `moved_roles`).
+"""
 
 from __future__ import annotations
 
@@ -56,7 +68,9 @@ class ConnectionConfig(NamedTuple):
     @property
     def proves_identity(self) -> bool:
         """Whether the client's routing id proves who it is to the cluster on this computer."""
-        return self.name is not bytes and not self.directory.successor()
+        has_routing_ids = self.name is not bytes  # the default, `bytes`, makes empty ids
+        is_machine_replaced = has_routing_ids and bool(self.directory.successor())
+        return has_routing_ids and not is_machine_replaced
 
 
 class Reply(NamedTuple):
@@ -154,7 +168,8 @@ class RoundTripTimer:
 
 
 class Connections:
-    """Sends requests to the current endpoint. In each turn, call `replies`, then `update_endpoint`, then `send`."""
+    """Sends requests to the current endpoint. In each iteration of its loop, the caller calls `replies`, then
+    `update_endpoint`, then `send`."""
 
     def __init__(self, context: Context, config: ConnectionConfig, settings: Settings, lamport: Lamport) -> None:
         self._context = context
@@ -170,8 +185,11 @@ class Connections:
         self._shared_server_list = self.endpoint_choice.server_list
         self._connections: dict[Endpoint, Connection] = {}
         self._server_generation = 0
+        """The `EndpointChoice.generation` for which the connection to a server was opened."""
         self._active: Connection | None = None
+        """The connection to the current endpoint."""
         self._reopen_at = inf
+        """When to connect to the broker again; infinity unless that connection was lost."""
         self._last_checked: tuple[ServerList, Mapping[str, str]] | None = None
         """The list of servers and the successor that the connection to the broker was last compared with."""
         self.is_broker_far_and_silent = False
@@ -288,31 +306,35 @@ class Connections:
             self.endpoint_choice.on_connected()
 
     def _reconnect_if_broker_moved(self, now: float) -> None:
+        """Connect again if the broker has a new address."""
         config = self._config
         choice = self.endpoint_choice
         self._last_checked = choice.server_list, config.directory.successor()
         roles = choice.server_list.roles
-        if "broker" in roles and choice.address and not choice.has_broker:
+        has_left_broker = bool(choice.address) and not choice.has_broker
+        if has_left_broker and "broker" in roles:  # believe the servers about where the broker is now
             stays_on_this_host = is_here(host_of(config.broker)) and is_here(host_of(roles["broker"]))
             config.directory.moved_roles = {} if stays_on_this_host else roles
         connection = self._connections.get("broker")
         if connection and connection.address != self._broker_address():
-            self._on_connection_lost("broker", now, has_reconnected=True)
+            self._on_connection_lost("broker", now, has_reconnected=True)  # so it is opened again without a pause
 
     def _broker_address(self) -> str:
         address = self._config.directory.address_of("broker", self._config.broker)
         return address if self._may_connect_to(address) else self._config.broker
 
     def _may_connect_to(self, address: str) -> bool:
-        """Whether to connect to an address from a list of servers. The proof in a routing id counts only on this
-        computer, so a client that has one shows it to no other than the broker's."""
+        """Whether to connect to an address from a list of servers. A client whose routing id is a proof shows it only
+        to this computer and to the broker's. The reference never gets the proof."""
         config = self._config
         transport = address.partition(":")[0]
         host = host_of(address)
         if transport != config.broker.partition(":")[0]:
             return False
-        is_proof_hidden = not config.proves_identity or address == config.reference
-        return is_proof_hidden or transport != "tcp" or host == host_of(config.broker) or is_here(host)
+        sends_proof = config.proves_identity and address != config.reference
+        if not sends_proof or transport != "tcp":
+            return True
+        return host == host_of(config.broker) or is_here(host)
 
     def _send(self, endpoint: Endpoint, token: bytes, service: str, data: dict[str, Any], now: float) -> None:
         if timer := self._timers.get(endpoint):
@@ -358,14 +380,16 @@ class Connections:
                 self.endpoint_choice.on_handshake()
 
     def _open(self, endpoint: Endpoint, address: str) -> None:
+        is_remote = is_open(address)
         events = _DISCONNECTED
         if endpoint == "broker":
             events |= _CONNECTED | _HANDSHAKE
-        if is_open(address):
+        if is_remote:
             events |= _CONNECTED | _HANDSHAKE | _RETRIED
-        routing_id = self._config.name() if self._config.proves_identity and address != self._config.reference else b""
+        sends_proof = self._config.proves_identity and address != self._config.reference
+        routing_id = self._config.name() if sends_proof else b""
         self._connections[endpoint] = Connection(self._context, zmq.DEALER, address, events, routing_id)
-        if is_open(address):
+        if is_remote:
             self._timers[endpoint] = RoundTripTimer(self._round_trips, time.monotonic())
         self.on_opened(self._connections[endpoint])
 

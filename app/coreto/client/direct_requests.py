@@ -1,10 +1,16 @@
-"""Sends requests directly to the reference or to one server, and publications directly to the proxy."""
+"""Sends requests directly to the reference or to one server, and publications directly to the proxy.
+
+Each function opens a socket of its own, bypasses the broker, and does not retry. ZeroMQ connects in the background and
+never reports a failure to the sender. So the functions watch the socket's *monitor*, a second socket on which ZeroMQ
+reports events, and can tell the user whether nobody listens, the port needs a key, or the program does not answer.
+"""
 
 from __future__ import annotations
 
 import struct
 import time
 from collections.abc import Sequence
+from enum import Enum, auto
 from typing import Any, NamedTuple
 
 import zmq
@@ -37,6 +43,17 @@ _SUBSCRIBED = 1
 """The first byte of a subscription, as an XPUB socket receives it."""
 _EVENT = struct.Struct("=HI")
 """Event and value in a monitor's message. `zmq.utils.monitor` is not used, because it imports asyncio."""
+_FAILURE_STATUS = "erro"
+"""The `status` of a failed request. The course's protocol has the Portuguese word."""
+
+
+class _Peer(Enum):
+    """What is known about the other end of an open connection."""
+
+    SPEAKS_ZEROMQ = auto()
+    """The handshake has succeeded."""
+    SILENT = auto()
+    """There was no handshake. It may be an old version of ZeroMQ, a paused program, or some other program."""
 
 
 class Answer(NamedTuple):
@@ -88,16 +105,17 @@ def ask_direct(
     `key`, the request goes to the port for peers, which also accepts membership changes. `timeout_ms`
     replaces the usual waits for the connection and for the reply.
     """
-    socket, monitor = _monitored_socket(context, zmq.DEALER, _address_for_key(address, key), patient=True, key=key)
+    target = _address_for_key(address, key)
+    socket, monitor = _monitored_socket(context, zmq.DEALER, target, queue_until_connected=True, key=key)
     try:
         started_at = time.perf_counter()
-        _wait_connected(monitor, address, timeout_ms)
+        _wait_connected(monitor, address, timeout_ms)  # a silent peer gets the request too
         sent_at = time.perf_counter()
-        connect_ms = (
-            round(1000 * (sent_at - started_at)) if is_open(address) else 0
-        )  # connecting took some round trips too
+        # On a slow network, the reply gets as much extra time as connecting has taken.
+        connect_ms = round(1000 * (sent_at - started_at)) if _is_remote(address) else 0
         cancellation.check()
-        socket.send_multipart((DELIMITER, write_request(service, data, 1, time.time(), timestamp)))
+        lamport_value = 1  # this is the first and only message of the socket
+        socket.send_multipart((DELIMITER, write_request(service, data, lamport_value, time.time(), timestamp)))
         if not wait_for_message(socket, (timeout_ms or ANSWER_MS) + connect_ms):
             raise TimedOutError(
                 _("{address} received the request, but did not answer in time: try again.", address=address), "unknown"
@@ -117,9 +135,9 @@ def publish_direct(context: Context, address: str, frames: Sequence[bytes], *, k
     socket, monitor = _monitored_socket(context, zmq.XPUB, address, key=key)
     socket.linger = LINGER_MS
     try:
-        has_handshake = _wait_connected(monitor, address, handshake_ms=CONNECT_MS)
-        has_subscriber = _has_subscriber(socket, frames[0])
-        if not has_handshake and not has_subscriber:
+        peer = _wait_connected(monitor, address, handshake_ms=CONNECT_MS)
+        has_subscriber = _has_subscriber(socket, topic=frames[0])
+        if peer is _Peer.SILENT and not has_subscriber:
             raise _no_answer_error(address)
         socket.send_multipart(frames)
         return has_subscriber
@@ -141,7 +159,13 @@ def subscribed_socket(context: Context, address: str, topics: Sequence[str]) -> 
     return socket
 
 
+def _is_remote(address: str) -> bool:
+    """Whether the address is a TCP address other than loopback, so that a network may lie in between."""
+    return is_open(address)
+
+
 def _address_for_key(address: str, key: ClusterKey | None) -> str:
+    """Return the address of the port for peers if there is a key, or else `address` itself."""
     try:
         return inner_address(address, key)
     except ValueError as error:
@@ -149,7 +173,12 @@ def _address_for_key(address: str, key: ClusterKey | None) -> str:
 
 
 def _monitored_socket(
-    context: Context, socket_type: int, address: str, *, patient: bool = False, key: ClusterKey | None = None
+    context: Context,
+    socket_type: int,
+    address: str,
+    *,
+    queue_until_connected: bool = False,
+    key: ClusterKey | None = None,
 ) -> tuple[Socket, Socket]:
     """Return a socket that is connecting to `address`, and its monitor."""
     events = zmq.EVENT_CONNECTED | zmq.EVENT_DISCONNECTED | zmq.EVENT_HANDSHAKE_SUCCEEDED
@@ -157,19 +186,22 @@ def _monitored_socket(
         events |= zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL
     try:
         socket = connected_socket(
-            context, socket_type, address, queue_until_connected=patient, monitor_events=events, key=key
+            context, socket_type, address, queue_until_connected=queue_until_connected, monitor_events=events, key=key
         )
     except AddressError as error:
         raise UnreachableError(str(error), "refused") from None
     return socket, socket.get_monitor_socket()
 
 
-def _wait_connected(monitor: Socket, address: str, timeout_ms: int = 0, handshake_ms: int = HANDSHAKE_MS) -> bool:
-    """Return whether a handshake has succeeded. If not, a connection is open, and its other end is silent."""
+def _wait_connected(monitor: Socket, address: str, timeout_ms: int = 0, handshake_ms: int = HANDSHAKE_MS) -> _Peer:
+    """Wait for a connection, and then up to `handshake_ms` for ZeroMQ's handshake.
+
+    Raise `UnreachableError` if nobody accepts the connection, or if the other end closes it or requires a key.
+    """
     if address.startswith("inproc:"):
-        return True  # inside one process there is no handshake and no event
+        return _Peer.SPEAKS_ZEROMQ  # inside one process there is no handshake and no event
     started_at = time.monotonic()
-    is_remote = is_open(address)
+    is_remote = _is_remote(address)
     default_ms = REMOTE_CONNECT_MS if is_remote else CONNECT_MS
     connect_deadline = started_at + (timeout_ms or default_ms) / 1000
     deadline = connect_deadline
@@ -178,7 +210,7 @@ def _wait_connected(monitor: Socket, address: str, timeout_ms: int = 0, handshak
     while wait_for_message(monitor, _ms_until(deadline)):
         event, value = _EVENT.unpack(monitor.recv_multipart()[0])
         if event == zmq.EVENT_HANDSHAKE_SUCCEEDED:
-            return True
+            return _Peer.SPEAKS_ZEROMQ
         if event == zmq.EVENT_DISCONNECTED:  # the other end may close before it has said that it needs a key
             is_connected = False
             was_closed = True
@@ -199,7 +231,7 @@ def _wait_connected(monitor: Socket, address: str, timeout_ms: int = 0, handshak
             )
     if not is_connected:
         raise _closed_error(address) if was_closed else _no_answer_error(address)
-    return False
+    return _Peer.SILENT
 
 
 def _ms_until(deadline: float) -> int:
@@ -233,7 +265,7 @@ def _data_or_raise(address: str, raw: bytes) -> dict[str, Any]:
         data = read_reply(raw)[1]
     except UndecodableError:
         raise ProtocolError(_("The program at {address} does not use Coreto's protocol.", address=address)) from None
-    if data.get("status") == "erro":
+    if data.get("status") == _FAILURE_STATUS:
         raise RefusedError(error_text_of(data), str(data.get("code", "")), str(data.get("rule", "")))
     return data
 

@@ -1,4 +1,12 @@
-"""Where a cluster is. All clients of a process share one directory, and any address that works yields the others."""
+"""Where a cluster is. All clients of a process share one directory, and any address that works yields the others.
+
+On request, a server adds a `ServerList` to its reply: the id of its cluster, and the addresses of the servers and of
+the shared *roles* (broker, proxy, reference, journal). The directory keeps the latest list. So a client finds the
+servers even while the broker and the reference are down.
+
+The shared roles run on one computer. After a take-over, another computer has *replaced* it, and they have new
+addresses. The servers on the list include the *learners*, which copy the log but do not vote.
+"""
 
 from __future__ import annotations
 
@@ -35,8 +43,8 @@ class Directory:
         self.moved_roles: Mapping[str, str] = {}
         """The new addresses of `broker`, `proxy`, `reference` and `journal`, once their machine has been replaced."""
         self.successor: Callable[[], Mapping[str, str]] = dict
-        """In a window of `coreto up`: returns those addresses once this machine has been replaced. Its clients are
-        ordinary ones from then on."""
+        """Returns those addresses if it is this very computer that has been replaced, and else an empty mapping. The
+        clients of a replaced computer do not have the teacher's rights."""
         self.own_servers: Mapping[str, str] = {}
         """The servers with which this directory began."""
         self.round_trips = RoundTrips()
@@ -111,8 +119,9 @@ class Directory:
 
     def _ask_status(self, context: Context, addresses: Sequence[str]) -> list[ServerAnswer]:
         """Return the replies of these servers. The coordinator's comes last, because its list is the best."""
+        is_network_unmeasured = not self.round_trips.worst
         connect_times = _time_connections(
-            addresses, self.extended_timeout_ms(SERVER_TIMEOUT_MS), allow_slow_network=not self.round_trips.worst
+            addresses, self.extended_timeout_ms(SERVER_TIMEOUT_MS), allow_slow_network=is_network_unmeasured
         )
         if remote_times := [seconds for address, seconds in connect_times.items() if is_open(address)]:
             self.round_trips.add(min(remote_times))
@@ -140,7 +149,8 @@ def listening(
 
 
 def _time_connections(addresses: Sequence[str], timeout_ms: int, *, allow_slow_network: bool) -> dict[str, float]:
-    """Return the seconds that each address of `listening` took to accept the connection."""
+    """Connect to all addresses at once, each in a thread. Return the seconds that each one took to accept, and leave
+    out those that did not. For `allow_slow_network`, see `listening`."""
     timeout = timeout_ms / 1000
     probe_timeout = timeout + SILENT_SECONDS if allow_slow_network else timeout
     first_timeout = max(timeout, SILENT_SECONDS) if allow_slow_network else timeout
@@ -155,7 +165,8 @@ def _time_connections(addresses: Sequence[str], timeout_ms: int, *, allow_slow_n
             result = results.get(timeout=max(0.0, deadline - time.monotonic()))
             if result.seconds is not None:
                 connect_times[result.address] = result.seconds
-            if allow_slow_network and count == 0:
+            is_first_result = count == 0
+            if allow_slow_network and is_first_result:  # the others get the usual time from here on
                 deadline = time.monotonic() + timeout
     probes.close(0)  # a lookup of a name cannot be cancelled, and the others end within `probe_timeout`
     return {address: connect_times[address] for address in addresses if address in connect_times}

@@ -1,7 +1,17 @@
 """A thread that subscribes to topics, puts their messages in order, and fetches missing ones from the history.
 
 Several clients in one process (for example those of the browser tabs) can share the thread. Each client is a *reader*
-with its own topics and messages.
+with its own topics and messages. A *topic* is a channel, or the direct messages to a user.
+
+A publication from the proxy only says that a topic has something new. The reader's state machine, an `Inbox`, then asks
+for a *fetch*: a `history` request, whose reply has the messages. This thread is the driver of all inboxes:
+
+    other threads   `follow`, `leave`  -> `_Command` -> `on_message`
+    this thread     `turn`, one iteration of its loop: publications and replies go in, fetches go out
+    other threads   `received`, `arrivals`  <- the reader's queue
+
+The direct messages to a protected name are fetched with the name's secret *code*. An *external server* is one by
+another author. Its messages have no numbers and no history, so they are passed on as they are published.
 """
 
 from __future__ import annotations
@@ -137,11 +147,11 @@ class InboxWorker(Worker):
     def follow(self, topic: str, *, direct: bool, after: int = LATEST, reader: int = 0) -> None:
         """Subscribe to a topic. `after` is the number of the latest message that the reader already has; all later
         messages are received. By default, only new messages are received."""
-        self.send_command(msgspec.msgpack.encode(_Command(reader, True, topic, direct, after)))
+        self._send(_Command(reader, follow=True, topic=topic, direct=direct, after=after))
 
     def leave(self, topic: str = "", reader: int = 0) -> None:
         """Unsubscribe from a topic. If `topic` is empty, unsubscribe from all topics and remove the reader."""
-        self.send_command(msgspec.msgpack.encode(_Command(reader, False, topic)))
+        self._send(_Command(reader, follow=False, topic=topic))
 
     def received(self, reader: int = 0) -> list[Received]:
         """Return the messages that have arrived since the previous call, in order, without waiting. If a channel is
@@ -153,8 +163,11 @@ class InboxWorker(Worker):
         items = self._take_arrivals(reader)
         for item in items:
             if isinstance(item, ChannelChange) and item.change == "remove":
-                self.send_command(msgspec.msgpack.encode(_Command(reader, False, item.channel, was_removed=True)))
+                self._send(_Command(reader, follow=False, topic=item.channel, was_removed=True))
         return items
+
+    def _send(self, command: _Command) -> None:
+        self.send_command(msgspec.msgpack.encode(command))
 
     def _take_arrivals(self, reader: int) -> list[Received | ChannelChange]:
         state = self._readers.get(reader)
@@ -226,6 +239,10 @@ class InboxWorker(Worker):
             self._on_publication(frames, now)
         self._check_proxy(now)
         self._poll_connections(ready, now)
+        self._deliver_and_fetch(now)
+
+    def _deliver_and_fetch(self, now: float) -> None:
+        """Move the new messages of each inbox to its reader's queue, and send the fetches that the inboxes want."""
         # Readers share a request only if they have the same code: the reply may hold private messages.
         fetches: defaultdict[tuple[Fetch, str], list[_Reader]] = defaultdict(list)
         for reader_id, reader in self._readers.items():

@@ -1,5 +1,10 @@
-"""Lists the voters and learners, and promotes or demotes them, with requests sent directly to the coordinator
-(replication.md §9)."""
+"""Lists the voters and learners, and promotes or demotes them (docs/design/replication.md §9).
+
+A *voter* counts for majorities; a *learner* only copies the log. Only the coordinator can change who votes. So each
+request asks the *reference*, the registry of live servers, for the coordinator, and goes directly to that server.
+During an election there is none, so the lookup is repeated a few times. Users name a server by its name, or by its
+*rank*, the number that the reference has given it.
+"""
 
 from __future__ import annotations
 
@@ -139,7 +144,7 @@ class Membership:
         """Wait until each server has either answered the coordinator since now, or counts as down there.
 
         A server that was killed a moment ago still counts as alive, and a change that relies on it would leave no
-        majority (replication.md M3).
+        majority (rule M3 of replication.md).
         """
         coordinator = next((server for server in members.listed if server.name == members.coordinator), None)
         if coordinator is None:
@@ -151,7 +156,9 @@ class Membership:
             except ClientError:
                 return  # the request for the change reports it
             silences = status.get("silences", ())  # seconds since each server last answered the coordinator
-            if not any(elapsed <= silence < DEFAULTS.quorum_timeout for silence in silences):
+            # Such a server has not answered since we began to wait, but does not count as down yet.
+            is_any_in_doubt = any(elapsed <= silence < DEFAULTS.quorum_timeout for silence in silences)
+            if not is_any_in_doubt:
                 return
             cancellation.sleep(DEFAULTS.heartbeat)
 
@@ -166,10 +173,11 @@ class Membership:
                 return name, members
             # Right after an election, the coordinator does not know its learners yet, but the reference lists them.
             # A server that has only just started is not even there.
-            if attempt and not any(name_or_rank in (server.name, str(server.rank)) for server in members.listed):
+            is_listed = any(name_or_rank in (server.name, str(server.rank)) for server in members.listed)
+            if attempt > 0 and not is_listed:
                 break
         if not members.coordinator and any(server.name == name_or_rank for server in members.listed):
-            raise translated_refusal(RefusedError("", self._why_no_coordinator(members.listed) or "no_coordinator"), "")
+            raise _refusal_with_code(self._why_no_coordinator(members.listed) or "no_coordinator")
         names = ", ".join(members.names)
         raise RefusedError(
             _(
@@ -200,13 +208,14 @@ class Membership:
         code = self._why_no_coordinator([server for server in live_servers if server.address not in unreachable])
         if unreachable and not code:
             raise next(iter(unreachable.values()))
-        raise translated_refusal(RefusedError("", code or "no_coordinator"), "")
+        raise _refusal_with_code(code or "no_coordinator")
 
     def _why_no_coordinator(self, servers: Sequence[ListedServer]) -> str:
         """Ask the servers why there is no coordinator. Return the error code, or an empty string if none of them gives
         a reason."""
         for server in servers:
             try:
+                # A linearizable read needs a coordinator, so its refusal has the reason.
                 self._ask_server(server, "channels", {"level": "linear"})
             except RefusedError as error:
                 return error.code
@@ -216,6 +225,11 @@ class Membership:
 
     def _ask_server(self, server: ListedServer, service: str, data: dict[str, Any]) -> Answer:
         return ask_direct(self._context, server.address, service, timestamp=self._timestamp, **data)
+
+
+def _refusal_with_code(code: str) -> RefusedError:
+    """Return the error that explains an error code of the protocol in the user's language."""
+    return translated_refusal(RefusedError("", code), name="")
 
 
 def _candidates(live_servers: Sequence[ListedServer]) -> Sequence[ListedServer]:
@@ -228,9 +242,8 @@ def _candidates(live_servers: Sequence[ListedServer]) -> Sequence[ListedServer]:
             ),
             "refused",
         )
-    return [server for server in live_servers if server.coordinator] or [
-        server for server in live_servers if server.address
-    ]
+    coordinators = [server for server in live_servers if server.coordinator]
+    return coordinators or [server for server in live_servers if server.address]
 
 
 def _parse_members(data: dict[str, Any], live_servers: Sequence[ListedServer]) -> Members:

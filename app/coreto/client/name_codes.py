@@ -1,4 +1,8 @@
-"""The codes that a client knows for protected names."""
+"""The codes that a client knows for protected names.
+
+A user may *protect* their name. From then on, the servers accept a request under that name only with its *code*, a
+secret like a password.
+"""
 
 from __future__ import annotations
 

@@ -80,7 +80,11 @@ class Pager:
         return matches
 
     def places(self, query: Data, *, with_omitted: bool) -> PlacesState:
-        """Return the conversations of a user. `with_omitted`: also those that the first reply only names."""
+        """Return the conversations of a user.
+
+        A reply describes the first `PLACES_MAX` conversations, and lists only the names of the others as `omitted`.
+        `with_omitted`: ask for those too.
+        """
         data = self._ask("places", query)
         state = self._parse_places(data)
         omitted = data.get("omitted")
@@ -112,7 +116,8 @@ class Pager:
         return names
 
     def channel_details(self, key: str) -> Data:
-        """Return the `topics`, their `authors`, or the new names of `renamed` channels, by name."""
+        """Return one map of the replies to `channels`, by channel name. `key` is "topics", "authors" (who set each
+        topic), or "renamed" (the new names)."""
         details: Data = {}
         for page in self._name_pages(self._channels_with_all_details, "channels"):
             details |= _map_in(page, key)
@@ -137,7 +142,8 @@ class Pager:
             page = self._ask("channels", query | {"limit": limit})
             texts = [*_map_in(page, "topics").values(), *_map_in(page, "renamed").values()]
             size = sum(len(str(text).encode()) for text in texts)
-            if size + TEXT_BYTES <= LIST_BYTES_MAX:
+            has_room_for_another_text = size + TEXT_BYTES <= LIST_BYTES_MAX
+            if has_room_for_another_text:
                 return page
             limit //= 2
         raise self._too_long_error()

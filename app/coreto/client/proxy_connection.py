@@ -1,4 +1,9 @@
-"""A subscriber's connection to the proxy. It follows the proxy to a new address, and notices a pulled cable."""
+"""A subscriber's connection to the proxy. It follows the proxy to a new address, and notices a pulled cable.
+
+A pulled cable closes no connection. So ZeroMQ sends *pings* (heartbeats) to a proxy on another computer, and drops the
+connection if they are not answered in time. The timeout follows the measured round trips: with a worst round trip of
+0.5 s it must be at least 1,500 ms, and so it is 2,400 ms, twice `PING_TIMEOUT_MS`.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +28,7 @@ _EVENTS = zmq.EVENT_CONNECTED | zmq.EVENT_DISCONNECTED | zmq.EVENT_CONNECT_RETRI
 
 
 class ProxyConnection:
-    """A SUB socket, and the topics that it subscribes to whenever it is opened. Call `update` in each turn."""
+    """A SUB socket, and the topics that it subscribes to whenever it is opened. Call `update` before each `receive`."""
 
     def __init__(self, context: Context, directory: Directory, queue_max: int = PUBLICATIONS_QUEUE) -> None:
         """`queue_max`: the maximum of publications that wait in this process."""
@@ -102,7 +107,9 @@ class ProxyConnection:
     def _ping_timeout_ms(self, address: str) -> int:
         """Return the timeout of heartbeats to the proxy, in steps that double. Return 0, for no heartbeats, unless it
         is on another computer and known to be Coreto's: some ZeroMQ libraries of other people do not answer them."""
-        if self._directory.latest is None or not is_open(address):
+        is_coreto_cluster = self._directory.latest is not None  # only Coreto's servers send a list of servers
+        is_remote = is_open(address)
+        if not is_coreto_cluster or not is_remote:
             return 0
         minimum_ms = 1000 * PING_ROUND_TRIPS * self._directory.round_trips.worst
         timeout_ms = PING_TIMEOUT_MS

@@ -1,4 +1,7 @@
-"""The servers on the reference's list, and requests sent directly to them."""
+"""The servers on the reference's list, and requests sent directly to them.
+
+The *reference* is the registry of a cluster: it lists the live servers, and gives each one a number, its *rank*.
+"""
 
 from __future__ import annotations
 

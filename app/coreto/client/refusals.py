@@ -1,4 +1,9 @@
-"""Translates the servers' error messages into the user's language."""
+"""Translates the servers' error messages into the user's language.
+
+A refusal has a `code` (its kind), a `rule` (the key of its sentence in `SENTENCES`), and `fields` (the values for that
+sentence). For example, the rule "channel_unknown" has the field `name`. In a history, a *note* with a rule stands in
+place of a text that is hidden, erased or private.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Carries the requests of a `Session` over a client's connections, in the caller's thread."""
+"""Carries the requests of a `Session` over a client's connections, in the caller's thread.
+
+`Session` is the state machine that decides when to send and to retry; `Connections` has the sockets. A *turn* is one
+iteration of the caller's loop. Each attempt at a request has a *token*, a number that comes back with its reply.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +50,8 @@ class SessionDriver:
 
     def send(self, now: float) -> None:
         """Send the attempts that are due."""
-        if self.connections.update_endpoint(now, is_idle=self._session.is_idle):
+        has_new_endpoint = self.connections.update_endpoint(now, is_idle=self._session.is_idle)
+        if has_new_endpoint:
             self._session.on_disconnected(now)
         self._session.tick(now)
         if not self.connections.can_send:

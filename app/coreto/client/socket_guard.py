@@ -81,6 +81,7 @@ class SocketGuard(Generic[Sockets]):
         self._using_thread: int | None = None
         """The thread that is inside `use`."""
         self._is_damaged = False
+        """Whether the sockets must be replaced before their next use, because of an interruption or a fork."""
         self.sockets: Sockets | None = None
         self.is_closed = False
         self._owner = weakref.ref(owner)
@@ -127,7 +128,8 @@ class SocketGuard(Generic[Sockets]):
         """Close the sockets, once their current user has noticed. May be called from any thread, and again."""
         self._reset_after_fork()
         self.is_closed = True
-        if self._using_thread != threading.get_ident():  # if not, we are in a signal handler, and `_run` closes them
+        is_in_signal_handler = self._using_thread == threading.get_ident()
+        if not is_in_signal_handler:  # otherwise the interrupted `_run` closes them
             with self._lock:
                 self._close_sockets()
 

@@ -1,6 +1,10 @@
 """What `Client.subscribe` returns: one queue of unread messages, with a blocking front and a front for asyncio.
 
 A message leaves the queue only in the statement that returns it. So neither Ctrl-C nor a cancelled task can lose one.
+
+While the queue is empty, the reader itself runs a `SubscriptionDriver`, which fetches messages from the servers into
+the queue. One *turn* of the driver handles what has arrived, and sends the next request. A `SocketGuard` lets only one
+thread at a time use the driver, and replaces it after Ctrl-C or a fork.
 """
 
 from __future__ import annotations
@@ -14,7 +18,7 @@ from typing import TYPE_CHECKING, Self
 from coreto.client import arguments
 from coreto.client.errors import ClosedError, TimedOutError
 from coreto.client.socket_guard import InUseError, SharedContext, SocketGuard
-from coreto.client.subscription_driver import SubscriptionDriver, SubscriptionState
+from coreto.client.subscription_driver import ReadOutcome, SubscriptionDriver, SubscriptionState
 from coreto.net import cancellation
 from coreto.net.cancellation import CHECK_SECONDS
 from coreto.net.sockets import Context
@@ -129,11 +133,12 @@ class Subscription:
             self._wake_tasks()
 
     def _read(self, driver: SubscriptionDriver, called_at: float, seconds: float) -> None:
-        has_time = driver.read(called_at, called_at + seconds)
-        if not has_time and self._must_wait:
+        outcome = driver.read(called_at, called_at + seconds)
+        if outcome is ReadOutcome.TIME_OUT and self._must_wait:
             raise self._timeout_error(seconds, is_complete=driver.is_complete(called_at))
 
     def _timeout_error(self, seconds: float, *, is_complete: bool) -> TimedOutError:
+        """`is_complete`: False if the servers may have messages that could not be fetched in time."""
         sentences = [_("No message has arrived in {seconds} s.", seconds=f"{seconds:g}")]
         if self._state.outage:
             sentences.append(self._state.outage)
@@ -155,7 +160,7 @@ class Subscription:
         try:
             while self._must_wait:
                 try:
-                    deadline = self._guard.use(partial(self._turn, wait=wait), 0, _ASYNC_CONTEXT)
+                    deadline = self._guard.use(partial(self._turn, wait=wait), wait_seconds=0, shared=_ASYNC_CONTEXT)
                 except (InUseError, ClosedError):  # by another thread
                     deadline = time.monotonic() + CHECK_SECONDS
                 if deadline is not None:

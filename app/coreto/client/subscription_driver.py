@@ -1,8 +1,20 @@
-"""The sockets of a subscription. They are used by whoever waits for a message: a thread, or a task of asyncio.
+"""Fetches the messages of one `Subscription`. It has no thread: it runs in whoever waits for a message.
 
-At most one fetch is under way, and the topics take turns. So a slow reader holds two pages, and a slow link is not
-flooded. Nothing runs between two calls, so a caller that is about to time out first asks the servers whether a message
-has been stored meanwhile.
+Messages come only from `history` requests to the servers (*fetches*). PUB/SUB may lose publications, and anybody can
+forge one. So a publication from the proxy is only a *hint*: "fetch this topic now". Hints may be lost too, so each
+topic is also fetched at regular intervals (the *tail poll*). A *topic* is a channel, or a user's direct messages. If
+the user's name is protected, the fetch carries its secret, the *name code*.
+
+A *turn* is one iteration of the caller's loop: read hints and replies, and send the next fetch. At most one fetch is
+under way, for the topics in round robin. So a slow reader holds at most two pages, and a slow link is not flooded.
+
+Nothing runs between two calls. So a caller whose time is up first checks that it has missed nothing. For example:
+
+    0.0 s  The program stops reading.
+    3.0 s  Somebody's message is stored.
+    5.0 s  The program calls `receive(timeout=0)`. The topic is known only up to 0.0 s (`TopicReader.complete_at`), but
+           is needed up to 5.0 s (`_needed_until`). So a fetch is sent, and its reply brings the message.
+    5.4 s  Without a reply, the call would time out here (`REPLY_GRACE`).
 """
 
 from __future__ import annotations
@@ -12,6 +24,7 @@ import time
 import weakref
 from collections import defaultdict, deque
 from contextlib import suppress
+from enum import Enum, auto
 from typing import NamedTuple
 
 import msgspec
@@ -44,15 +57,24 @@ TAIL_POLL_PER_TOPIC = 0.1
 LOCAL_PACE = 0.005
 """Seconds between two fetches from a cluster that only this computer reaches. It has no rate limit by default."""
 REMOTE_STALENESS = 0.1
-"""For each topic, a poll of any other cluster may miss the messages of this many seconds. So polls in a loop stay below
-the rate limit."""
+"""If the cluster is not local, a call that times out may miss the messages of this many seconds, times the number of
+topics. So `receive(timeout=0)` in a loop stays below the rate limit."""
 REPLY_GRACE = 0.4
 """Seconds for which a caller whose time is up still waits for a fetch, counted from when that was sent."""
 ABSENCE_SECONDS = 1.0
 """After this many seconds without a turn, the cluster's silence is measured anew: no fetch was retried meanwhile."""
 
 _open_readers: weakref.WeakSet[TopicReader] = weakref.WeakSet()
-"""Those of all subscriptions in this process."""
+"""The readers of all subscriptions in this process."""
+
+
+class ReadOutcome(Enum):
+    """What the caller of `SubscriptionDriver.read` does next."""
+
+    GO_ON = auto()
+    """Take an unread message if there is one, or else call `read` again."""
+    TIME_OUT = auto()
+    """Take an unread message if there is one, or else give up."""
 
 
 class SubscriptionState(msgspec.Struct):
@@ -91,19 +113,21 @@ class SubscriptionDriver:
         self._config = config
         self._codes = codes
         self._settings = settings
-        self._session = Session(str, settings, config.directory.round_trips)
+        self._session = Session(new_id=_no_request_id, settings=settings, round_trips=config.directory.round_trips)
         self._session_driver = SessionDriver(context, config, settings, lamport, self._session)
         self._proxy = ProxyConnection(context, config.directory, HINTS_MAX)
         server_list = config.directory.latest
         is_opened_to_network = server_list is not None and "broker" in server_list.roles
         self._is_local = not is_open(config.broker) and not is_opened_to_network
+        """Whether only this computer can reach the cluster."""
         self._pending: _PendingFetch | None = None
         self._next_fetch_at = -math.inf
+        """No fetch is sent before this time."""
         self._silent_since = math.inf
-        """When the first fetch after the latest page was sent."""
+        """Since when the cluster has owed us a page; infinity if it owes none."""
         self._last_turn_at = time.monotonic()
         self._readers: deque[TopicReader] = deque()
-        """In the order of their turns."""
+        """A round robin: the first one may fetch next."""
         without_tail_poll = msgspec.structs.replace(settings, tail_poll=math.inf)  # see `_latest_tail_poll`
         for cursor in state.cursors:
             inbox = Inbox(without_tail_poll, LOCAL_PACE if self._is_local else FETCH_PACE)
@@ -118,7 +142,8 @@ class SubscriptionDriver:
     def turn(self, now: float, needed_until: float = -math.inf) -> None:
         """Read what has arrived, and send the fetch that is due, without waiting. `needed_until`: also fetch the topics
         that may lack messages from before this time."""
-        if self._silent_since != math.inf and now > self._last_turn_at + ABSENCE_SECONDS:
+        was_absent = now > self._last_turn_at + ABSENCE_SECONDS
+        if was_absent and self._silent_since != math.inf:
             self._silent_since = now
         self._last_turn_at = now
         self._session_driver.connections.open(now)
@@ -140,25 +165,22 @@ class SubscriptionDriver:
         next_tail_poll = self._latest_tail_poll() + self._tail_poll_interval()
         return min(deadline, next_tail_poll, *(reader.inbox.deadline() for reader in self._readers))
 
-    def read(self, called_at: float, timeout_at: float) -> bool:
-        """Take a turn, and wait a moment if it brings no message. Return False when the caller shall time out."""
+    def read(self, called_at: float, timeout_at: float) -> ReadOutcome:
+        """Take a turn, and wait a moment if it brings no message. `called_at`: when the program asked for a message."""
         if self._state.unread:  # another thread was faster
-            return True
+            return ReadOutcome.GO_ON
         now = time.monotonic()
         if now < timeout_at:
             self.turn(now)
             wait_until = timeout_at
-        else:
+        else:  # the time is up, but the servers may have a message of which we have not heard
             self.turn(now, self._needed_until(called_at))
-            if self.is_complete(called_at):
-                return False
-            grace = REPLY_GRACE + self._config.directory.round_trips.allowance
-            wait_until = min(self._silent_since + grace, timeout_at + self._settings.client_deadline)
-            if now >= wait_until:
-                return False
+            wait_until = self._end_of_grace(timeout_at)
+            if self.is_complete(called_at) or now >= wait_until:
+                return ReadOutcome.TIME_OUT
         if not self._state.unread:
             self._session_driver.wait(min(wait_until, self.deadline()), self._proxy.sockets)
-        return True
+        return ReadOutcome.GO_ON
 
     def is_complete(self, called_at: float) -> bool:
         """Whether every message has been fetched that had time to arrive before a call."""
@@ -168,7 +190,13 @@ class SubscriptionDriver:
         self._session_driver.close()
         self._proxy.close()
 
+    def _end_of_grace(self, timeout_at: float) -> float:
+        """Return until when a caller whose time was up at `timeout_at` still waits for the reply to a fetch."""
+        grace = REPLY_GRACE + self._config.directory.round_trips.allowance
+        return min(self._silent_since + grace, timeout_at + self._settings.client_deadline)
+
     def _needed_until(self, called_at: float) -> float:
+        """Return the time up to which all messages must have been fetched before a call may time out."""
         if self._is_local:
             return called_at
         return called_at - REMOTE_STALENESS * len(self._readers)
@@ -186,7 +214,7 @@ class SubscriptionDriver:
     def _fetch_if_due(self, now: float, needed_until: float) -> None:
         if self._pending is not None or now < self._next_fetch_at:
             return
-        for _turn in range(len(self._readers)):
+        for _position in range(len(self._readers)):
             reader = self._readers[0]
             self._readers.rotate(-1)
             if fetch := reader.due_fetch(now, needed_until):
@@ -201,7 +229,7 @@ class SubscriptionDriver:
         query = fetch.query() | {"min_index": self._state.index}
         if reader.has_new_hint:
             # Only the coordinator is sure to have the message. A follower learns of the commit some milliseconds later.
-            query["level"] = "linear"
+            query["level"] = "linear"  # linearizable: the read sees every committed write
             reader.has_new_hint = False
         self._session.submit("history", self._codes.added_to("history", query), now)
         self._session_driver.send(now)
@@ -250,7 +278,9 @@ class SubscriptionDriver:
 
     def _on_outage(self, pending: _PendingFetch, now: float) -> None:
         pending.reader.restart(now)
-        if now < self._silent_since + REPLY_GRACE and now > pending.sent_at + ABSENCE_SECONDS:
+        has_silence_just_begun = now < self._silent_since + REPLY_GRACE  # `turn` restarts it after an absence
+        is_fetch_old = now > pending.sent_at + ABSENCE_SECONDS
+        if has_silence_just_begun and is_fetch_old:
             return  # the fetch has expired while nobody was reading, so the cluster may be well
         self._next_fetch_at = now + POLL_INTERVAL
         if not self._state.outage:
@@ -274,19 +304,24 @@ class SubscriptionDriver:
 
     def _read_hints(self, now: float) -> None:
         address = self._proxy_address()
-        state_changes = [] if self._proxy.update(address) else [False]
-        state_changes += self._proxy.state_changes()
+        is_connection_kept = self._proxy.update(address)
+        proxy_states = self._proxy.state_changes()
         hints = self._proxy.receive(HINTS_MAX)
-        if len(hints) == HINTS_MAX:  # the proxy may hold many more old ones, and drops them with the connection
+        has_overflowed = len(hints) == HINTS_MAX
+        if has_overflowed:  # the proxy may hold many more old hints, and drops them with the connection
             self._proxy.close()
             self._proxy.update(address)
-            state_changes.append(False)
         bodies_by_topic: defaultdict[bytes, list[bytes]] = defaultdict(list)
         for topic, body in map(topic_and_body, hints):
             bodies_by_topic[topic].append(body)
         for reader in self._readers:
-            for is_up in state_changes:
+            # An inbox polls the history more often while the proxy is down. A new connection begins as down.
+            if not is_connection_kept:
+                reader.inbox.on_proxy(now, is_up=False)
+            for is_up in proxy_states:
                 reader.inbox.on_proxy(now, is_up=is_up)
+            if has_overflowed:
+                reader.inbox.on_proxy(now, is_up=False)
             if bodies := bodies_by_topic.get(reader.cursor.topic.encode()):
                 _pass_latest_hint(reader, bodies, now)
 
@@ -298,9 +333,15 @@ class SubscriptionDriver:
         has_same_transport = address.partition(":")[0] == broker.partition(":")[0]
         if not has_same_transport:
             return ""
-        if is_open(broker) and is_loopback(host_of(address)):
+        is_broker_remote = is_open(broker)
+        if is_broker_remote and is_loopback(host_of(address)):  # the servers mean the broker's computer, not ours
             return with_host(address, host_of(broker))
         return address
+
+
+def _no_request_id() -> str:
+    """Only writes need an id, and a subscription sends none."""
+    return ""
 
 
 def _pass_latest_hint(reader: TopicReader, bodies: list[bytes], now: float) -> None:

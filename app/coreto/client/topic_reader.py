@@ -2,6 +2,8 @@
 
 Messages come only from the history (replication.md §8). A publication is merely a hint to fetch now, so hints may be
 dropped freely. This module has no sockets; `subscription_driver` has them.
+
+A *topic* is a channel, or the direct messages to a user. Its messages are numbered 1, 2, 3 … by their `seq`.
 """
 
 from __future__ import annotations
@@ -21,9 +23,11 @@ class Cursor(msgspec.Struct):
 
     topic: str
     direct: bool
+    """Whether the topic is a user, and not a channel."""
     last_seq: int
     """The seq of the latest message that has been fetched."""
     channel_id: int
+    """The log index at which the channel was created. It stays the same when the channel is renamed."""
 
 
 def first_cursor(topic: str, direct: bool, after: int | None, last_page: HistoryPage) -> Cursor:
@@ -36,7 +40,7 @@ def first_cursor(topic: str, direct: bool, after: int | None, last_page: History
 
 
 class TopicReader:
-    """An `Inbox` for the topic of a cursor."""
+    """Reads the topic of a cursor. Its `Inbox` decides when to fetch, and which messages of a reply are new."""
 
     def __init__(self, cursor: Cursor, inbox: Inbox, now: float) -> None:
         self.cursor = cursor
