@@ -8,7 +8,8 @@ the user's name is protected, the fetch carries its secret, the *name code*.
 A *turn* is one iteration of the caller's loop: read hints and replies, and send the next fetch. At most one fetch is
 under way, for the topics in round robin. So a slow reader holds at most two pages, and a slow link is not flooded.
 
-Nothing runs between two calls. So a caller whose time is up first checks that it has missed nothing. For example:
+Nothing runs between two calls. So a caller whose time is up first checks that it has missed nothing. With a cluster on
+this computer:
 
     0.0 s  The program stops reading.
     3.0 s  Somebody's message is stored.

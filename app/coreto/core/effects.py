@@ -1,7 +1,11 @@
 """The effects that a state machine returns: actions for its driver.
 
 The driver must perform them in order. Effects that must wait for a `Persist` are returned only after the driver has
-called `persisted` (replication.md §3, D1).
+called `persisted`: a server says nothing that a crash could make untrue (rule D1 of docs/design/replication.md).
+
+The *derived tables* hold the chat's state, which results from applying the log. Their *checkpoint* is the last log
+index that they include, and the *state hash* sums up all changes until then. A *snapshot* is a copy of another server's
+tables. A *replica id* names a server. An *external server* is one by another author.
 """
 
 from __future__ import annotations
@@ -71,8 +75,10 @@ class Persist(Effect, frozen=True):
 
 def persist_discarding_tables(checkpoint: int) -> Persist:
     """Return the write that empties the derived tables, which have the state after the entry at `checkpoint`."""
-    meta = ("is_copy", (0,)), ("rebuilds_to", (checkpoint,))
-    return Persist(0, meta=meta, snapshot=SnapshotWrite(clear=True, install=(0, 0)))
+    is_unverified_snapshot = ("is_copy", (0,))  # false: the new tables come from our own log
+    takes_no_snapshot_until = ("rebuilds_to", (checkpoint,))
+    install_empty_tables = SnapshotWrite(clear=True, install=(0, 0))  # no rows, at index 0 with the hash 0
+    return Persist(number=0, meta=(is_unverified_snapshot, takes_no_snapshot_until), snapshot=install_empty_tables)
 
 
 class Reload(Effect, frozen=True):
@@ -113,7 +119,7 @@ class ReplyTo(Effect, frozen=True):
 
 
 class AppendStream(Effect, frozen=True):
-    """Append a message with these entries to the stream, if the last message there has the number `after`."""
+    """Append a message with these entries to the NATS JetStream stream, if its last message has the number `after`."""
 
     after: int
     batches: tuple[Batch, ...]
@@ -159,7 +165,7 @@ class Report(Effect, frozen=True):
 
 
 class Halt(Effect, frozen=True):
-    """Stop this server without changing its files (replication.md D8)."""
+    """Stop this server without changing its files, because going on could harm the others (rule D8)."""
 
     reason: Sentence
 

@@ -1,6 +1,9 @@
 """The interfaces that the state machines rely on.
 
 A driver provides the stored log, the tables, and random numbers. `core.consensus` provides the `SharedLog`.
+
+The *coordinator* is Raft's leader, and its *epoch* is Raft's term. A *batch* is a run of log entries that are stored
+together. The *derived tables* hold the state that results from applying the log.
 """
 
 from __future__ import annotations
@@ -17,7 +20,7 @@ Value = tuple[str | int | float | bytes, ...]
 
 
 class DamagedRange(msgspec.Struct, frozen=True):
-    """A range of damaged log entries (replication.md D5)."""
+    """A range of log entries that are damaged on disk (rule D5 of docs/design/replication.md)."""
 
     first: int
     last: int
@@ -94,7 +97,7 @@ class SharedLog(Protocol):
 
     @property
     def accepts_commands(self) -> bool:
-        """Whether `propose` may be called. Only the coordinator may call it, and not during a handover."""
+        """Whether `propose` may be called. That needs `is_coordinating`, and no handover to another server."""
 
     def propose(self, now: float, commands: list[Command]) -> int:
         """Append commands to the log, and return the index of the first one. The commands may be lost if another server

@@ -1,6 +1,11 @@
 """The times and limits of the protocol (replication.md §16).
 
 Times are in seconds. The settings affect availability, not safety. Their names are also keys in the files of scenarios.
+
+The *coordinator* is Raft's leader. It sends log entries to its followers in APPEND messages; a candidate asks for votes
+with PREPARE. The *rank* of a server is its priority in elections. *Voters* count for majorities, and *learners* only
+copy the log. The *reference* lists the live servers. A *copy* is one sending of a request from the broker to a server.
+The *derived tables* hold the state that results from applying the log.
 """
 
 from __future__ import annotations
@@ -93,7 +98,7 @@ class Settings(msgspec.Struct, frozen=True):
     sync_deadline: float = 0.5
     """A clock round ignores clocks that have not answered after this time."""
     dialect: Dialect | None = None
-    """The dialect of the clients that connect to a role, or None for the protocol itself."""
+    """The message format of the clients that connect to a role, if they speak another one than Coreto's."""
     client_rate: float = 0.0
     """Maximum requests per second from one client, or 0 for no limit."""
     votes_by_hand: bool = False

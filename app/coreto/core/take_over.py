@@ -10,7 +10,7 @@ There is no election. Each take-over has a *generation*: the newest number that 
 text that breaks a tie. The highest generation wins. Servers store the description of the machine that they follow
 (`FirstMachine`), and show it to anybody in the lab who asks. So machines learn of each other only through servers.
 
-Three parts decide:
+Three parts decide. T1 to T8 are the rules of docs/design/take-over.md.
 
 - `next_with_key` and `next_without_key` make the description with which a take-over begins (T1).
 - `Claimant` runs in every `coreto up` of a lab. In rounds, it *asks* all servers whom they follow. It steps down if it
@@ -224,7 +224,13 @@ class Claimant:
         return effects
 
     def _adopt_newest(self, credible: list[FirstMachine]) -> list[StoreFirstMachine | StepDown]:
-        """Step down for a higher generation, or follow our successor to its new address (T5)."""
+        """Handle the newest credible description, if it is newer than ours.
+
+        - It has our own address: it is ours, and we have lost our file. We stay first (T7).
+        - It has our generation at another address: it is ours too, from before a move. We stay first, unless a machine
+          with a copy of our data folder has outbid us (T8).
+        - Otherwise we step down, or follow our successor to its new address (T5).
+        """
         if not credible or not is_newer(credible[0], self.first):
             return []
         own = self.first
@@ -252,7 +258,8 @@ class Claimant:
 
     def _needs_call(self, followed: FirstMachine, *, is_connected: bool) -> bool:
         """Whether to call a server that follows `followed` (T6)."""
-        if not followed.teacher == self.first.teacher == self._key.public:
+        all_have_our_key = followed.teacher == self.first.teacher == self._key.public
+        if not all_have_our_key:
             return False  # the server would refuse our key, or our successor has another one
         if self.is_replaced:
             # Servers that had followed us must not stay behind, even if the successor cannot reach them just now.

@@ -3,7 +3,7 @@
 Theory of operation. If the broker has both external servers and Coreto's own, every second client is served by the
 external ones. A client stays with one kind of server, because the other kind does not have its messages. Requests that
 every server of the course has decide which kind it is. Coreto's own clients are always served by Coreto's servers,
-and so is a client that sends the code of a name.
+and so is a client that sends the secret code of a protected name, which external servers do not know.
 
 Each request is sent once, to the next external server in turn. There are no retries, because these servers would
 execute a request twice. If no reply arrives within the time limit, the client gets `unknown`, or `no_coordinator` if
@@ -78,7 +78,14 @@ class ExternalDispatch:
 
     def should_handle(self, route: Route, raw: bytes, *, is_reachable: bool) -> bool:
         """Return whether a request should go to an external server. `is_reachable`: whether an external server is
-        connected."""
+        connected. If the broker has both kinds of server, the first case that applies decides:
+
+        1. The client belongs to Coreto's servers already: no.
+        2. No external server is connected, or the client needs Coreto's servers: no, from now on.
+        3. The request is invalid, or not one for external servers: no, this time.
+        4. The client belongs to the external servers already: yes.
+        5. The client is new: yes for every second one, from now on.
+        """
         if self._is_alone:
             return True
         connection = route[0]

@@ -1,4 +1,4 @@
-"""Decides which cluster a broker or a reference serves: only one at a time (replication.md M7).
+"""Decides which cluster a broker or a reference serves: only one at a time (rule M7 of docs/design/replication.md).
 
 A broker that gave requests to two clusters would lose messages: each cluster stores only its own. `coreto up` tells its
 broker and its reference the id of its cluster. Any other broker or reference serves the first cluster that it hears
@@ -59,7 +59,7 @@ class ServedCluster:
         return True
 
     def is_free_for(self, cluster: str, now: float, *, was_served: bool) -> bool:
-        """Return whether `cluster`, which is not served yet, may be served from now on."""
+        """Record a heartbeat of `cluster`, which is not served yet, and return whether it may be served from now on."""
         waiting = self._waiting.get(cluster)
         if waiting is None or now - waiting.last_heartbeat_at > self._heartbeat_timeout:
             self._waiting.pop(cluster, None)
@@ -69,7 +69,8 @@ class ServedCluster:
             waiting = self._waiting[cluster] = WaitingCluster(since=now, last_heartbeat_at=now)
         waiting.last_heartbeat_at = now
         is_served_cluster_gone = not self._is_fixed and now - self._last_heartbeat_at >= REPLACE_AFTER
-        return is_served_cluster_gone and (was_served or now - waiting.since >= self._heartbeat_timeout)
+        has_waited_long_enough = now - waiting.since >= self._heartbeat_timeout
+        return is_served_cluster_gone and (was_served or has_waited_long_enough)
 
     def serve(self, cluster: str, now: float) -> None:
         self._cluster = cluster
@@ -77,7 +78,10 @@ class ServedCluster:
 
     def must_stop(self, cluster: str) -> bool:
         """Return whether the servers of `cluster`, which is waiting, must stop."""
-        return self._is_fixed or self._last_heartbeat_at - self._waiting[cluster].since >= self._heartbeat_timeout
+        if self._is_fixed:
+            return True
+        seconds_both_were_alive = self._last_heartbeat_at - self._waiting[cluster].since
+        return seconds_both_were_alive >= self._heartbeat_timeout
 
     def record_refusal(self, replica: str) -> bool:
         """Remember that a server was told to stop, and return whether this should be reported."""

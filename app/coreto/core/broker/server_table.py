@@ -86,6 +86,7 @@ class ServerTable:
             return None
         servers = list(self.by_link.values())
         if needs_coordinator:
+            # A stranded server is a non-voter that hears no coordinator.
             servers = [server for server in servers if not server.ready.is_stranded] or servers
         self._round_robin += 1
         first = self._round_robin % len(servers)

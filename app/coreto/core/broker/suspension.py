@@ -3,6 +3,13 @@
 The time limit of a request counts from its arrival. While the broker is suspended, requests wait in its socket, and
 their clients are already counting. If the broker gave them the whole limit, it would reply after the clients have
 given up.
+
+A request that is read right after a suspension may have waited since its beginning. But it keeps enough of its limit
+(`broker_budget`, 4.5 s) to be sent to a server once (`copy_left_min`, 1 s). So it counts as at most 3.5 s old:
+
+    suspended       read at   counts as arrived at   time left
+    10 s to 12 s    12 s      10 s                   2.5 s
+    10 s to 20 s    20 s      16.5 s                 1 s
 """
 
 from __future__ import annotations
@@ -24,7 +31,9 @@ class SuspensionDetector:
         self._settings = settings
         self._last_iteration_at = inf
         self._suspended_at = inf
+        """When the latest suspension began."""
         self._backlog_until = -inf
+        """Requests that are read before this time may have waited during that suspension."""
 
     def on_iteration(self, now: float, *, has_servers: bool) -> None:
         # The heartbeats of a server cause at least three iterations a second. Without a server, a gap means nothing.
@@ -34,9 +43,10 @@ class SuspensionDetector:
         self._last_iteration_at = now
 
     def arrival_time(self, now: float, *, has_servers: bool) -> float:
-        """Return when a request that is read at `now` may have arrived. There is always time left to send one copy."""
-        if now != self._last_iteration_at:
+        """Return when a request that is read at `now` may have arrived."""
+        if now != self._last_iteration_at:  # requests are read before the loop calls `on_iteration`
             self.on_iteration(now, has_servers=has_servers)
         if now >= self._backlog_until:
             return now
-        return max(self._suspended_at, now - self._settings.broker_budget + self._settings.copy_left_min)
+        earliest_with_time_to_send = now - self._settings.broker_budget + self._settings.copy_left_min
+        return max(self._suspended_at, earliest_with_time_to_send)

@@ -1,6 +1,7 @@
 """What the broker remembers about a request until it is answered.
 
-A client may make several *attempts* at one request. The broker may send the servers several *copies* of it.
+A client may make several *attempts* at one request. The broker may send the servers several *copies* of it. A copy is
+in flight until it is refused or lost. A write that was not refused may be in the log, and so may still take effect.
 """
 
 from __future__ import annotations
@@ -16,8 +17,9 @@ class RequestCopy(msgspec.Struct):
 
     number: int
     link: bytes
+    """The connection of that server."""
     incarnation: int
-    """Of the server, when the copy was sent."""
+    """How often that server had been started. After a restart it does not answer earlier copies."""
     is_lost: bool = False
     """Whether the server is gone or answered `unknown`. The copy may still be in the log."""
     is_refused: bool = False

@@ -6,7 +6,8 @@ to the current name.
 
 A *conversation* (`place`, in the protocol) is a channel, or a user with @ in front. The empty name means all of them.
 
-Commands before version 8 stored read positions under names. The first command that uses ids moves all these rows.
+Each command in the log has the version of the rules by which it is applied. Those before version 8 stored read
+positions under names, and an old log still has them. The first command that uses ids moves all these rows.
 """
 
 from __future__ import annotations

@@ -6,6 +6,11 @@ The tables store codes, not sentences.
 
 A write may be in the log several times. `deduplication` makes sure that it is executed only once.
 
+A *topic* is a channel or a user: whatever messages are sent to. (The line that describes a channel is called its topic
+too.) A *place* is one of a user's conversations. A *protected* name has an owner, who knows its secret code; a *claim*
+asks the *teacher*, who runs the cluster, for such a name. A *machine* is the address of the computer that sent a write.
+A refusal names a *rule*, the key of the sentence that explains it. The *state hash* lets servers compare their states.
+
 An old log still produces the same state and the same state hash. So no command changes a table that its version did not
 have, and the order of the writes to the tables must never change.
 """
@@ -177,7 +182,7 @@ class Chat:
         topic = find_user(self.tables, user)
         if topic is None:
             if has_channel_row(self.tables, user):  # a channel had this name, and its messages may be stored under it
-                may_take_name = command.target == user  # never before version 10
+                may_take_name = command.target == user  # the command says so; those before version 10 never do
                 if not may_take_name:
                     return refused("name_is_channel", index)
                 self.tables.put("channels", (user,), ChannelRow("", "", unique_messages_key(user, index)))

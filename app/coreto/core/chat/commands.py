@@ -1,4 +1,15 @@
-"""Turns the write of a client into a command of the log."""
+"""Turns the write of a client into a command of the log.
+
+Every command has a kind, the broker's `key` and the client's `id` (both serve to detect repetitions), a user, a target
+and a text. Subclasses add fields. To keep the log small, a message gets the simplest class that is enough:
+
+- `Command`: no further fields;
+- `SourcedCommand`: also `machine`, the address of the sender's computer;
+- `MarkedCommand`: also whether the teacher wrote it, and whether it is private.
+
+The *teacher* runs the cluster. A *protected* name works only with its secret code; the text of a `protect` or a `claim`
+(a request for somebody's protected name) is the hash of a code. A *place* is one of a user's conversations.
+"""
 
 from __future__ import annotations
 
@@ -107,7 +118,8 @@ def _moderate_command(request: Moderate, key: RequestKey, incoming: Incoming, lo
 
 
 def _former_channel(user: str, chat: Chat) -> str:
-    """Return the user's name if a channel has had it, or else an empty string."""
+    """Return the target of a login: the user's name if a channel has had it, which allows the user to take it over, or
+    else an empty string."""
     return user if has_channel_row(chat.tables, user) else ""
 
 

@@ -1,7 +1,8 @@
 """How commands of `APPLY_VERSION` 1 (`OldCommand`) recognise a client's retry. Today's rules are in `deduplication`.
 
-An old log must still produce the same state and the same state hash, so these rules never change. Version 1 had two
-kinds of id:
+Every command in the log keeps the version of the rules by which it is applied. An old log must still produce the same
+state, so these rules never change. A client gives each write an *id*, and a retry has the same one; it gets the stored
+*outcome* of the first attempt. Version 1 had two kinds of id:
 
 - `<client session>:<number>`. The table `sessions` has each client session, and `session_outcomes` its latest outcomes.
 - Any other text. The table `ids` has its outcome, and `id_order` lists these ids by log index, so that they can expire.

@@ -1,5 +1,8 @@
 """The teacher's decisions: who may write, and which messages are hidden.
 
+The *teacher* runs the cluster, and can *close* the class (nobody else writes), turn on *slow mode* (a pause between two
+messages), *mute* a user, and *hide* messages. A *rule* is the key of the sentence that explains a refusal.
+
 Theory of operation. Each decision is a log entry and changes the table `moderation`, so all servers store it. The
 coordinator checks each new write against this table before the write enters the log. `core.server.teacher_decisions`
 makes sure that the table is current then.
@@ -8,8 +11,8 @@ A muted user could log in again under another name. So the computer from which t
 has the computer of each write. Slow mode limits each name and each computer. Many users behind one address count as one
 computer.
 
-Anybody can write under a name that is not protected. So muting the author of such a message mutes only the computer
-that sent it, and not the name.
+Anybody can write under a name that is not protected by a secret code. So muting the author of such a message mutes only
+the computer that sent it, and not the name.
 
 Somebody who is late can log in while the class is closed, but the new name is not listed until the class is open.
 
@@ -66,7 +69,7 @@ def rows_for_decision(command: ModerateCommand, index: int, tables: Tables) -> I
     match command.action:
         case "close" if command.hides_newcomers:
             yield _row(_CLOSED, "", listed_until(tables) or index)
-        case "close":
+        case "close":  # a command from before version 10 of the log, which hides no newcomers
             yield _row(_CLOSED, "", 1)
         case "open":
             yield _row(_CLOSED, "", None)

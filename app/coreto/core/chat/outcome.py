@@ -15,12 +15,14 @@ class Outcome(NamedTuple):
     """The result of a command."""
 
     code: str
+    """Either "ok", or the kind of the refusal."""
     rule: str
     """The key of the sentence that explains a refusal."""
     position: int
     """The log index at which the command was executed. A retry has the index of the first attempt."""
     seq: int
-    """The number of the stored message in its channel, or among the direct messages to its receiver."""
+    """The number of the stored message in its channel, or among the direct messages to its receiver. A login and a
+    claim return another number here (see `Chat`)."""
 
 
 Execute = Callable[[int, Entry, Command], Outcome]

@@ -1,5 +1,8 @@
 """Protected names: who may write and read as a user (replication.md §7, "Protected names").
 
+A user *protects* a name with a secret *code*, and is its *owner* from then on. The *teacher*, who runs the cluster, can
+give the name a new code, pass it to a device that has asked for it (a *claim*), or *free* it, so that it has no owner.
+
 Theory of operation. The table `owners` has the hash of the code of each protected name. It changes only through the
 log. `Owners.check` is the one guard: a server calls it before it answers a read, and the coordinator before a write
 enters the log. `core.server.teacher_decisions` makes sure that the table is current then.
@@ -9,7 +12,12 @@ owned their name already when it was written. So the next owner of a freed name 
 
 A device that the teacher has *admitted* without comparing its digits (see `name_requests`) counts as such a next owner.
 The one before it is kept in `earlier_owners`, and takes the name back with `protect`. An older code beats a newer one,
-until the teacher confirms a device or makes a new code.
+until the teacher confirms a device or makes a new code. (Such an *earlier* owner is not a *former* one: that is who had
+a name when it was freed.) For example:
+
+    index 10  Ana protects "ana" with the code A.
+    index 50  The teacher admits a device with the code B. It can use the name, but not read older private messages.
+    index 60  Ana sends `protect` with A. The name is hers again, and B is refused.
 
 Wrong codes are not counted, because a classmate could use such a count to lock the owner out. A code is too long to be
 guessed.

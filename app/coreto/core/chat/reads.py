@@ -1,6 +1,13 @@
 """Answers the read requests `users`, `channels`, `history`, `search` and `places` from the tables and the log.
 
 The tables say which messages exist, and at which log index. Their texts are read from the log.
+
+A *topic* is a channel or a user: whatever messages are sent to. (The line that describes a channel is called its topic
+too.) The `seq` of a message is its number in its topic. A *place* is one of a user's conversations: a channel, or a
+user name with @ in front. The id of a channel, `created`, is the log index of its creation, and survives a renaming.
+
+The *teacher* can hide messages, mute users, and close the class. A *protected* name has an owner, who knows its secret
+code; the teacher may have *admitted* another device to it. A text that a reader may not see is replaced with a note.
 """
 
 from __future__ import annotations
@@ -59,6 +66,7 @@ def answer_read(
     if isinstance(request, Users | Channels):
         return list_names(request, chat)
     if isinstance(request, History) and request.channel:
+        # A "linear" (linearizable) read sees every committed write.
         return _channel_history(request, chat, log, catalogue, is_current=incoming.level == "linear")
     assert isinstance(request, History | Places | Search)
     if request.user and not user_exists(chat.tables, request.user):
@@ -133,7 +141,7 @@ def _channel_topics(after: str, last: str, chat: Chat) -> dict[str, dict[str, An
 
     An empty `after` or `last` means no bound. Texts that do not fit into a reply are left out.
     """
-    before: Key = (last + "\0",) if last else ()
+    before: Key = (last + "\0",) if last else ()  # the bound is exclusive, and this is the first key after `last`
     rows = chat.tables.scan("channels", (), after=(after,) if after else (), before=before, limit=LIST_ROWS_MAX)
     rows_with_text: list[tuple[str, ChannelRow]] = []
     for (name,), value in rows:
@@ -327,6 +335,7 @@ def places(request: Places, chat: Chat, log: ReplicatedLog) -> dict[str, Any]:
     Each conversation includes the number of its unread messages. If `after` is set, return only the conversations that
     changed after this log index.
     """
+    # 1. Choose the conversations. The row with the empty name says how far the user has read all of them.
     rows = chat.tables.scan("places", (request.user,), limit=READ_POSITIONS_MAX)
     positions = defaultdict(ReadPosition, read_positions(chat.tables, rows))
     all_read_until = positions.pop("", ReadPosition()).read
@@ -336,6 +345,7 @@ def places(request: Places, chat: Chat, log: ReplicatedLog) -> dict[str, Any]:
     conversations = [name for name in by_recency[:PLACES_MAX] if positions[name].changed > request.after]
     omitted = [name for name in by_recency[PLACES_MAX:] if positions[name].changed > request.after]
 
+    # 2. Sort the unread direct messages by sender. An overview also has the chats that the user has never opened.
     unread_direct: dict[str, list[dict[str, Any]]] = {}
     if not request.after or any(name.startswith("@") for name in conversations):
         for message in _unread_messages(request, request.user, all_read_until, chat, log):
@@ -346,6 +356,7 @@ def places(request: Places, chat: Chat, log: ReplicatedLog) -> dict[str, Any]:
     if is_overview:
         conversations += [name for name in unread_direct if name not in conversations]
 
+    # 3. Count the unread messages of each conversation.
     summaries = []
     for name in conversations:
         is_joined = positions[name].joined > 0

@@ -1,4 +1,9 @@
-"""Creates the `data` of replies in the form of the course protocol (protocol.md §2)."""
+"""Creates the `data` of replies in the form of the course protocol (protocol.md §2).
+
+That protocol fixes the words for `status`: "OK" for a stored message, and the Portuguese "sucesso" and "erro" for other
+successes and for failures. Coreto adds to an error its `code` (its kind) and its `rule`, the key of its sentence in the
+`Catalogue` of translations. A message has a `seq`, its number in its channel, and an `index`, its position in the log.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +39,7 @@ def outcome_data(outcome: Outcome, command: Command, catalogue: Catalogue) -> di
         return {**error_data(outcome.code, outcome.rule, catalogue, name=name), **data}
     if command.kind in ("login", "protect"):
         data |= {"user": command.user, "seq": outcome.seq}
-    if command.kind == "claim":
+    if command.kind == "claim":  # a request for a protected name, which the teacher recognises by its digits
         data |= {"user": command.user, "digits": outcome.seq, "seconds": REQUEST_SECONDS}
     return {"status": "sucesso", "description": "", **data}
 
@@ -65,12 +70,14 @@ def message_row(seq: int, index: int, entry: Entry) -> dict[str, Any]:
 
 
 def _marks(command: MarkedCommand) -> dict[str, Any]:
+    """Return the fields that say that the teacher wrote a message, or that it is private. False ones are left out."""
     marks = {"by_teacher": command.by_teacher, "private": command.is_private}
     return {mark: True for mark, is_set in marks.items() if is_set}
 
 
 def is_readable(row: dict[str, Any], user: str, owners: Owners) -> bool:
-    """Whether the sender or receiver `user` may see the text of a `message_row`."""
+    """Whether the sender or receiver `user` may see the text of a `message_row`. A private one is only for somebody who
+    owned that name already when it was written."""
     return "private" not in row or owners.owned_at(user, row["index"])
 
 

@@ -1,11 +1,12 @@
 """Finds the messages that contain some words, in the whole history (replication.md §8, "Search").
 
-Theory of operation. A search goes through the segments of the index (`word_index`) from the newest to the oldest, and
-each names the entries that have all words. Entries that are in no segment yet are read from the log, so the result
-never depends on the index.
+Theory of operation. The inverted index (`word_index`) has *segments*, each for a range of log entries. For a word, a
+segment returns a *bitmap* whose bit n stands for its nth entry. It does the same for a *head*: an author with a channel
+or receiver. A search goes through the segments from the newest to the oldest, and intersects the bitmaps of its words.
+Entries that are in no segment yet are read from the log, so the result never depends on the index.
 
-One request does a limited amount of work, because the server does nothing else meanwhile. The reply says where to go
-on, and any server can do that.
+One request does a limited amount of *work*, an estimate of processor time, because the server does nothing else
+meanwhile. The reply says where to go on, and any server can do that.
 
 The index has every message command of the log, also refused, repeated and hidden ones, under the name that the channel
 had then. So each match is looked up in the tables `messages` and `moderation`.
@@ -84,7 +85,7 @@ class _Search:
         while self.before > 1 and self._work < WORK_MAX:
             segment = self._indexer.segment_before(self.before)
             last_indexed = segment.last if segment else 0
-            if segment and last_indexed >= self.before - 1:
+            if segment and last_indexed >= self.before - 1:  # the segment has the next entry to search
                 first = segment.first
                 candidates = self._candidates_in_segment(segment)
             else:

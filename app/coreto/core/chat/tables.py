@@ -4,6 +4,13 @@ Changes stay in memory until there are many, and are then written to disk in one
 new changes, then at those that are being written, then at the disk. All changes up to the log index `checkpoint` are on
 disk. After a restart, the later entries of the log are applied again. Each write also updates the checksums of its
 tables (see `checksums`).
+
+The changes in memory form *layers*. With two disk writes under way, a read goes through these from right to left:
+
+    disk | layer of write 7 | layer of write 8 | new changes
+
+`take_writes` hands the new changes to a disk write and begins an empty layer; `persisted` drops the layers that have
+reached the disk. The *state hash* is a running hash of all changes, by which servers compare their states.
 """
 
 from __future__ import annotations
@@ -91,6 +98,7 @@ class Tables:
         self._in_flight: list[int] = []
         """The numbers of the disk writes under way."""
         self._tracked: list[Changes] = []
+        """The collections that `track` has returned."""
         self._cache: dict[str, dict[Key, Value | None]] = {name: {} for name in CACHED}
         """Rows in memory: all rows of a resident table, some rows of a cached one."""
         self._cache |= {name: self._read_whole_table(name) for name in RESIDENT}
@@ -100,6 +108,7 @@ class Tables:
         """The stored rows of growing tables that the new changes replace."""
         self._checksums = {table: checksum for (table,), (checksum,) in self._read_whole_table("checksums").items()}
         self._cursors: set[TableCursor] = set()
+        """The tables that `read_next` is going through. A write must correct their running checksums."""
 
     @property
     def has_changes(self) -> bool:
@@ -173,7 +182,9 @@ class Tables:
         """Return the next rows of a table, without the `unwritten` changes. At the end of the table, raise
         `WrongTablesError` unless all rows add up to its checksum. Call `close` for a cursor that is given up."""
         table = cursor.table
-        rows = self._scan(self._layers[:-1], table, (), cursor.after, (), limit, False)
+        rows = self._scan(
+            self._layers[:-1], table, prefix=(), after=cursor.after, before=(), limit=limit, reverse=False
+        )
         cursor.advance(rows)
         cursor.is_done = len(rows) < limit
         if not cursor.is_done:
@@ -256,6 +267,7 @@ class Tables:
         return [(table, self._old_rows(table), _without_deleted(changes[table])) for table in CHECKED if changes[table]]
 
     def _old_rows(self, table: str) -> Collection[Row]:
+        """Return the rows that the new changes replace or delete, as they are on disk or on their way there."""
         if table in GROWING:
             return self._replaced.get(table, ())
         changed_rows = self._layers[-1][table]
@@ -269,7 +281,8 @@ class Tables:
         )
 
     def _read_whole_table(self, table: str) -> dict[Key, Any]:
-        return dict(self._view.scan(table, (), (), (), _NO_LIMIT, False))
+        no_bound: Key = ()
+        return dict(self._view.scan(table, no_bound, no_bound, no_bound, _NO_LIMIT, reverse=False))
 
     def _read_uncached(self, table: str, key: Key) -> Value | None:
         for changes in reversed(self._layers):

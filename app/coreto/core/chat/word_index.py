@@ -6,7 +6,8 @@ vocabulary, which is much shorter than the texts, and reads the entries only for
 vocabulary has the *heads* of the messages: who wrote to whom. A *term* is a word or a head.
 
 The *offset* of an entry is its log index minus the segment's `first`. A set of entries is a list of offsets, or a
-*bitmap*: an integer whose bit n stands for offset n. So common words are intersected at once.
+*bitmap*: an integer whose bit n stands for offset n. So common words are intersected at once. For example, a segment
+begins at index 100, and the entries 100 and 102 have the word "hello". Its offsets are 0 and 2, and its bitmap 0b101.
 
 The newest segment is in memory and grows. When it is full, it is stored in the tables `search` and `postings`, and
 never changes again. A server adds entries only while nothing is written. After a longer pause it also stores the newest
@@ -385,7 +386,12 @@ class Indexer:
         return self._save_at if self._growing.last > self._last_saved else inf
 
     def fill(self, now: float) -> bool:
-        """Add some entries if they are due; return whether the tables have new rows."""
+        """Do the work that is due, and return whether the tables have new rows. There are three cases:
+
+        - The log has grown a moment ago: nothing is due.
+        - A whole step of entries waits: add some steps. A segment that gets full is stored.
+        - Fewer wait, and the pause is long: store the growing segment as it is.
+        """
         progress = self._log.last.index, self._chat.applied
         if progress != self._progress:
             self._progress = progress

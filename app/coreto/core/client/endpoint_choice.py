@@ -16,6 +16,23 @@ reply comes first, and nothing changes. All these timeouts grow with the measure
 
 A request that is under way may be stored although its reply is lost. So the client leaves an endpoint that works only
 while it waits for no reply.
+
+The state has two parts. `_BrokerState` is what we know about the broker, and `_ServerState` how far the search is:
+
+    SEARCHING -> CHOSEN     a server has answered its probe
+    CHOSEN    -> IN_USE     the client waits for no reply, or the broker does not work
+    any state -> SEARCHING  the server fails, another one is better, or the broker works again (`_begin_search`)
+
+Probes go out only while a server is wanted. A remote broker whose cable is pulled, on a fast network:
+
+    0.0 s  A request is sent.
+    0.4 s  No reply (`_probe_at`): the broker gets a probe.
+    1.1 s  No reply to that (`_probe_deadline`): the broker is SUSPECTED, and the coordinator gets a probe.
+           It answers, and requests go to it. If it did not, the next server would be tried at 1.35 s (`_search_at`).
+           From now on the broker gets a probe every second (`_probe_broker_at`), until it answers one.
+
+An endpoint on this computer gets no such early probe. It has failed if it owes a reply for 4.8 s (`_reply_deadline`).
+A timer that is not running is infinity.
 """
 
 from __future__ import annotations
@@ -52,8 +69,11 @@ BROKER_PROBE_INTERVAL = 1.0
 _DOUBLINGS_MAX = 8
 """Keeps the exponent of the backoff small; `SEARCH_TIMEOUT_MAX` is reached earlier."""
 _NO_SERVICE = frozenset({"no_coordinator", "unknown"})
+"""Error codes of a request that no coordinator has answered."""
 _CUT_OFF = _NO_SERVICE | {"no_quorum"}
 """Codes of a server that may be cut off from the others."""
+_PREFERS_EVERY_ADDRESS: Callable[[str], bool] = bool
+"""True for every address, so that none comes before the coordinator's."""
 
 
 class Probe(NamedTuple):
@@ -69,6 +89,12 @@ class _BrokerState(Enum):
     WORKING = "working"
 
 
+class _ServerState(Enum):
+    SEARCHING = "no server is chosen; the one at `address`, if any, is being probed"
+    CHOSEN = "the search has ended at `address`, but requests do not go there yet"
+    IN_USE = "requests go to the server at `address`"
+
+
 class EndpointChoice:
     """The driver holds a connection to the broker, and one to `address` unless that is empty. It opens the second one
     anew whenever `generation` changes. It sends requests to `current`."""
@@ -78,7 +104,7 @@ class EndpointChoice:
         settings: Settings,
         through: Through = "either",
         reference: str = "",
-        is_preferred: Callable[[str], bool] = bool,
+        is_preferred: Callable[[str], bool] = _PREFERS_EVERY_ADDRESS,
         round_trips: RoundTrips | None = None,
         allowed_servers: Mapping[str, str] | None = None,
     ) -> None:
@@ -101,20 +127,21 @@ class EndpointChoice:
         self._reply_deadline = inf
         """When the current endpoint counts as failed, unless it answers."""
         self._probe_at = inf
+        """When to probe the current endpoint, unless it answers."""
         self._probe_deadline = inf
+        """When the current endpoint counts as failed, unless it answers that probe."""
         self._search_at = inf
         """When to try the next address."""
         self._awaits_candidate = False
         """Whether `_search_at` is the end of a wait for a server, which a slow network prolongs."""
         self._untried_addresses: list[str] = []
+        """The rest of the current round of the search."""
         self._search_rounds = 0
         self._fallback_address = ""
         """The latest server that has answered a probe, but had no coordinator."""
-        self._is_server_chosen = False
-        """Whether the search has ended, at `address`."""
-        self._is_using_server = False
-        """Whether requests go to the chosen server."""
+        self._server_state = _ServerState.SEARCHING
         self._should_leave_server = False
+        """Whether to search again as soon as no reply from the server is awaited."""
         self._probes: list[Probe] = []
         self.address = ""
         """The address of the second connection: a server, or the reference."""
@@ -124,7 +151,7 @@ class EndpointChoice:
     @property
     def current(self) -> Endpoint | None:
         """Where to send requests, or None if they must wait."""
-        if self._is_using_server:
+        if self._server_state is _ServerState.IN_USE:
             return "server"
         return None if self._broker_state is _BrokerState.ABSENT else "broker"
 
@@ -142,6 +169,10 @@ class EndpointChoice:
     def has_broker(self) -> bool:
         """Whether the broker works, as far as we know."""
         return self._broker_state is _BrokerState.WORKING
+
+    @property
+    def _is_using_server(self) -> bool:
+        return self._server_state is _ServerState.IN_USE
 
     # Connections.
 
@@ -169,7 +200,7 @@ class EndpointChoice:
             if not self._is_using_server:
                 self._clear_timeouts()
             self._leave_broker(now + CONNECT_GRACE if has_reconnected else now)
-        elif self._is_server_chosen:
+        elif self._server_state is not _ServerState.SEARCHING:
             self._begin_search(now)
 
     def on_other_cluster(self, now: float) -> None:
@@ -195,16 +226,18 @@ class EndpointChoice:
 
     def _learn_from_reply(self, endpoint: Endpoint, data: dict[str, Any], now: float) -> None:
         code = str(data.get("code"))
+        is_from_coreto_server = "server" in data  # Coreto's servers put their name into their replies
         if endpoint == "server":
             if code in _CUT_OFF:
                 self._should_leave_server = True
-        elif code in _NO_SERVICE and "server" not in data:  # the broker reaches no server
+        elif code in _NO_SERVICE and not is_from_coreto_server:  # the broker's own error: it reaches no server
             self._suspect_broker(now)
         elif self._broker_state is _BrokerState.SUSPECTED:
             self._broker_state = _BrokerState.WORKING
+        is_from_coreto = is_from_coreto_server or "code" in data  # the errors of Coreto's broker have a code
         if server_list := take_server_list(data):
             self._on_server_list(endpoint, server_list, now)
-        elif not self.server_list.servers and "server" not in data and "code" not in data:
+        elif not self.server_list.servers and not is_from_coreto:
             self._reference = ""  # the cluster is not one of Coreto's
 
     def _on_server_list(self, endpoint: Endpoint, server_list: ServerList, now: float) -> None:
@@ -229,20 +262,23 @@ class EndpointChoice:
         if endpoint == "broker":
             self._learn_from_reply(endpoint, data, now)
             return
-        if self._is_server_chosen:
+        has_search_ended = self._server_state is not _ServerState.SEARCHING
+        if has_search_ended:
             return
         if self.address == self._reference and SERVER_LIST_KEY not in data:
             self._reference = ""  # it is not one of Coreto's
         server_list = take_server_list(data)
         if server_list is not None and self._is_our_cluster(server_list):
             self._on_candidate_reply(server_list, has_coordinator=data.get("quorum") is True)
-        if self._is_server_chosen:
+        has_fallback_after_first_round = self._fallback_address and self._search_rounds == 1
+        if self._server_state is _ServerState.CHOSEN:
             self._search_at = inf
-        elif self._untried_addresses or (self._fallback_address and self._search_rounds == 1):
+        elif self._untried_addresses or has_fallback_after_first_round:
             self._search_at = now  # try the next address at once
             self._awaits_candidate = False
 
     def _on_candidate_reply(self, server_list: ServerList, *, has_coordinator: bool) -> None:
+        """Go on with the search, after the reference or a server of our cluster has answered its probe."""
         old_addresses = self.server_list.servers.values()
         self.server_list = server_list
         if self.address == self._reference:
@@ -250,7 +286,7 @@ class EndpointChoice:
                 address for address in self._addresses_by_preference() if address not in old_addresses
             ]
         elif has_coordinator or self._search_rounds > 1:
-            self._is_server_chosen = True
+            self._server_state = _ServerState.CHOSEN
             self._fallback_address = ""
         else:
             self._fallback_address = self.address
@@ -258,31 +294,47 @@ class EndpointChoice:
     # Time.
 
     def tick(self, now: float, *, is_idle: bool) -> None:
-        """Call this after handling the input. `is_idle`: whether the client waits for no reply."""
+        """Call this after handling the input. `is_idle`: whether the client waits for no reply.
+
+        The order of the steps matters: a failure in step 2 leads to the probe of step 5 in the same call.
+        """
+        # 1. A reply is late: ask the endpoint whether it is alive.
         if now >= self._probe_at and self.current:
-            # Leaving a server closes its connection, so it gets more time than the broker, whose connection stays.
-            round_trip = self._round_trips.worst if self._is_using_server else self._round_trips.median
-            self._probe_at = inf
-            self._probe_deadline = now + PROBE_TIMEOUT + 2 * round_trip
-            self._probes.append(Probe(self.current, "status"))
+            self._probe_endpoint(self.current, now)
+        # 2. The endpoint has failed.
         if now >= min(self._reply_deadline, self._probe_deadline):
-            self._clear_timeouts()
-            if self._is_using_server:
-                self._begin_search(now)
-            else:
-                self._suspect_broker(now)
-        may_leave = is_idle or not self._is_using_server
+            self._on_endpoint_failed(now)
+        # 3. Drop a server that is bad or not needed, unless that could lose a reply.
+        is_using_server = self._server_state is _ServerState.IN_USE
+        may_leave = is_idle or not is_using_server
         has_needless_connection = self.address != "" and not self._wants_server
         if may_leave and (self._should_leave_server or has_needless_connection):
             self._begin_search(now)
-        if self._is_server_chosen and not self._is_using_server and (is_idle or not self.has_broker):
-            self._is_using_server = True
+        # 4. Move to the chosen server, unless a working broker still owes a reply.
+        if self._server_state is _ServerState.CHOSEN and (is_idle or not self.has_broker):
+            self._server_state = _ServerState.IN_USE
             self._clear_timeouts()
+        # 5. Go on with the search.
         if now >= self._next_search_at():
             self._probe_next_address(now)
+        # 6. Find out whether a suspected broker is back.
         if now >= self._next_broker_probe_at():
             self._probe_broker_at = now + BROKER_PROBE_INTERVAL
             self._probes.append(Probe("broker", "status"))
+
+    def _probe_endpoint(self, endpoint: Endpoint, now: float) -> None:
+        # Leaving a server closes its connection, so it gets more time than the broker, whose connection stays.
+        round_trip = self._round_trips.worst if self._is_using_server else self._round_trips.median
+        self._probe_at = inf
+        self._probe_deadline = now + PROBE_TIMEOUT + 2 * round_trip
+        self._probes.append(Probe(endpoint, "status"))
+
+    def _on_endpoint_failed(self, now: float) -> None:
+        self._clear_timeouts()
+        if self._is_using_server:
+            self._begin_search(now)
+        else:
+            self._suspect_broker(now)
 
     def deadline(self) -> float:
         """Return when to call `tick` next."""
@@ -318,7 +370,7 @@ class EndpointChoice:
         return self._search_at
 
     def _next_broker_probe_at(self) -> float:
-        if self._is_using_server and self._broker_state is _BrokerState.SUSPECTED:
+        if self._server_state is _ServerState.IN_USE and self._broker_state is _BrokerState.SUSPECTED:
             return self._probe_broker_at
         return inf
 
@@ -330,7 +382,7 @@ class EndpointChoice:
             self._leave_broker(now)
 
     def _leave_broker(self, start_at: float) -> None:
-        if not self.address:
+        if not self.address:  # otherwise a search is under way, or has found a server
             self._begin_search(start_at)
 
     def _begin_search(self, start_at: float) -> None:
@@ -338,8 +390,7 @@ class EndpointChoice:
         if self._is_using_server:
             self._clear_timeouts()
         self._connect("")
-        self._is_server_chosen = False
-        self._is_using_server = False
+        self._server_state = _ServerState.SEARCHING
         self._should_leave_server = False
         self._awaits_candidate = False
         self._untried_addresses = []

@@ -1,9 +1,12 @@
 """Delivers every message of a topic once and in order.
 
-Theory of operation (replication.md §8). PUB/SUB may lose messages, and anybody can publish. So a publication is only a
-hint that the topic has a new message. The inbox then requests the `history` and delivers what it returns. If no
-publication arrives for a while, it also requests the history, because the latest publication may have been lost.
-While the proxy is down, it asks much more often; so the history takes the proxy's place.
+Theory of operation (replication.md §8). A *topic* is a channel, or the direct messages to a user. PUB/SUB may lose
+messages, and anybody can publish. So a publication only *announces* that the topic has a new message. The inbox then
+requests the `history` (a *fetch*) and delivers what it returns. The next fetch of a topic is due:
+
+- soon, if the topic is *behind*: a message has been announced, but not delivered;
+- after `POLL_INTERVAL`, while the proxy is down, so that the history takes the proxy's place;
+- otherwise after `Settings.tail_poll` without news, because the latest publication may have been lost.
 
 The messages of a channel have the numbers 1, 2, 3 … If the channel is deleted and created again, they begin at 1 again.
 But log indexes always increase. So they show whether a message is new.
@@ -79,7 +82,7 @@ class Topic(msgspec.Struct, eq=False):
     created: int = 0
     """The log index at which the channel was created, or 0 if it is unknown."""
     about: str = ""
-    """The topic of the channel."""
+    """The line of text that describes the channel. Users call that its topic."""
     renamed_by: str = ""
     """The user who renamed the channel last."""
     pending_name: str = ""
@@ -108,13 +111,15 @@ class Inbox:
     """Puts messages in order. `take` returns what to show, and `fetches` returns the requests to send."""
 
     def __init__(self, settings: Settings, pace: float = FETCH_PACE) -> None:
-        """A shorter `pace` is for single messages. It grows with a page, so that a busy topic is read in batches."""
+        """`pace`: seconds between two fetches, for each topic and for each message in the latest reply, but at most
+        `FETCH_PACE` for each topic. So a single message comes quickly, and a busy topic is read in batches."""
         self._pace = pace
         self._settings = settings
         self._topics: dict[str, Topic] = {}
         self._deliveries: list[Publication | ChannelChange] = []
         self._fetches: list[Fetch] = []
         self._polls_until = float("-inf")
+        """Up to this time the proxy is not relied on. Infinity while it is down."""
 
     def follow(self, name: str, *, direct: bool, now: float, after: int = LATEST, created: int = 0) -> None:
         """Subscribe to a topic. Deliver the messages after message `after`; by default, only new messages.
@@ -137,9 +142,7 @@ class Inbox:
         if topic is None:
             return  # a SUB socket also receives topics that only begin like ours
         topic.last_activity_at = now
-        if (
-            publication.seq == 0 and not publication.change
-        ):  # from an external server without seqs, so there is no history to fetch
+        if publication.seq == 0 and not publication.change:  # from another author's server, which has no history
             self._deliveries.append(publication)
         elif publication.index > topic.complete_index:
             topic.announced_index = max(topic.announced_index, publication.index)
@@ -319,7 +322,8 @@ class Inbox:
 
 def _is_stale(topic: Topic, fetch: Fetch, page: HistoryPage) -> bool:
     """Whether a reply must be ignored, because the subscription has moved on since its fetch."""
-    is_for_other_position = (fetch.after == LATEST) != (topic.last_seq == LATEST) or fetch.after > topic.last_seq
+    has_start_changed = (fetch.after == LATEST) != (topic.last_seq == LATEST)  # only one of them knows where to begin
+    is_for_other_position = has_start_changed or fetch.after > topic.last_seq
     is_for_other_channel = topic.created not in (fetch.created, page.created)
     is_older_than_last_reply = 0 < page.index < topic.complete_index
     return is_for_other_position or is_for_other_channel or is_older_than_last_reply

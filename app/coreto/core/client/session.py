@@ -7,11 +7,13 @@ and the outcome of one is unknown, the result is `unknown`.
 An error counts only if it is the reply to the latest attempt. An earlier attempt may fail although a later one
 succeeds, for example because the user has logged in since.
 
-Only one broker can order the attempts of a write. So if an attempt is in doubt and any went directly to a server, a
-refusal is `unknown`: the other attempt may still arrive and succeed.
+A request goes through the broker, or *directly* to a server while the broker is down. Only one broker can order the
+attempts of a write. So if an attempt is in doubt and any went directly to a server, a refusal is `unknown`: the other
+attempt may still arrive and succeed.
 
-The broker knows only the replies that it has passed on (§8). So a read is `linear` if it goes directly to a server, or
-if this client has seen more there than through the broker.
+A client must never read an older state than it has seen (§8). For a read of the usual level, `session`, the broker
+ensures that, but it knows only the replies that it has passed on. So a read gets the level `linear` (linearizable: the
+coordinator answers it) if it goes directly to a server, or if this client has seen more there than through the broker.
 """
 
 from __future__ import annotations
@@ -31,7 +33,7 @@ from coreto.wire.services import READS, WRITES
 RETRY_PAUSE = 0.2
 """Seconds before a refused request is retried."""
 ATTEMPTS_MAX = 1_000_000
-"""Maximum attempts of one request."""
+"""Maximum attempts of one request. A token holds both numbers: 7,000,002 is attempt 2 of request 7."""
 
 _RETRYABLE_CODES = frozenset({"no_coordinator", "overloaded", "unknown"})
 
@@ -200,7 +202,8 @@ def _earlier_attempt_may_succeed(request: OpenRequest, refusal: dict[str, Any]) 
     """Whether an earlier attempt of a refused write may still arrive, and be stored."""
     if not request.may_be_in_log or request.service not in WRITES:
         return False
-    is_forbidden = "index" not in refusal and "rule" in refusal  # by the teacher, so the log has no trace of it
+    # A rule without a log index means that the teacher forbids the write. The log has no trace of such a refusal.
+    is_forbidden = "index" not in refusal and "rule" in refusal
     return request.was_direct or is_forbidden
 
 

@@ -48,6 +48,7 @@ class ClockFollower:
         self._clock = context.clock
         self._last_answered = RoundId(EPOCH_ZERO, 0)
         self._last_corrected = RoundId(EPOCH_ZERO, 0)
+        """Corrections of this round and of earlier ones are ignored."""
         self._corrections: deque[Correction] = deque(maxlen=DRIFT_ROUNDS)
         # About the latest correction, for `status`.
         self._correction_kind: CorrectionKind | None = None

@@ -1,8 +1,13 @@
 """A view: publishes the messages of the proxy in another dialect of the protocol.
 
-Theory of operation (protocol.md §3). The view passes the subscriptions of its clients on to the proxy, and translates
-each publication for them. A new coordinator may publish some messages again. The view drops a message if it has already
-sent one with the same topic, `seq`, content and time. It does not fetch lost messages.
+A *dialect* is the message format of somebody else's client, for example a line of plain text, or JSON with other keys.
+The view stands between the proxy and such clients (protocol.md §3):
+
+    server -> proxy -> view -> subscriber
+
+It passes the subscriptions of its clients on to the proxy, and translates each publication for them. It also translates
+*announcements*, which name a new coordinator. A new coordinator may publish some messages again. The view drops a
+message if it has already sent one with the same topic, number (`seq`), content and time. It does not fetch lost ones.
 """
 
 from __future__ import annotations
@@ -101,7 +106,7 @@ class View:
             self._effects.append(SendToSubscribers((one_line(line).encode(),)))
 
     def _is_repeated(self, publication: Publication) -> bool:
-        if publication.seq == 0:
+        if publication.seq == 0:  # another author's server does not number its messages
             return False
         key = publication.topic, publication.seq, hash((publication.user, publication.message))
         previous_time = self._recent_times.pop(key, None)

@@ -3,8 +3,9 @@
 Other clusters. The reference serves only one cluster, and tells the servers of others to stop (see
 `broker.served_cluster`). They get no rank, and are not on the list.
 
-External servers. Anybody can start one, so their requests are limited like those of clients. An external server cannot
-get on the list while the class is closed, or from a muted computer: the coordinator's heartbeats say which these are.
+External servers, which lack the cluster's key. Anybody can start one, so their requests are limited like those of
+clients. The teacher can *silence* computers: all of them by closing the class, or one by muting its user. An external
+server on a silenced computer cannot get on the list. The coordinator's heartbeats say which computers these are.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ class Admission:
         self._emit = emit
 
     def silencing_rule(self, machine: str) -> str:
-        """Return the rule that keeps a new external server at this address off the list, or an empty string."""
+        """Return the key of the refusal for a new external server at this address, or an empty string for none."""
         if machine in ("", "127.0.0.1"):
             return ""
         if EVERY_MACHINE in self.silenced_machines:

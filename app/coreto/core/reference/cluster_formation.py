@@ -1,7 +1,12 @@
-"""Chooses the initial voters of a new cluster whose N servers start on separate computers (replication.md M0).
+"""Chooses the initial voters of a new cluster whose N servers start on separate computers.
 
-Each server sends the reference its replica id. The first N names become the initial voters. This set is stored on disk
-before it is sent. There is no other set as long as this cluster lives.
+This is rule M0 of docs/design/replication.md. Each server sends the reference its *replica id*, the random id of its
+data folder. The first N names become the initial voters. This set is stored on disk before it is sent. There is no
+other set as long as this cluster lives.
+
+In the protocol and on disk, the set is called `genesis`. With N = 3, a server's request has `genesis: 3`. The first two
+servers get `waiting: 1` and `waiting: 2`, and ask again. The third, and from then on these two, get `genesis` with the
+three pairs of replica id and name.
 """
 
 from __future__ import annotations
@@ -39,7 +44,7 @@ class ClusterFormation:
         return cluster_id_of(self._initial_voters) if replica in self._initial_voters else ""
 
     def reply_if_occupied(self, replica: str, now: float) -> dict[str, Any] | None:
-        """Return the reply for a server that cannot form a cluster because another one is served, or else None."""
+        """If another cluster is served, return the reply that tells the server to wait or to give up; else None."""
         if replica in self._initial_voters:
             return None
         if self._served.is_free_for(_UNFORMED_CLUSTER, now, was_served=not self._initial_voters):

@@ -2,8 +2,11 @@
 
 A server asks for its `rank` once and then sends heartbeats. After `reference_expiry` without a heartbeat it is no
 longer on the `list`, but keeps its rank. The first rank is 1. Each rank belongs to one server name. If the reference
-has lost its data, it accepts the ranks that the servers report. Safety never depends on the reference (replication.md
-M4). `cluster_formation` chooses the first voters of a new cluster, and `admission` turns servers away.
+has lost its data, it accepts the ranks that the servers report. Safety never depends on the reference (rule M4 of
+replication.md). `cluster_formation` chooses the first voters of a new cluster, and `admission` turns servers away.
+
+A *rank* is a server's priority in elections. A *replica id* is the random id of a server's data folder; only Coreto's
+own servers send one. A `genesis` in a request means that the sender wants to form a new cluster.
 
 External servers. The ports of the course protocol are open to everybody. If the cluster has a key, our servers use
 other ports, which require the key. An *external server* is one that uses an open port; the others are *trusted*. It
@@ -201,7 +204,7 @@ class Registry:
                 return self._on_heartbeat(route, request, now, is_trusted=is_trusted)
             case ListServers():
                 rows = self._list_rows(now, with_scheme=has_key or self._is_from_coreto_server(route))
-                endpoints = self._client_endpoints(now) if incoming.wants_entrances else {}
+                endpoints = self._client_endpoints(now) if incoming.wants_entrances else {}  # for a client's failover
                 return {"list": rows, **endpoints}
             case Clock():
                 return {"status": "OK", "time": self._clock.read(now)}
@@ -320,7 +323,8 @@ class Registry:
             return
         victim = min(candidates, key=lambda server: (server.is_trusted, server.last_seen_at))
         is_live = victim.last_seen_at > now - self._settings.reference_expiry
-        if is_live and (victim.is_trusted or not is_trusted):
+        may_replace_live_server = is_trusted and not victim.is_trusted
+        if is_live and not may_replace_live_server:
             raise RefusalError("overloaded")
         del self._servers[victim.name]
         self._table_writes.append(TableWrite("servers", (victim.name,), None))
