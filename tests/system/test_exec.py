@@ -5,7 +5,7 @@ import json
 import pytest
 
 from coreto.cli import main
-from coreto.prompt.interpreter.execute import execute
+from coreto.prompt.interpreter.execute import execute_alone
 from tests.support.program import Finished, run
 from tests.support.waiting import wait_until
 
@@ -162,11 +162,11 @@ def test_watch_command_keeps_the_previous_result_until_it_has_the_next_one(call,
     """The heading clears the screen, and a command may take seconds right after a kill."""
     printed_before = []
 
-    def note_and_execute(session, line):
+    def note_and_execute(session, line, user):
         printed_before.append(capsys.readouterr().out)
-        return execute(session, line)
+        return execute_alone(session, line, user)
 
-    monkeypatch.setattr("coreto.cli.operate.control.execute", note_and_execute)
+    monkeypatch.setattr("coreto.cli.operate.control.execute_alone", note_and_execute)
     assert call("watch", "--count", "1", "--data", cluster.ready[FOLDER], "election").returncode == 0
     assert printed_before == [""]
 
