@@ -50,7 +50,7 @@ const isOnTrack = ({ game, puzzle }) => game.moves.every((move, index) => move =
 function Win({ game }) {
   const texts = puzzleTexts();
   const ref = useRef(/** @type {HTMLElement | null} */ (null));
-  useLayoutEffect(() => ref.current?.scrollIntoView({ block: "nearest" }), []);
+  useLayoutEffect(() => ref.current?.scrollIntoView({ block: "center" }), []);
   const harm = game.boards.at(-1)?.harm;
   return html`<div class="puzzle-box puzzle-won" ref=${ref} role="alert"><h2><${Icon} name="ok" />${texts.won}</h2><p>${harm && texts.harms[harm.kind](harm)}</p></div>
     ${keyButton("N", texts.compare, () => replayWithRule(0), "primary")}`;

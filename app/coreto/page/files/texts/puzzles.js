@@ -66,7 +66,8 @@ const en = {
   outlooks: {
     safe: (_name, text) =>
       `You cannot lose “${text}” any more: whoever wins an election will have it. Undo, or start again.`,
-    erased: (_name, text) => `“${text}” is gone, but it never had a ✓, so that is no harm. Undo, or write another message.`,
+    erased: (_name, text) =>
+      `“${text}” is gone, but it never had a ✓, so that is no harm. Undo, or write another message.`,
     outdated: (name, text) => `${name} lacks “${text}”, but that is no harm: its epoch is over, and it will catch up.`,
   },
   allSolved: "You have solved them all, and seen why a ✓ needs each of these rules.",
@@ -146,7 +147,8 @@ const pt = {
   outlooks: {
     safe: (_name, text) =>
       `Não dá mais para perder “${text}”: quem ganhar uma eleição terá a mensagem. Desfaça, ou recomece.`,
-    erased: (_name, text) => `“${text}” sumiu, mas nunca teve ✓, então não há estrago. Desfaça, ou envie outra mensagem.`,
+    erased: (_name, text) =>
+      `“${text}” sumiu, mas nunca teve ✓, então não há estrago. Desfaça, ou envie outra mensagem.`,
     outdated: (name, text) =>
       `O ${name} não tem “${text}”, mas isso não é estrago: a época dele passou, e ele vai se atualizar.`,
   },
