@@ -3,6 +3,15 @@
 A laptop loses the classroom's network for some seconds when its DHCP lease changes, or after it has slept. Its other
 addresses remain: a VPN, a container bridge, a second card. One of these is used as a fallback, but only until the
 classroom's network is back. That network is recognised by its address, or after a new lease by its interface.
+
+The *chosen* host is our address in the classroom's network (the *room*). The *current* host is the one in use:
+
+| situation | current host |
+|---|---|
+| the choice was *provisional* (no real network was connected), and now there is one | its address, which is chosen |
+| the chosen host is connected | the chosen host |
+| its interface has a new address (a new lease) | the new address, which is chosen |
+| otherwise | a fallback, if there is one; the choice stays |
 """
 
 from __future__ import annotations
@@ -37,31 +46,35 @@ class RoomAddress:
         """Return the address now, or an empty string if this computer has none for the room."""
         interfaces = own_address.own_interfaces()
         still_has_address = own_address.is_address(self._chosen_host) and own_address.has_address(self._chosen_host)
+        is_chosen_connected = still_has_address and interfaces.get(self._chosen_host, _UNKNOWN_INTERFACE).is_connected
         if self._is_provisional and self._is_real(host := own_address.room_host(), interfaces):
             self.choose(host)
-        elif still_has_address and interfaces.get(self._chosen_host, _UNKNOWN_INTERFACE).is_connected:
-            for host, interface in interfaces.items():
-                if interface.name != self._interface.name:
-                    self._other_hosts.add(host)
-            self._other_hosts.discard(self._chosen_host)
+        elif is_chosen_connected:
+            self._remember_other_hosts(interfaces)
             self._current_host = self._chosen_host
         else:
             # Without a replacement, the roles stay at an unplugged address and wait for the cable.
-            self._current_host = self._best_replacement(interfaces) or (self._chosen_host if still_has_address else "")
+            unplugged_host = self._chosen_host if still_has_address else ""
+            self._current_host = self._best_replacement(interfaces) or unplugged_host
             if self._is_new_lease(self._current_host, interfaces):
                 self.choose(self._current_host)
         return self._current_host
 
+    def _remember_other_hosts(self, interfaces: dict[str, Interface]) -> None:
+        """Remember the addresses on other interfaces, so that none is later mistaken for a new lease."""
+        for host, interface in interfaces.items():
+            if interface.name != self._interface.name:
+                self._other_hosts.add(host)
+        self._other_hosts.discard(self._chosen_host)
+
     def _best_replacement(self, interfaces: dict[str, Interface]) -> str:
         """Return the address at which the room most likely reaches us while the chosen one is gone, or an empty
         string."""
-        routed_host = own_address.own_host(
-            self._chosen_host if own_address.is_address(self._chosen_host) else own_address.INTERNET
-        )
+        destination = self._chosen_host if own_address.is_address(self._chosen_host) else own_address.INTERNET
+        routed_host = own_address.own_host(destination)
         if own_address.is_address(routed_host) and not own_address.is_loopback(routed_host):
-            interfaces = {
-                routed_host: _UNKNOWN_INTERFACE
-            } | interfaces  # first among equals, and known even if no interface can be listed
+            # Put it first, so that it wins a tie. It is a candidate even if no interface can be listed.
+            interfaces = {routed_host: _UNKNOWN_INTERFACE} | interfaces
         candidates = [host for host, interface in interfaces.items() if self._may_fall_back_to(host, interface)]
 
         def drawbacks(host: str) -> tuple[bool, ...]:
@@ -88,7 +101,8 @@ class RoomAddress:
             return False
         if host == self._chosen_host or host in self._other_hosts or own_address.is_self_assigned(host):
             return False
-        return self._interface.name in ("", interfaces[host].name)
+        is_interface_unknown = not self._interface.name
+        return is_interface_unknown or self._interface.name == interfaces[host].name
 
     @staticmethod
     def _is_real(host: str, interfaces: dict[str, Interface]) -> bool:

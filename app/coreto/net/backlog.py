@@ -22,8 +22,9 @@ FRAME_OVERHEAD = 128
 
 
 def needs_backlog(socket: Socket) -> bool:
-    """Whether heartbeats may cross a socket's connections: our own, or those of any client of a ROUTER. An XPUB needs
-    no backlog, because its queue is never full (see `sockets._set_limits`)."""
+    """Whether ZeroMQ's own heartbeats may cross a socket's connections: ours, or those of any client of a ROUTER. It is
+    a heartbeat on a broken connection with a full queue that makes libzmq abort. An XPUB needs no backlog, because its
+    queue has no limit."""
     if socket.type == zmq.XPUB:
         return False
     return socket.type == zmq.ROUTER or bool(socket.heartbeat_ivl)
@@ -41,7 +42,7 @@ class Backlog:
     """The unread messages of one socket, oldest first."""
 
     def __init__(self, socket: Socket, on_first_frame: Callable[[zmq.Frame], None] | None) -> None:
-        """For `on_first_frame`, see `receive_all`."""
+        """`on_first_frame` is called with the first frame of each message, when the message is handed out."""
         self._socket = socket
         self._on_first_frame = on_first_frame
         self._messages: deque[_Message] = deque()
@@ -63,17 +64,16 @@ class Backlog:
         parts = self._socket.recv_multipart(zmq.DONTWAIT, copy=False)
         frames = [part.bytes for part in parts]
         connection = connection_of(parts[-1])
-        if (
-            self._count_by_connection[connection] < MESSAGES_MAX
-            and self._total_bytes + _memory_size(frames) <= BYTES_MAX
-        ):
+        has_room_for_connection = self._count_by_connection[connection] < MESSAGES_MAX
+        if has_room_for_connection and self._total_bytes + _memory_size(frames) <= BYTES_MAX:
             first_frame = parts[0] if self._on_first_frame else None
             self._messages.append(_Message(frames, connection, first_frame))
             self._count_by_connection[connection] += 1
             self._total_bytes += _memory_size(frames)
 
     def pop_messages(self, limit: int, suspects: set[int] | None) -> list[Frames]:
-        """Return up to `limit` messages, as `receive_all` would have."""
+        """Return up to `limit` messages, as `receive_all` would have. `suspects`: the connections that may be sending a
+        message that never ends; each one that has delivered a whole message is removed from this set."""
         messages: list[Frames] = []
         while self._messages and len(messages) < limit:
             frames, connection, first_frame = self._messages.popleft()

@@ -3,6 +3,16 @@
 ZeroMQ accepts every connection and has no function to close one. But it reports the file descriptor of each new
 connection. If we shut the descriptor down, ZeroMQ closes the connection and frees its memory.
 
+An *endless message* is one whose frames keep arriving, so that ZeroMQ stores them until the memory is full. To find
+one, we *measure* how many bytes each connection has received. A connection that has sent many bytes, but no whole
+message, is a *suspect*; if it goes on, it is closed. How often we measure depends on the state of the port:
+
+| state | when | pause |
+|---|---|---|
+| flooded | a measurement has just seen a flood of bytes | `FLOODED_SECONDS` |
+| resting | only this computer can reach it, and no connection is new or a new suspect | `RESTING_SECONDS` |
+| usual | otherwise | `MEASURE_SECONDS` |
+
 Only Linux reports how many bytes have been received on a connection. On other systems, endless messages are not
 detected. Windows cannot close a connection in this way at all, see `close_connection`.
 """
@@ -82,7 +92,9 @@ class ConnectionLimiter:
         self.monitor.rcvhwm = 0
         self.monitor.connect(address)
         self._planned_at = 0.0
+        """The time of the next measurement, if one is needed at all."""
         self._slack = 0.0
+        """The tolerance around the ideal time; `_planned_at` is that much after it."""
         self._flooded_until = 0.0
         self.next_measurement_at = math.inf
         """The time at which `measure` must be called next, in monotonic seconds."""
@@ -94,14 +106,14 @@ class ConnectionLimiter:
         any_closed = False
         for frames in receive_all(self.monitor, DRAIN_EVENTS):
             event, descriptor = _MONITOR_EVENT.unpack(frames[0])
-            if event != zmq.EVENT_ACCEPTED:
+            if event != zmq.EVENT_ACCEPTED:  # the connection has closed
                 self.limits.remove(descriptor)
                 self._attentive_until.pop(descriptor, None)
                 any_closed = True
             elif self._is_reserved(descriptor):
                 self.is_short_of_files = True
                 close_connection(descriptor)
-            elif self.limits.add(descriptor, _peer_host(descriptor)):
+            elif self.limits.add(descriptor, _peer_host(descriptor)):  # true if it is within the limits
                 now = time.monotonic()
                 self._attentive_until[descriptor] = now + ATTENTIVE_SECONDS
                 self._planned_at = min(self._planned_at, now + MEASURE_SECONDS + SLACK_SECONDS)
@@ -116,10 +128,11 @@ class ConnectionLimiter:
 
     def may_measure(self, now: float) -> bool:
         """Whether a thread that is awake should call `measure` now."""
-        return now >= self.next_measurement_at - 2 * self._slack
+        return now >= self.next_measurement_at - 2 * self._slack  # from one slack before the ideal time
 
     def _schedule_measurement(self) -> None:
-        is_needed = self._closed_endless_message or (len(self.limits) and sys.platform == "linux")
+        can_measure = len(self.limits) > 0 and sys.platform == "linux"
+        is_needed = can_measure or self._closed_endless_message
         self.next_measurement_at = self._planned_at if is_needed else math.inf
 
     def measure(self, now: float, *, is_empty: bool) -> None:
@@ -127,7 +140,8 @@ class ConnectionLimiter:
 
         `is_empty`: whether all messages that arrived have been read.
         """
-        # ZeroMQ reads one message of each connection in turn.
+        # ZeroMQ reads one message of each connection in turn. So after two rounds, every connection that had a whole
+        # message has delivered one, even if the queue never gets empty.
         all_read = is_empty or self.messages_read > 2 * len(self.limits)
         bytes_received = {
             descriptor: total
@@ -175,11 +189,10 @@ def default_limits(addresses: Iterable[str], frame_bytes_max: int = FRAME_BYTES_
     unfinished_bytes_max = 2 * max(frame_bytes_max, FRAME_BYTES_CLIENT * FRAMES_PER_MESSAGE)
     # On loopback all connections come from one host, so there is no limit for each host.
     if not has_open_address(addresses):
-        return ConnectionLimits(files_max(), files_max(), unfinished_bytes_max)
+        return ConnectionLimits(files_max(), files_max(), unfinished_bytes_max)  # in total, and for one host
     connections_max = min(CONNECTIONS_MAX, files_max() // OPEN_PORTS)
-    return ConnectionLimits(
-        connections_max, min(CONNECTIONS_PER_HOST, max(1, connections_max // 2)), unfinished_bytes_max
-    )
+    per_host_max = min(CONNECTIONS_PER_HOST, max(1, connections_max // 2))
+    return ConnectionLimits(connections_max, per_host_max, unfinished_bytes_max)
 
 
 def has_open_address(addresses: Iterable[str]) -> bool:

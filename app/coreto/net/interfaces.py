@@ -76,17 +76,15 @@ def list_interfaces() -> dict[str, Interface]:
     for adapter in adapters:
         ipv4_hosts = [address.ip for address in adapter.ips if isinstance(address.ip, str)]  # IPv6 ones are tuples
         for host in ipv4_hosts:
-            if (
-                host not in interfaces or not interfaces[host].is_connected
-            ):  # cable and Wi-Fi may have the same fixed address
+            # Cable and Wi-Fi may have the same fixed address. Then the connected one counts.
+            if host not in interfaces or not interfaces[host].is_connected:
                 interfaces[host] = _describe(adapter.nice_name, adapter.index or 0)
     return interfaces
 
 
 def _describe(name: str, index: int) -> Interface:
-    describe_on_system = {"linux": _describe_on_linux, "darwin": _describe_on_macos, "win32": _describe_on_windows}.get(
-        sys.platform
-    )
+    describers = {"linux": _describe_on_linux, "darwin": _describe_on_macos, "win32": _describe_on_windows}
+    describe_on_system = describers.get(sys.platform)
     try:
         return describe_on_system(name, index) if describe_on_system else Interface(name)
     except OSError:  # the interface has just vanished, or a sandbox forbids the question

@@ -1,4 +1,8 @@
-"""Applies injected network faults to one direction of a link: delays, drops, duplicates and reorders messages."""
+"""Applies injected network faults to one direction of a link: delays, drops, duplicates and reorders messages.
+
+For each message the table of faults returns a `Delivery`, with one delay for each copy that arrives: none if the
+message is dropped, two if it is duplicated. To reorder, a message is held back until the next one has overtaken it.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +66,8 @@ class Lane:
     def add(self, frames: Frames, now: float) -> None:
         """Add a message; its last frame is the body."""
         delivery = self._faults.decide(self._source, self._target, _service_reader(frames), self._random)
-        if not delivery.delays or len(self._delayed) >= DELAYED_MAX:
+        is_dropped = not delivery.delays
+        if is_dropped or len(self._delayed) >= DELAYED_MAX:
             return
         if delivery.overtaken and self._reordered is None:
             self._reordered = _ReorderedMessage(now + self._overtaken_seconds, delivery, frames)
@@ -97,4 +102,5 @@ class Lane:
 
 
 def _service_reader(frames: Frames) -> Callable[[], str]:
+    """Return a function, so that the message is decoded only if a fault depends on its service."""
     return lambda: service_of(frames[-1])

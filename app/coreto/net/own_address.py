@@ -1,4 +1,7 @@
-"""Classifies addresses, and finds the address at which other computers reach this one."""
+"""Classifies addresses, and finds the address at which other computers reach this one.
+
+A *host* is an IP address or a name, without a port. The *room* is the classroom whose computers must reach this one.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,13 @@
 On loopback a cluster has no key, and every user of the computer can reach its ports. So the programs of one user share
 a secret that only this user can read. A program proves the secret in the routing id of its connection, which contains a
 nonce and a keyed hash of it. Servers ignore messages from peers on any other connection.
+
+There are two kinds of routing ids:
+
+| sender | routing id | the hash covers |
+|---|---|---|
+| a server (`new_peer_id`) | `peer`, nonce, proof | the nonce, and the port to which it connects |
+| a client (`new_routing_id`) | `mine`, nonce, proof, machine | the nonce, and the computer for which it speaks |
 """
 
 from __future__ import annotations
@@ -22,6 +29,9 @@ _PART_BYTES = 16
 """Length of each of the two parts after the prefix of a routing id: a nonce, and the proof."""
 OWNER_ID_PREFIX = b"mine"
 """The prefix of the routing ids from `new_routing_id`."""
+
+_CLIENT_SCOPE = "window "
+"""Precedes the machine in the hash of a client's routing id, so that this cannot pass for the proof of a server."""
 
 
 class OwnerSecret(msgspec.Struct, frozen=True):
@@ -57,7 +67,7 @@ class OwnerSecret(msgspec.Struct, frozen=True):
         program sends its own requests.
         """
         nonce = secrets.token_bytes(_PART_BYTES)
-        return OWNER_ID_PREFIX + nonce + self._proof(nonce, f"window {machine}") + machine.encode()
+        return OWNER_ID_PREFIX + nonce + self._proof(nonce, _CLIENT_SCOPE + machine) + machine.encode()
 
     def machine_of(self, routing_id: bytes) -> str | None:
         """Return the `machine` in a routing id from `new_routing_id`, or None for any other routing id."""
@@ -67,7 +77,7 @@ class OwnerSecret(msgspec.Struct, frozen=True):
         nonce = payload[:_PART_BYTES]
         proof = payload[_PART_BYTES : 2 * _PART_BYTES]
         machine = payload[2 * _PART_BYTES :].decode("ascii", "replace")
-        is_valid = hmac.compare_digest(proof, self._proof(nonce, f"window {machine}"))
+        is_valid = hmac.compare_digest(proof, self._proof(nonce, _CLIENT_SCOPE + machine))
         return machine if is_valid else None
 
     def _proof(self, nonce: bytes, address: str) -> bytes:

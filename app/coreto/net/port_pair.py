@@ -1,4 +1,8 @@
-"""Binds the two ports of a role: an open port, and one that requires the cluster key (see `net.security`)."""
+"""Binds the two ports of a role: one for clients, and one for peers, which requires the cluster key.
+
+The port for peers is always `PEER_PORT_STEP` above the other: 6570 for 5570. `flag` is the command-line option to name
+in an error, and `guard` limits the connections of a socket.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +31,7 @@ def bind_port_pair(
     """
     inproc_addresses = [address for address in addresses if not address.startswith("tcp:")]
     peer_socket = inner_socket(context, zmq.ROUTER, inproc_addresses, flag, key)
-    client_socket = bound_socket(context, zmq.ROUTER, (), flag, from_clients=True)
+    client_socket = bound_socket(context, zmq.ROUTER, addresses=(), flag=flag, from_clients=True)  # bound below
     for socket in (peer_socket, client_socket):
         guard(socket, addresses)
     try:
@@ -43,7 +47,7 @@ def bind_port_pair(
 
 def _bind_both(client_socket: Socket, peer_socket: Socket, address: str, flag: str, key: ClusterKey) -> None:
     """Bind the port that needs no key, and the port that requires the cluster key."""
-    # If the system chooses the open port, the other one may be in use.
+    # With `:*` the system chooses the clients' port. If the port above it is in use, let the system choose again.
     tries = PORT_TRIES if address.endswith(":*") else 1
     for tries_left in reversed(range(tries)):
         bind(client_socket, address, flag)

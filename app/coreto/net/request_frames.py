@@ -1,4 +1,8 @@
-"""Splits the frames of a client's message into two parts: the route for the reply, and the request."""
+"""Splits the frames of a client's message into two parts: the route for the reply, and the request.
+
+from a REQ:     [routing id, b"", request]    the route is (routing id, b"")
+from a DEALER:  [routing id, request]         the route is (routing id,)
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,8 @@ DELIMITER = b""
 
 
 class UnframedError(ValueError):
-    """Raised if a message is not a request. `route`: the frames with the address for the reply."""
+    """Raised if a message is not a request. `route`: the frames with the address for the reply. `rule`: the key of the
+    error message for the client."""
 
     def __init__(self, route: tuple[bytes, ...], rule: str) -> None:
         super().__init__(rule)
@@ -22,7 +27,10 @@ def split(frames: list[bytes]) -> tuple[tuple[bytes, ...], bytes]:
     A reply is `[*route, reply]`. The route includes the empty delimiter frame of a REQ. A DEALER may omit this frame.
     """
     has_delimiter = DELIMITER in frames[1:-1]
-    route_length = frames.index(DELIMITER, 1) + 1 if has_delimiter else max(len(frames) - 1, 1)
+    if has_delimiter:
+        route_length = frames.index(DELIMITER, 1) + 1
+    else:  # everything but the last frame, and at least the routing id
+        route_length = max(len(frames) - 1, 1)
     route = tuple(frames[:route_length])
     if len(frames) > FRAMES_PER_MESSAGE:
         raise UnframedError(_shortest_route(frames, route_length), "parts_many")

@@ -1,6 +1,11 @@
-"""Commands to a running role. Each is one line of JSON.
+"""Commands to a running role (server, broker, proxy, reference or view) from the program that supervises it.
 
-A role in a thread receives them on its control socket, a role in a separate process on its standard input.
+Each command is one line of JSON. A role in a thread receives them on its control socket, a role in a separate process
+on its standard input. To *record* is to write an event to the journal, the trace that the user can watch.
+
+In a cluster on several computers, one of them runs the broker, the proxy and the reference: the *first machine*.
+`FirstMachine` describes it. If it gets a new address or is replaced, the servers must *follow* it there
+(docs/design/take-over.md). That has nothing to do with the followers of a coordinator.
 """
 
 from __future__ import annotations
@@ -14,7 +19,8 @@ from coreto.faults.roles import AnyRoleFault
 from coreto.wire.codec import typed_decoder
 
 WHOM_DO_YOU_FOLLOW = b"?"
-"""Any program with the cluster's key may send this to a server's port for peers (take-over.md)."""
+"""Asks a server which first machine it follows; the reply is a `FirstMachine`, or empty. This is no command: any
+program with the cluster's key may send it to the server's port for peers."""
 
 
 class PutFaults(ControlRequest, frozen=True, tag="put_faults"):
@@ -43,14 +49,17 @@ class HostChanged(ControlRequest, frozen=True, tag="moved"):
 
 
 class Follow(ControlRequest, frozen=True, tag="follow"):
-    """Tell clients these `roles` (see `ServerList`), and limit them to `client_rate`. Unless `host` is empty, connect
-    to broker, proxy and reference there."""
+    """Tells a server about the first machine. Sent when that is known or has changed, and again after a restart of the
+    server. All fields derive from the description of that machine."""
 
     host: str
+    """The computer to whose broker, proxy and reference the server must connect; empty to keep its connections."""
     roles: dict[str, str]
+    """The addresses of the first machine's roles, by name. The server passes them on to its clients."""
     client_rate: float
+    """The requests per second that the server allows each client, or 0 for no limit."""
     first: FirstMachine | None = None
-    """The answer to `WHOM_DO_YOU_FOLLOW`."""
+    """The description itself, which the server sends in reply to `WHOM_DO_YOU_FOLLOW`."""
 
 
 class RecordMessages(ControlRequest, frozen=True, tag="record_messages"):
@@ -64,21 +73,22 @@ class RecordHeartbeats(ControlRequest, frozen=True, tag="record_heartbeats"):
 
 
 class HoldClockRounds(ControlRequest, frozen=True, tag="hold_clock_rounds"):
-    """Give up the current comparison of clocks, and begin none for this many seconds; 0 ends the wait."""
+    """Give up the current round of clock synchronization (Berkeley), and begin none for this many seconds; 0 ends the
+    wait."""
 
     seconds: float
 
 
 class ReportConfirmed(ControlRequest, frozen=True, tag="confirmed"):
-    """Sent to a server started with `coreto server` when its report with this number has arrived. `time`: when the
-    confirmation was sent, in Unix seconds on the sender's clock."""
+    """Sent to a server started with `coreto server`, which reports its events to the first machine, when the report
+    with this number has arrived. `time`: when the confirmation was sent, in Unix seconds on the sender's clock."""
 
     number: int
     time: float
 
 
 class Mark(ControlRequest, frozen=True, tag="mark"):
-    """Ask for a confirmation with this number when all earlier commands have been carried out."""
+    """A barrier: asks for a confirmation with this number when all earlier commands have been carried out."""
 
     number: int
 

@@ -15,11 +15,13 @@ for the same reason.
 
 On loopback, where there is no key, `owner_secret` keeps out the other users of the computer.
 
-A lab has a second key pair, the *teacher's key*. Joined servers know only its public half. A connection that proves it
-may tell them where the lab's first machine is now (see `core.take_over`).
+People pass the key on as a *join code*: 32 letters and digits, from which the key pair is derived.
+
+A *lab*, a cluster on several computers, has a second key pair, the *teacher's key*. Servers that joined know only its
+public half. A connection that proves it may tell them which computer runs the broker now (see `core.take_over`).
 
 With `--no-key`, the user declares a network private, such as that of a compose project (`trust_network`). The role then
-needs neither key nor secret, and the tap can read its traffic.
+needs neither key nor secret, and `coreto tap`, the traffic analyser, can read its messages.
 """
 
 from __future__ import annotations
@@ -85,8 +87,10 @@ def make_key() -> ClusterKey:
 
 
 def _key_from(raw: bytes) -> ClusterKey:
-    seed = raw if len(raw) == _SEED_BYTES else b""
-    secret = z85.encode(hashlib.sha256(b"coreto key" + seed).digest() if seed else raw)
+    """`raw` is a seed, or else the secret key itself; its length shows which."""
+    is_seed = len(raw) == _SEED_BYTES
+    seed = raw if is_seed else b""
+    secret = z85.encode(hashlib.sha256(b"coreto key" + seed).digest() if is_seed else raw)
     return ClusterKey(zmq.curve_public(secret), secret, seed)
 
 

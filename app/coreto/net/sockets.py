@@ -1,4 +1,14 @@
-"""Creates ZeroMQ sockets with bounded queues, binds and connects them, and sends and receives without blocking."""
+"""Creates ZeroMQ sockets with bounded queues, binds and connects them, and sends and receives without blocking.
+
+| function | returns a socket that |
+|---|---|
+| `bound_socket` | anybody may connect to |
+| `inner_socket` | requires the cluster's key, or else listens only on this computer |
+| `connected_socket` | connects to one of those |
+
+`flag` is always the command-line option that sets an address, so that an error can name it. `from_clients` chooses the
+limits for a port that clients use.
+"""
 
 from __future__ import annotations
 
@@ -79,7 +89,7 @@ Context = zmq.Context[Socket]
 Frames = list[bytes]
 """The frames of one message."""
 Guard = Callable[[Socket, Sequence[str]], object]
-"""Called with a socket and its addresses right before it is bound."""
+"""Sets up the limits on a socket's connections. Called with the socket and its addresses right before it is bound."""
 
 _bound_before: set[str] = set()
 """The addresses that this process has bound."""
@@ -157,7 +167,7 @@ def inner_socket(
     guard: Guard = unguarded,
 ) -> Socket:
     """Return a bound socket that only roles of this cluster can use. Raise `AddressError` if that fails."""
-    socket = bound_socket(context, kind, (), flag)
+    socket = bound_socket(context, kind, addresses=(), flag=flag)  # the key must be set before any address is bound
     if key is not None:
         require_key(key, socket)
     guard(socket, addresses)
@@ -198,7 +208,7 @@ def connected_socket(
     `routing_id`: the id under which a ROUTER sees this connection.
     `ping_timeout_ms`: if given, send heartbeats, and close the connection if they go unanswered for this long. The
     other end must know ZMTP 3.1.
-    `teacher`: the teacher's key, to present it in place of the cluster's.
+    `teacher`: a second key, which only the user who runs the cluster has, to present it in place of the cluster's.
     """
     socket = context.socket(kind)
     _set_limits(socket, from_clients=False)
@@ -206,8 +216,11 @@ def connected_socket(
         socket.routing_id = routing_id
     if key is not None:
         present_key(key, socket, teacher)
-    socket.immediate = kind in (zmq.DEALER, zmq.PUB) and not queue_until_connected and not address.startswith("inproc:")
-    if key is None and is_open(address):
+    # With `immediate`, ZeroMQ queues no messages for a connection that is not open.
+    is_in_process = address.startswith("inproc:")
+    socket.immediate = kind in (zmq.DEALER, zmq.PUB) and not queue_until_connected and not is_in_process
+    is_client_of_other_computer = key is None and is_open(address)
+    if is_client_of_other_computer:
         socket.connect_timeout = CONNECT_MS
         if sys.platform != "win32":  # under Wine, a socket with this option delivers nothing
             socket.tcp_maxrt = UNACKNOWLEDGED_MS
@@ -223,7 +236,7 @@ def connected_socket(
             monitor.close()
         socket.close()
         message = N_("The address {address} cannot be used ({error}): write it as tcp://HOST:PORT.")
-        raise AddressError(message, "", address=address, error=error) from None
+        raise AddressError(message, flag="", address=address, error=error) from None
     return socket
 
 
@@ -261,7 +274,7 @@ def receive_all(
     """Return up to `limit` messages that have arrived.
 
     `expected`: whether we know that at least one message has arrived. `on_first_frame` is called with the first frame
-    of each message. `suspects`: the connections that may be sending an endless message (see
+    of each message. `suspects`: the connections that may be sending a message that never ends (see
     `core.proxy.connection_limits`); each one that has delivered a whole message is removed from this set.
     """
     messages: list[Frames] = []
@@ -319,7 +332,7 @@ def was_bound(address: str) -> bool:
 def bind_with_retries(socket: Socket, address: str) -> None:
     """Bind an address, retrying while it is in use: briefly, or for seconds if its port was our own. Raise `ZMQError`
     if that fails."""
-    # Opening a cluster binds the same ports on other interfaces.
+    # Compare only ports: when a cluster is opened to other computers, it binds the same ports on other interfaces.
     was_own_port = _is_restarted or _port_of(address) in map(_port_of, _bound_before.copy())  # other roles add to it
     deadline = time.monotonic() + (REBIND_SECONDS if was_own_port else BIND_SECONDS)
     while True:

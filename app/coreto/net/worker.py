@@ -2,6 +2,16 @@
 
 The thread creates, uses and closes its own sockets. Other threads send it commands through its control socket. One
 iteration of the loop is called a *turn*: wait for a message or a deadline, then handle whatever has arrived.
+
+    start -> `open` -> `turn`, `turn`, ... -> `close`
+                       (commands arrive between two turns: pause, resume, stop, or any other for `on_message`)
+
+The thread ends in one of three ways. `stop` is a normal shutdown. `kill` imitates a crash: nothing more is stored or
+sent. An exception is kept in `failure`, and reported through `on_end` or else `on_failure`.
+
+Each *role* of a cluster (server, broker and so on) is a worker. A *link* is a socket to another role through which
+injected network faults act. A *limiter* closes a port's surplus connections, and those that send a message that never
+ends. To *record* is to write an event to the journal, the trace that the user can watch.
 """
 
 from __future__ import annotations
@@ -197,7 +207,8 @@ class Worker:
     def listen(self, socket: Socket, *, reports_sends: bool = False) -> Socket:
         """Call `turn` whenever a message arrives on this socket. The thread closes the socket when it stops.
 
-        `reports_sends`: True if messages leave this socket only through `send` or a link, or if it only receives.
+        `reports_sends`: True if messages leave this socket only through `send` or a link, or if it only receives. Any
+        send can hide a socket's signal for a new message, so other sockets must be checked before every wait.
         """
         self._owned_sockets.append(socket)
         self._selector.add(socket, reports_sends=reports_sends)
@@ -219,7 +230,7 @@ class Worker:
         return hosts
 
     def pass_first_frames(self, socket: Socket, on_first_frame: Callable[[zmq.Frame], None]) -> None:
-        """From now on, call `register` with the first frame of each message from a socket."""
+        """From now on, call `on_first_frame` with the first frame of each message from a socket."""
         self._selector.pass_first_frames(socket, on_first_frame)
 
     def receive(self, socket: Socket, limit: int) -> list[Frames]:
@@ -332,13 +343,14 @@ class Worker:
                 seeded_delays.delay(seeded_delays.TURN)
             if control in ready:
                 ready.discard(control)
-                if not self._read_commands(control):
+                must_stop = not self._read_commands(control)
+                if must_stop:
                     break
             now = time.monotonic()
             self._read_connection_events(ready)
             self.turn(ready, now)
             self._measure_connections(now)
-            if self.faults.was_used:
+            if self.faults.was_used:  # only after an injected fault can a link hold delayed messages
                 for link in self._links:
                     link.send_due(now)
         if self._killed.is_set():
@@ -361,7 +373,8 @@ class Worker:
         for socket, limiter in self._limiters.items():
             if limiter.monitor in ready:
                 ready.discard(limiter.monitor)
-                if limiter.read_events():
+                has_closed_connection = limiter.read_events()
+                if has_closed_connection:
                     self._sockets_with_disconnect.add(socket)
                 if limiter.is_short_of_files:
                     self.on_files_scarce()
@@ -380,9 +393,11 @@ class Worker:
             message = control.recv()
             if message == STOP:
                 return False
-            if message == PAUSE and not self._stay_paused(control):
-                return False
-            if message not in (PAUSE, RESUME):
+            if message == PAUSE:
+                was_resumed = self._stay_paused(control)
+                if not was_resumed:
+                    return False
+            elif message != RESUME:
                 self.on_message(message)
         return True
 

@@ -1,4 +1,9 @@
-"""Decides which CURVE connections are accepted, through the ZeroMQ Authentication Protocol (ZAP; see `security`)."""
+"""Decides which CURVE connections are accepted, through the ZeroMQ Authentication Protocol (ZAP; see `security`).
+
+For each new connection, ZeroMQ sends the client's public key to a REP socket at a fixed address, and waits for the
+verdict. We accept the cluster's key, and the *teacher's key*: a second one, of the user who runs the cluster. A
+connection with that key gets the user id `TEACHER_ID`, by which a server recognises its messages.
+"""
 
 from __future__ import annotations
 
@@ -45,10 +50,15 @@ class ZapHandler:
         """Accept or refuse connections, until `stop` sends an empty message."""
         with zap_socket, suppress(zmq.ContextTerminated):
             while len(frames := zap_socket.recv_multipart()) > 1:
-                version, request_id, domain, _address, _identity, mechanism, *credentials = frames
-                is_curve = (domain, mechanism) == (DOMAIN.encode(), b"CURVE")
-                user_by_key = {self.teacher: TEACHER_ID, self._public_key: b""}
-                user_id = user_by_key.get(z85.encode(credentials[0])) if is_curve else None
-                status = (b"400", b"No") if user_id is None else (b"200", b"OK")
-                zap_socket.send_multipart([version, request_id, *status, user_id or b"", b""])
+                zap_socket.send_multipart(self._reply_to(frames))
             zap_socket.send(b"")
+
+    def _reply_to(self, request: list[bytes]) -> list[bytes]:
+        version, request_id, domain, _address, _identity, mechanism, *credentials = request
+        is_curve = (domain, mechanism) == (DOMAIN.encode(), b"CURVE")
+        user_by_key = {self.teacher: TEACHER_ID, self._public_key: b""}
+        user_id = user_by_key.get(z85.encode(credentials[0])) if is_curve else None
+        metadata = b""
+        if user_id is None:
+            return [version, request_id, b"400", b"No", b"", metadata]
+        return [version, request_id, b"200", b"OK", user_id, metadata]

@@ -1,4 +1,16 @@
-"""The broker sends the clients' requests to the servers, and the replies back (`core.broker`)."""
+"""The broker sends the clients' requests to the servers, and the replies back.
+
+    clients -> frontend (ROUTER) -> `Dispatch` -> backend (ROUTER) -> Coreto's servers
+
+This file only moves messages. `Dispatch`, a state machine, decides which server gets a request, and returns *effects*
+such as "send this", which `_perform` carries out. Terms:
+
+- *external servers*: plain REP servers that others wrote. They have their own socket and state machine.
+- *route*: the frames that lead a reply back to its client. *link*: the routing id of a server's connection.
+- *dialect*: other names for services and fields that the clients use; translated on the way in and out.
+- *teacher*: the user who runs the cluster, and may moderate the chat.
+- *probe*: one byte to a server. If it cannot be sent, the server's connection is closed.
+"""
 
 from __future__ import annotations
 
@@ -67,19 +79,22 @@ class BrokerRole(Role):
 
     def open(self) -> None:
         clock = MachineClock()
-        # The name identifies the replies to `Open`, so the broker needs a new one each time it starts.
+        # The name identifies the replies to `RegisterSession`, so the broker needs a new one each time it starts.
         name = secrets.token_hex(8)
         self._dispatch = Dispatch(name, clock, self._shared.settings, self._shared.catalogue, self._cluster)
         self._recorder = self._shared.recorder(self, lambda: self._dispatch.lamport)
         self._run_name = name
         self._traffic = BrokerTraffic(name, self._recorder) if self.detailed else None
+        """Records every message in the journal; None unless that was asked for."""
         self._dispatch.started_at = time.monotonic()
         frontend = bound_socket(
-            self._context, zmq.ROUTER, self._frontends, "--frontend", from_clients=True, guard=self.guard
+            self._context, zmq.ROUTER, self._frontends, flag="--frontend", from_clients=True, guard=self.guard
         )
         self._clients = self.link(self.listen(frontend, reports_sends=True), CLIENTS)
         self._sources = Sources(self, frontend, self._frontends, self._shared.settings.client_rate, self._owner)
-        backend = inner_socket(self._context, zmq.ROUTER, self._backends, "--backend", self._key, guard=self.guard)
+        backend = inner_socket(
+            self._context, zmq.ROUTER, self._backends, flag="--backend", key=self._key, guard=self.guard
+        )
         self._backend = self.listen(backend, reports_sends=True)
         self._external_servers: ExternalServers | None = None
         if self._external_backends:
@@ -128,7 +143,8 @@ class BrokerRole(Role):
             return
         if self._dialect:
             raw = self._dialect.read_request(raw)
-        if not (self._external_servers and self._external_servers.accept_request(route, raw, now)):
+        is_for_external_server = self._external_servers and self._external_servers.accept_request(route, raw, now)
+        if not is_for_external_server:
             self._dispatch.on_request(route, raw, now, self._sources.of(route[0]))
         if self._traffic:
             self._traffic.from_client(route, raw)
@@ -139,17 +155,19 @@ class BrokerRole(Role):
             case Answers():
                 self._dispatch.on_answers(link, message, now)
             case Ready():
-                if (
-                    self._owner is not None
-                    and not self._key
-                    and not self._owner.is_valid_peer_id(message.proof, [BROKER])
-                ):
-                    return  # a server of another cluster: ignored, and not in the journal
+                if self._belongs_to_another_user(message):
+                    return  # ignored, and not in the journal
                 self._dispatch.on_ready(link, message, now)
             case SessionRegistered():
                 self._dispatch.on_session_registered(link, message, now)
         if self._traffic and message is not None:
             self._traffic.from_server(link, message)
+
+    def _belongs_to_another_user(self, ready: Ready) -> bool:
+        """Without a key any user of this computer can connect, so a server must prove that it knows our secret."""
+        if self._owner is None or self._key:
+            return False
+        return not self._owner.is_valid_peer_id(ready.proof, [BROKER])
 
     def _perform(self, effects: Iterable[Effect], now: float) -> None:
         for effect in effects:

@@ -27,12 +27,13 @@ class ExternalServers:
         """Bind the addresses; raise `AddressError` if that fails."""
         self._worker = worker
         self._dispatch = dispatch
-        backend = bound_socket(context, zmq.DEALER, addresses, "--foreign-backend", guard=worker.guard)
+        backend = bound_socket(context, zmq.DEALER, addresses, flag="--foreign-backend", guard=worker.guard)
         self._socket = worker.listen(backend)
 
     def accept_request(self, route: Route, raw: bytes, now: float) -> bool:
         """Accept a request for external servers; return False for any other request."""
-        if not self._dispatch.should_handle(route, raw, is_reachable=bool(self._socket.poll(0, zmq.POLLOUT))):
+        is_server_connected = bool(self._socket.poll(0, zmq.POLLOUT))
+        if not self._dispatch.should_handle(route, raw, is_reachable=is_server_connected):
             return False
         self._dispatch.on_request(route, raw, now)
         return True
@@ -41,8 +42,10 @@ class ExternalServers:
         """Send the waiting requests, and yield the replies for clients."""
         for frames in self._worker.receive(self._socket, DRAIN_MAX):
             # A REP server returns the frames in front of the request: [request id, delimiter, reply...].
-            if 3 <= len(frames) <= FRAMES_PER_MESSAGE and frames[0].isdigit() and len(frames[0]) <= DIGITS_MAX:
-                self._dispatch.on_answer(int(frames[0]), *frames[2:])
+            request_id = frames[0]
+            has_valid_id = request_id.isdigit() and len(request_id) <= DIGITS_MAX
+            if has_valid_id and 3 <= len(frames) <= FRAMES_PER_MESSAGE:
+                self._dispatch.on_answer(int(request_id), *frames[2:])
         self._dispatch.tick(now)
         for effect in self._dispatch.flush():
             match effect:

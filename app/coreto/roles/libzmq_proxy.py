@@ -1,7 +1,10 @@
 """The fast proxy, for servers that run in this process: libzmq forwards the publications, without Python.
 
-But libzmq's proxy cannot detect a message that never ends. So publishers on TCP connections use a separate socket, in a
-second thread (`TcpRelay`).
+    servers in this process ----------------> XSUB -> libzmq's proxy -> XPUB -> subscribers
+    publishers on TCP -> `TcpRelay` --------/
+
+libzmq's proxy cannot detect an *endless message*: one whose frames keep arriving until the memory is full. So
+publishers on TCP connections use a separate socket, in a second thread (`TcpRelay`).
 
 Of libzmq's commands, only TERMINATE and STATISTICS work alike in all versions: 4.3.5 ignores PAUSE, and pauses on
 RESUME. So a pause terminates libzmq's proxy but keeps its sockets, and a resume starts it again.
@@ -44,7 +47,7 @@ subscriber count as one message."""
 
 
 class TcpRelay(Role):
-    """A thread beside libzmq's proxy, for the jobs that this cannot do.
+    """A thread beside libzmq's proxy, for the jobs that libzmq cannot do.
 
     It receives publications over TCP and passes them on, and it reports how many publications were sent. It also closes
     the connections of subscribers if there are too many, or if one sends an endless message.
@@ -72,7 +75,7 @@ class TcpRelay(Role):
 
     def open(self) -> None:
         """Bind the addresses for publishers, and subscribe to everything."""
-        publishers = inner_socket(self._context, zmq.SUB, self._addresses, "--xsub", None, guard=self.guard)
+        publishers = inner_socket(self._context, zmq.SUB, self._addresses, flag="--xsub", key=None, guard=self.guard)
         self._publishers = self.listen(publishers)
         publishers.subscribe(b"")
         self._proxy = self.close_on_stop(connected_socket(self._context, zmq.PUB, self._proxy_address))
@@ -81,20 +84,28 @@ class TcpRelay(Role):
     def turn(self, ready: set[Socket], now: float) -> None:
         for frames in self.receive(self._publishers, DRAIN_MAX):
             send(self._proxy, frames)
+        self._limit_subscribers(now)
+        if self.detailed and now >= self._next_report:  # `detailed`: the journal wants every message
+            self._report_sent(now)
+
+    def _limit_subscribers(self, now: float) -> None:
         self._subscribers.read_events()
         if self._subscribers.is_short_of_files:
             self.on_files_scarce()
+        # Only libzmq reads the subscriptions, so we never see a message end. Forget the suspects now and then instead.
         if now >= self._next_reset:
             self._next_reset = now + BYTE_COUNT_RESET_SECONDS
             self._subscribers.limits.suspects.clear()
         if self._subscribers.may_measure(now):
             self._subscribers.measure(now, is_empty=True)
-        if self.detailed and now >= self._next_report:
-            previous_count = self._reported_count
-            self._reported_count = max(previous_count, self._count_sent())
-            self._reporter.report_sent(self._reported_count - previous_count)
-            is_watched = self._reported_count > previous_count or self.heartbeats.records_sent
-            self._next_report = now + (REPORT_SECONDS if is_watched else IDLE_SECONDS)
+
+    def _report_sent(self, now: float) -> None:
+        previous_count = self._reported_count
+        self._reported_count = max(previous_count, self._count_sent())
+        self._reporter.report_sent(self._reported_count - previous_count)
+        has_sent_more = self._reported_count > previous_count
+        is_watched = self.heartbeats.records_sent  # true while the user looks at the traffic, for example
+        self._next_report = now + (REPORT_SECONDS if has_sent_more or is_watched else IDLE_SECONDS)
 
     def deadline(self, now: float) -> float:
         """Return the time of the next check of the subscribers' connections or of the next report, whichever is
@@ -123,13 +134,14 @@ class ProxyRole(Worker):
         limits their connections."""
         tcp_addresses = [address for address in self._xsub_addresses if address.startswith("tcp:")]
         inproc_addresses = [address for address in self._xsub_addresses if address not in tcp_addresses]
-        self._xsub = self.close_on_stop(inner_socket(self._context, zmq.XSUB, inproc_addresses, "--xsub", None))
+        xsub = inner_socket(self._context, zmq.XSUB, inproc_addresses, flag="--xsub", key=None)
+        self._xsub = self.close_on_stop(xsub)
         self._xpub = self.close_on_stop(
             bound_socket(
                 self._context,
                 zmq.XPUB,
                 self._xpub_addresses,
-                "--xpub",
+                flag="--xpub",
                 from_clients=True,
                 guard=self._guard_subscribers,
             )
@@ -204,7 +216,7 @@ class ProxyRole(Worker):
             if self._is_paused:
                 control.recv()  # until `_interrupt`
             else:
-                zmq.proxy_steerable(self._xsub, self._xpub, None, control)
+                zmq.proxy_steerable(self._xsub, self._xpub, None, control)  # None: no socket captures the traffic
                 send(control, [_COUNTERS_RESET])
         if self._killed.is_set():
             self.abort()

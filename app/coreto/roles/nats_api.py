@@ -1,7 +1,11 @@
 """The requests that Coreto sends to NATS JetStream, and what their failures mean (docs/en/jetstream.md).
 
-Only the leader of a stream is sure to have its last message: a *direct* read may reach a copy that is behind. So
-messages are fetched directly, but `inspect` asks the leader before it calls a message missing.
+A cluster can keep its log in a *stream*: a sequence of messages, numbered from 1, that the NATS servers replicate. Each
+message holds some entries of the log. A server's *bookmark* names the last message that it has read. A problem is
+returned as a `Sentence`: a code such as `stream_gap`, and the values for the text that the user sees.
+
+Only the NATS server that leads a stream is sure to have its last message: a *direct* read may reach a copy that is
+behind. So messages are fetched directly, but `inspect` asks the leader before it calls a message missing.
 """
 
 from __future__ import annotations
@@ -69,40 +73,48 @@ class LatestError:
 
 
 async def connect(urls: Sequence[str], errors: LatestError | None = None, **options: Any) -> Client:  # noqa: ANN401
-    """Connect to NATS. The credentials are in the addresses, or in the files that NATS's own tools also use
-    (`LOGIN_FILES`). Raise one of the errors in `NATS_ERRORS` if that fails."""
+    """Connect to NATS; raise one of the errors in `NATS_ERRORS` if that fails. There are three ways to log in:
+
+    - The addresses have no login: use the files that NATS's own tools also use (`LOGIN_FILES`), if there are any.
+    - They have one login: use it for all servers.
+    - They have different logins: leave each in its address, where the library finds it.
+    """
     errors = errors or LatestError()
     addresses = [split_address(url) for url in urls]
     logins = {address.login for address in addresses} - {""}
-    servers = [address.server for address in addresses] if len(logins) < 2 else list(urls)
+    servers = [address.server for address in addresses]
     try:
         if any(url.startswith("tls://") for url in urls):
             options |= _tls_options()
         if not logins:
-            options |= {option: os.environ[name] for name, option in LOGIN_FILES.items() if os.environ.get(name)}
-        elif len(logins) == 1:
-            (login,) = logins
-            # A % may begin an escape such as %40, or be a character of the password. Try the escape first.
-            decoded = _login_options(login, decode=True)
-            literal = _login_options(login, decode=False)
-            if decoded != literal:
-                with suppress(*NATS_ERRORS):
-                    return await _connect_if_accepted(servers, options | decoded, errors)
-            options |= literal
-        return await _open(servers, options, errors)
+            return await _open(servers, options | _login_file_options(), errors)
+        if len(logins) == 1:
+            return await _open_with_login(servers, logins.pop(), options, errors)
+        return await _open(list(urls), options, errors)
     except NATS_ERRORS:
         raise
     except Exception as error:  # of any kind, from a damaged file with credentials
         raise nats.errors.Error(repr(error)) from None
 
 
+async def _open_with_login(servers: list[str], login: str, options: dict[str, Any], errors: LatestError) -> Client:
+    """A % in a login may begin an escape such as %40, or be a character of the password. Try the escape first."""
+    decoded = _login_options(login, decode=True)
+    literal = _login_options(login, decode=False)
+    if decoded != literal:
+        with suppress(*NATS_ERRORS):
+            return await _connect_if_accepted(servers, options | decoded, errors)
+    return await _open(servers, options | literal, errors)
+
+
 async def _connect_if_accepted(servers: list[str], options: dict[str, Any], errors: LatestError) -> Client:
     """Connect, but fail at the first refusal, even if `options` ask to try for ever."""
     single_attempt = {**options, "allow_reconnect": False, "max_reconnect_attempts": 1}
-    connection = await _open(servers, single_attempt, errors)
+    trial_connection = await _open(servers, single_attempt, errors)
     if single_attempt == options:
-        return connection
-    await connection.close()
+        return trial_connection
+    # The login is right. But this connection would not reconnect as the caller wants, so replace it with one that does.
+    await trial_connection.close()
     return await _open(servers, options, errors)
 
 
@@ -120,6 +132,10 @@ async def close(connection: Client) -> None:
     """Close a connection, without waiting long for a server that does not reply."""
     with suppress(Exception):  # the library also fails in other ways if it has never been connected
         await asyncio.wait_for(connection.close(), ANSWER_SECONDS)
+
+
+def _login_file_options() -> dict[str, str]:
+    return {option: os.environ[variable] for variable, option in LOGIN_FILES.items() if os.environ.get(variable)}
 
 
 def _login_options(login: str, *, decode: bool) -> dict[str, str]:
@@ -171,7 +187,7 @@ async def create(stream: JetStreamContext, name: str) -> StreamInfo:
                 republish=RePublish(src=name, dest=stored_subject(name)),
             )
         except APIError as error:
-            if error.err_code == ONLY_ONE_SERVER and copies > 1:
+            if error.err_code == ONLY_ONE_SERVER and copies > 1:  # a single NATS server cannot replicate
                 copies = 1
                 size = _UNLIMITED_SIZE  # NATS 2.15 counts every copy against the account, so one may be larger
             elif error.err_code == SIZE_REQUIRED and size == _UNLIMITED_SIZE:
@@ -217,26 +233,35 @@ async def inspect(
     except NotFoundError:
         return Sentence("stream_missing", {"stream": name}), None
     last_seq = info.state.last_seq
+    read_seq = bookmark.stream_seq
+    if last_seq < read_seq:
+        return Sentence("stream_older", {"stream": name, "last": last_seq, "place": read_seq}), info
+
+    if thorough and await _differs_at_bookmark(stream, name, bookmark):
+        return Sentence("stream_differs", {"place": read_seq}), info
+
+    # Some messages may have been deleted from the stream. That blocks this server only if it needs one of them next.
     lost_count = last_seq - info.state.messages
-    if last_seq < bookmark.stream_seq:
-        return Sentence("stream_older", {"stream": name, "last": last_seq, "place": bookmark.stream_seq}), info
-    if (
-        thorough
-        and bookmark.stream_seq
-        and (body := await _read_from_leader(stream, name, bookmark.stream_seq)) is not None
-    ):
-        batches = batches_of(body)
-        if not batches or batches[-1].chain != bookmark.chain:
-            return Sentence("stream_differs", {"place": bookmark.stream_seq}), info
-    if (
-        lost_count
-        and last_seq > bookmark.stream_seq
-        and await _read_from_leader(stream, name, bookmark.stream_seq + 1) is None
-    ):
-        return Sentence("stream_gap", {"stream": name, "place": bookmark.stream_seq + 1}), info
+    has_unread_messages = last_seq > read_seq
+    if lost_count and has_unread_messages:
+        next_body = await _read_from_leader(stream, name, read_seq + 1)
+        if next_body is None:
+            return Sentence("stream_gap", {"stream": name, "place": read_seq + 1}), info
     if lost_count:
         return Sentence("stream_incomplete", {"stream": name, "count": lost_count}), info
     return None, info
+
+
+async def _differs_at_bookmark(stream: JetStreamContext, name: str, bookmark: Bookmark) -> bool:
+    """Whether the stream has another message at the bookmark than the one that the server has read. The chain hash, a
+    running checksum of the whole log, shows that."""
+    if not bookmark.stream_seq:
+        return False
+    body = await _read_from_leader(stream, name, bookmark.stream_seq)
+    if body is None:
+        return False
+    batches = batches_of(body)
+    return not batches or batches[-1].chain != bookmark.chain
 
 
 async def _read_from_leader(stream: JetStreamContext, name: str, number: int) -> bytes | None:

@@ -1,6 +1,10 @@
 """Work on a NATS stream while no server runs: checks it before a start, fills it, and reads it (docs/en/jetstream.md).
 
-Every function raises `NoStreamError` if it fails.
+A *stream* is a sequence of messages, numbered from 1; each holds some entries of the log. A *bookmark* names the last
+message that one server has read, with the checksum of its log up to there. Problems are known by the codes that
+`nats_api.inspect` gives them, such as `stream_gap`.
+
+A request that fails is repeated for a while (`RetryLimits`). Then every method raises `NoStreamError`.
 """
 
 from __future__ import annotations
@@ -41,9 +45,11 @@ class RetryLimits(NamedTuple):
     otherwise: float
 
 
-RUNNING = RetryLimits({"stream_silent": 30.0, "stream_login": 0.0}, 3.0)
+RUNNING = RetryLimits(seconds={"stream_silent": 30.0, "stream_login": 0.0}, otherwise=3.0)
 """For NATS servers that run already. They may be electing a leader."""
-STARTING = RetryLimits({"stream_missing": 10.0, "stream_older": 10.0, "stream_gap": 5.0, "stream_differs": 0.0}, 80.0)
+STARTING = RetryLimits(
+    seconds={"stream_missing": 10.0, "stream_older": 10.0, "stream_gap": 5.0, "stream_differs": 0.0}, otherwise=80.0
+)
 """For NATS servers that were just started. They refuse a new stream until they have found each other."""
 
 
@@ -69,12 +75,12 @@ class Stream:
             problems = []
             for bookmark in newest_first:
                 problem, info = await api.inspect(stream, self._name, bookmark)
-                if problem is None or problem.code == "stream_incomplete":
+                if problem is None or problem.code == "stream_incomplete":  # this server can read its next message
                     assert info is not None
                     return info
-                if problem.code in ("stream_missing", "stream_older"):
+                if problem.code in ("stream_missing", "stream_older"):  # a server has read more than the stream has
                     raise NoStreamError(problem)
-                problems.append(problem)
+                problems.append(problem)  # the stream may still fit another server
             raise NoStreamError(problems[0])
 
         return self._run(lambda: self._with_retries(compare))
@@ -114,7 +120,7 @@ class Stream:
         async def fetch(stream: JetStreamContext) -> list[bytes]:
             try:
                 return await api.fetch(stream, self._name, after, FETCHED_MAX, direct=direct)
-            except NATS_ERRORS:
+            except NATS_ERRORS:  # find out whether the message is lost, or NATS only failed to answer
                 problem, _info = await api.inspect(stream, self._name, Bookmark(after), thorough=False)
                 if problem is not None and problem.code == "stream_gap":
                     raise NoStreamError(problem) from None

@@ -1,8 +1,18 @@
-"""Decides which problem of a NATS stream is reported to the user. Most problems pass by themselves in a moment."""
+"""Decides which problem of a NATS stream is reported to the user. Most problems pass by themselves in a moment.
+
+A problem is a `Sentence` with a code. It has one of two sources:
+
+- A periodic check of the stream (`update`). Its problem is first *suspected*, and is *lasting* once every check has
+  found it for its delay in `REPORT_DELAYS`.
+- A *refusal*: NATS has declined to store a message (`on_refused`).
+
+A lasting problem is reported, unless it is minor and there is a refusal. Without one, the refusal is reported.
+"""
 
 from __future__ import annotations
 
 import time
+from typing import NamedTuple
 
 from coreto.core.consensus.stream import STREAM_TIMEOUT
 from coreto.texts import Sentence
@@ -22,6 +32,13 @@ REFUSAL_SECONDS = 30.0
 full account may still accept short messages."""
 _MINOR_PROBLEMS = ("stream_incomplete", "stream_absent")
 """A refusal is reported in place of these."""
+
+
+class ProblemReport(NamedTuple):
+    """Says that a problem of the stream has begun, or is over."""
+
+    problem: Sentence | None
+    """None if the stream works again."""
 
 
 class ProblemFilter:

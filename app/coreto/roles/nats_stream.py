@@ -1,5 +1,8 @@
 """Connects one server to the NATS stream that holds its log.
 
+A *stream* is a sequence of messages, numbered from 1; each holds some entries of the log. A *bookmark* names the last
+message that a server has read. A *problem* is a `Sentence` for the user, with a code such as `stream_gap`.
+
 The client library of NATS needs an event loop, so it runs in a separate thread, which has three tasks:
 
 - Append the server's entries to the stream. If an append fails, the server does not see its entries in the stream, and
@@ -18,11 +21,13 @@ import json
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import closing, suppress
+from typing import NamedTuple
 
 import msgspec
 import zmq
 from nats.aio.client import Client
 from nats.aio.msg import Msg
+from nats.aio.subscription import Subscription
 from nats.errors import MaxPayloadError
 from nats.js import JetStreamContext
 
@@ -32,7 +37,7 @@ from coreto.net.threads import ThreadGroup
 from coreto.net.worker import Worker
 from coreto.roles import nats_api as api
 from coreto.roles.nats_api import ANSWER_SECONDS, FETCHED_MAX, NATS_ERRORS, RETRY_SECONDS
-from coreto.roles.nats_problems import ProblemFilter
+from coreto.roles.nats_problems import ProblemFilter, ProblemReport
 from coreto.roles.role import DRAIN_MAX
 from coreto.texts import Sentence
 from coreto.wire.log import Batch
@@ -50,6 +55,14 @@ _PROBLEM_REPORT = 0
 """Takes the place of a message's sequence number if a problem is reported. Messages are numbered from 1."""
 
 _link_numbers = itertools.count(1)
+
+
+class StreamMessage(NamedTuple):
+    """The next message of the stream."""
+
+    seq: int
+    batches: tuple[Batch, ...]
+    """Its entries; empty if they cannot be read."""
 
 
 class StreamLink:
@@ -83,17 +96,14 @@ class StreamLink:
         self._thread = ThreadGroup(worker.fail)
         self._thread.start("stream", lambda: self._run(context, address))
 
-    def messages(self) -> Iterator[tuple[int, tuple[Batch, ...]] | Sentence | None]:
-        """Yield the sequence number of each message that has arrived, and a tuple of its entries. The tuple is empty if
-        the entries cannot be read. Yield a sentence when a problem begins, and None when it is over."""
+    def messages(self) -> Iterator[StreamMessage | ProblemReport]:
+        """Yield what the library's thread has sent since the last call, in order."""
         for seq_bytes, body in self._worker.receive(self._socket, DRAIN_MAX):
             seq = int.from_bytes(seq_bytes)
-            if seq != _PROBLEM_REPORT:
-                yield seq, api.batches_of(body)
-            elif body:
-                yield msgspec.msgpack.decode(body, type=Sentence)
+            if seq == _PROBLEM_REPORT:
+                yield ProblemReport(msgspec.msgpack.decode(body, type=Sentence) if body else None)
             else:
-                yield None
+                yield StreamMessage(seq, api.batches_of(body))
 
     def append(self, after: int, batches: tuple[Batch, ...]) -> None:
         """Append a message with these entries, if message `after` is the last one in the stream."""
@@ -158,21 +168,29 @@ class StreamLink:
     # Appending.
 
     async def _send_appends(self, connection: Client) -> None:
-        """Send the server's entries to the stream. Only a refusal matters in the reply, so nothing waits for it."""
+        """Send the server's entries to the stream. Only a refusal matters in the reply, so nothing waits for it.
+
+        A full NATS account may refuse a long message and still store a short one. So a refusal counts as over only
+        when a message of the refused length is stored (see `ProblemFilter`). A reply does not say that length, so the
+        subject for the reply carries it.
+        """
         inbox = connection.new_inbox()
         await connection.subscribe(f"{inbox}.*", cb=self._on_append_reply)
         while True:
             after, body = await self._appends.get()
             headers = {"Nats-Expected-Last-Sequence": str(after)}
             try:
-                # Only a coordinator whose majority has read nothing appends after 0, so no history is replaced.
+                # The first append also creates the stream. This cannot replace a lost stream with an empty one: a
+                # coordinator appends after message 0 only if a majority of the servers has never read a message.
                 if after == 0:
                     await api.create(connection.jetstream(timeout=ANSWER_SECONDS), self._name)
-                await connection.publish(self._name, body, f"{inbox}.{len(body)}", headers)
+                reply_subject = f"{inbox}.{len(body)}"
+                await connection.publish(self._name, body, reply_subject, headers)
             except NATS_ERRORS as error:
                 reason = api.explain_failed_request(self._name, error, self._errors)
                 if reason.code == "stream_refused":
-                    self._problems.on_refused(reason, len(body) if isinstance(error, MaxPayloadError) else 0)
+                    is_too_long = isinstance(error, MaxPayloadError)
+                    self._problems.on_refused(reason, size=len(body) if is_too_long else 0)
 
     async def _on_append_reply(self, reply: Msg) -> None:
         if b'"error"' not in reply.data:
@@ -189,31 +207,44 @@ class StreamLink:
         """Pass each message to the server's thread as soon as the stream has stored it."""
         stream = connection.jetstream(timeout=ANSWER_SECONDS)
         subscription = await connection.subscribe(api.stored_subject(self._name))
-        behind_until = 0.0  # until then we know that a message is missing, and try to fetch it again soon
+        behind_until = 0.0
         while True:
             await self._fetch_missed(stream, to_server)
-            with suppress(TimeoutError):
-                while True:
-                    is_behind = time.monotonic() < behind_until
-                    message = await subscription.next_msg(SHORT_PAUSE_SECONDS if is_behind else QUIET_SECONDS)
-                    seq = int((message.headers or {}).get("Nats-Sequence", 0))
-                    if seq > self._delivered_seq + 1:  # a gap
-                        behind_until = time.monotonic() + QUIET_SECONDS
-                        break
-                    if seq == self._delivered_seq + 1:
-                        behind_until = 0.0
-                        await self._deliver(to_server, message.data)
+            behind_until = await self._deliver_published(subscription, to_server, behind_until)
+
+    async def _deliver_published(self, subscription: Subscription, to_server: Socket, behind_until: float) -> float:
+        """Deliver the messages that NATS publishes, until one is missing or none arrives in time.
+
+        `behind_until`: up to this time we know that a message is missing, so we wait only briefly before the caller
+        tries to fetch it again. Return its new value.
+        """
+        while True:
+            is_behind = time.monotonic() < behind_until
+            try:
+                message = await subscription.next_msg(SHORT_PAUSE_SECONDS if is_behind else QUIET_SECONDS)
+            except TimeoutError:
+                return behind_until
+            seq = int((message.headers or {}).get("Nats-Sequence", 0))
+            expected_seq = self._delivered_seq + 1
+            if seq > expected_seq:  # a gap
+                return time.monotonic() + QUIET_SECONDS
+            if seq == expected_seq:  # a lower one has been delivered already
+                behind_until = 0.0
+                await self._deliver(to_server, message.data)
 
     async def _fetch_missed(self, stream: JetStreamContext, to_server: Socket) -> None:
         """Fetch all messages that this server has missed, and pass them to the server's thread."""
-        count = 1
-        with suppress(*NATS_ERRORS):
-            while True:
-                for body in await api.fetch(
+        count = 1  # usually nothing is missing, so begin with one request, and double that while there is more
+        while True:
+            try:
+                bodies = await api.fetch(
                     stream, self._name, self._delivered_seq, count, direct=self._allows_direct_reads
-                ):
-                    await self._deliver(to_server, body)
-                count = min(2 * count, FETCHED_MAX)
+                )
+            except NATS_ERRORS:  # normally "not found": we have reached the end of the stream
+                return
+            for body in bodies:
+                await self._deliver(to_server, body)
+            count = min(2 * count, FETCHED_MAX)
 
     async def _deliver(self, to_server: Socket, body: bytes) -> None:
         await self._send_to_server(to_server, self._delivered_seq + 1, body)
@@ -240,23 +271,25 @@ class StreamLink:
         while True:
             seq_before = self._delivered_seq
             await asyncio.sleep(QUIET_SECONDS)
-            if self._delivered_seq == seq_before or self._problems.suspected:
+            was_quiet = self._delivered_seq == seq_before
+            if was_quiet or self._problems.suspected:
                 await self._check_stream(to_server)
-            else:
-                await self._report(to_server, None)
+            else:  # messages arrive, so the stream works
+                await self._report(to_server, problem=None)
 
     async def _check_stream(self, to_server: Socket) -> None:
-        await self._report(to_server, await self._diagnose())
+        await self._report(to_server, await self._inspect_and_remember())
 
     async def _report(self, to_server: Socket, problem: Sentence | None) -> None:
-        if self._problems.update(problem, time.monotonic()):
+        has_changed = self._problems.update(problem, time.monotonic())
+        if has_changed:
             reported = self._problems.reported
-            await self._send_to_server(
-                to_server, _PROBLEM_REPORT, msgspec.msgpack.encode(reported) if reported else b""
-            )
+            body = msgspec.msgpack.encode(reported) if reported else b""
+            await self._send_to_server(to_server, _PROBLEM_REPORT, body)
 
-    async def _diagnose(self) -> Sentence | None:
-        """Compare the stream with what the server has read; return the problem, or None if there is none."""
+    async def _inspect_and_remember(self) -> Sentence | None:
+        """Compare the stream with what the server has read; return the problem, or None if there is none. Remember
+        what was compared, and whether the stream allows direct reads."""
         connection = self._connection
         if connection is None or not connection.is_connected:
             return api.explain_no_connection(self._urls, self._errors.latest)
@@ -270,14 +303,19 @@ class StreamLink:
             problem, info = await api.inspect(stream, self._name, bookmark, thorough=not is_compared)
         except NATS_ERRORS as error:
             return api.explain_failed_request(self._name, error, self._errors)
-        if "permissions violation" in str(self._errors.latest).lower():
-            self._problems.on_refused(api.explain_refusal(self._errors.latest), 0)
         self._last_comparison = comparison
-        self._errors.latest = None
-        if info is None:
+        self._handle_latest_error()
+        if info is None:  # there is no stream: it is lost if this server has read from it, or else not created yet
             return problem if bookmark.stream_seq else Sentence("stream_absent", {"stream": self._name})
         self._allows_direct_reads = bool(info.config.allow_direct)
         return problem
+
+    def _handle_latest_error(self) -> None:
+        """NATS drops a forbidden request, and says so only to the connection. Count that as a refusal. Any other error
+        is out of date, because NATS has just answered."""
+        if "permissions violation" in str(self._errors.latest).lower():
+            self._problems.on_refused(api.explain_refusal(self._errors.latest), size=0)
+        self._errors.latest = None
 
 
 async def _cancel_all_tasks(own_tasks: set[asyncio.Task[None]]) -> None:

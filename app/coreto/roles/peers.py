@@ -1,7 +1,8 @@
-"""The connections of one server to its peers.
+"""The connections of one server to its peers: the other servers of its cluster, known by their replica ids.
 
-Socket monitors report broken connections (replication.md E5). Messages are kept while the first connection to a peer is
-being opened. Later, messages to an unreachable peer are dropped.
+A socket's monitor reports a broken connection, so that a follower can call an election without waiting for its timeout
+(rule E5 of docs/design/replication.md). Messages are kept while the first connection to a peer is being opened. Later,
+messages to an unreachable peer are dropped.
 """
 
 from __future__ import annotations
@@ -59,7 +60,7 @@ class Peers:
         self._owner = owner
         self._peers: dict[str, _Peer] = {}
         self._send_count = 0
-        self.get_voters: Callable[[], Collection[str]] = frozenset
+        self.get_voters: Callable[[], Collection[str]] = lambda: ()
         """Returns the replica ids of the voters, whose connections are never closed to make room."""
 
     def connect(self, replica: str, name: str, address: str) -> None:
@@ -74,7 +75,8 @@ class Peers:
         except (AddressError, ValueError):
             # The reference might have a wrong address. The peer is unreachable until the reference has the right one.
             return
-        peer = self._peers[replica] = _Peer(name, None, link, address, self._send_count)
+        peer = _Peer(name, monitor=None, link=link, address=address, last_used=self._send_count)
+        self._peers[replica] = peer
         if _uses_tcp(inner):  # connections inside this process are open immediately and never break
             peer.monitor = self._worker.listen(link.socket.get_monitor_socket(), reports_sends=True)
             peer.early_messages = deque(maxlen=EARLY_MESSAGES_MAX)

@@ -1,7 +1,10 @@
 """The proxy receives all publications and sends them to their subscribers.
 
-There are two implementations, and `make_proxy` chooses one. `GuardedProxyRole` forwards in Python, so it can check keys
-and translate dialects. If the servers run in this process, libzmq's own proxy is faster (see `libzmq_proxy`).
+There are two implementations, and `make_proxy` chooses one. `GuardedProxyRole` forwards in Python. So it can require
+the cluster's key from publishers, and translate publications into a *dialect*: the format and field names that some
+other program expects. If the servers run in this process, libzmq's own proxy is faster (see `libzmq_proxy`).
+
+`xsub` are the addresses for publishers, and `xpub` those for subscribers. A `sink` receives the journal's events.
 """
 
 from __future__ import annotations
@@ -48,9 +51,11 @@ class GuardedProxyRole(Role):
         self._sink = sink
 
     def open(self) -> None:
-        xsub = inner_socket(self._context, zmq.XSUB, self._xsub_addresses, "--xsub", self._key, guard=self.guard)
+        xsub = inner_socket(
+            self._context, zmq.XSUB, self._xsub_addresses, flag="--xsub", key=self._key, guard=self.guard
+        )
         self._publishers = self.listen(xsub)
-        self.open_subscriber_socket("--xpub")
+        self.open_subscriber_socket(flag="--xpub")
 
     def receive_publications(self) -> list[Frames]:
         """Return the messages that have arrived from publishers."""
@@ -80,14 +85,17 @@ class GuardedProxyRole(Role):
             self.forward_subscription(subscription)
 
     def _translate(self, view: View) -> None:
+        """Forward in both directions through `view`, the state machine that translates into the dialect."""
         for subscription in self._subscriptions.changes():
             view.on_subscription(subscription)
         wall_time = time.time()
         for frames in self.receive_publications():
             view.on_frames(frames, wall_time)
         effects = view.flush()
-        if self.detailed and (count := sum(isinstance(effect, SendToSubscribers) for effect in effects)):
-            self._recorder.note(Sent(role="view", peer="clients", kind="publication", count=count))
+        if self.detailed:  # the journal wants every message
+            sent_count = sum(isinstance(effect, SendToSubscribers) for effect in effects)
+            if sent_count:
+                self._recorder.note(Sent(role="view", peer="clients", kind="publication", count=sent_count))
         for effect in effects:
             match effect:
                 case SendToSubscribers():
@@ -107,7 +115,7 @@ def make_proxy(
     dialect: Dialect | None = None,
 ) -> Worker:
     """Return the proxy of a cluster."""
-    # Only `GuardedProxyRole` can check keys and translate publications.
+    # Only `GuardedProxyRole` can check keys and translate. libzmq's proxy helps only publishers in this process.
     is_tcp_only = all(address.startswith("tcp:") for address in xsub)
     if key or is_tcp_only or dialect:
         return GuardedProxyRole(context, xsub, xpub, key, sink, dialect)

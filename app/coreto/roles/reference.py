@@ -1,7 +1,12 @@
-"""The reference runs a `Registry`.
+"""The *reference*: the role that gives each server a rank (its priority in elections) and lists the live servers.
 
-If the cluster has a key, the cluster's servers use an additional port that requires the key (see `security`). Programs
-that use the other ports are not trusted.
+This file only moves messages and stores data. `Registry`, a state machine, decides, and returns effects such as
+`Persist` and `ReplyTo`. A *route* is the frames that lead a reply back to its sender. A *dialect* has other names for
+services and fields, which are translated on the way in and out.
+
+Without a key, everybody uses one port. If the cluster has a key, its servers use a port that requires the key (see
+`net.security`). All other programs use the *client port*, and count as *external*: they cannot change those servers'
+data.
 """
 
 from __future__ import annotations
@@ -30,7 +35,7 @@ from coreto.wire.message_ids import other_message_id
 from coreto.wire.names import printable
 
 _CLIENT_PORT_ROUTE = b"door"
-"""First frame in the routes of programs that are not trusted; no connection has this routing id."""
+"""Put in front of the route of a request from the client port, so that the reply leaves through the same socket."""
 
 PERIODIC_SERVICES = frozenset({"heartbeat", "list"})
 """The services that count as heartbeats in the journal: they are recorded only while heartbeats are."""
@@ -77,12 +82,14 @@ class ReferenceRole(Role):
         self._client_socket: Socket | None = None
         if self._key is None:
             router = bound_socket(
-                self._context, zmq.ROUTER, self._addresses, "--bind", from_clients=True, guard=self.guard
+                self._context, zmq.ROUTER, self._addresses, flag="--bind", from_clients=True, guard=self.guard
             )
             self._socket = self.listen(router)
             self._client_hosts = self.track_client_hosts(router)
             return
-        peer_socket, client_socket = bind_port_pair(self._context, self._addresses, "--bind", self._key, self.guard)
+        peer_socket, client_socket = bind_port_pair(
+            self._context, self._addresses, flag="--bind", key=self._key, guard=self.guard
+        )
         self._socket = self.listen(peer_socket)
         self._client_socket = self.listen(client_socket)
         self._client_hosts = self.track_client_hosts(client_socket)
@@ -124,7 +131,7 @@ class ReferenceRole(Role):
             host = self._client_hosts.address_of(connection)
             self._registry.on_request((_CLIENT_PORT_ROUTE, *route), raw, now, external=connection, machine=host)
         else:
-            has_key = self._client_socket is not None
+            has_key = self._client_socket is not None  # with two ports, this request came through the one with the key
             host = "" if has_key else self._client_hosts.address_of(connection)
             self._registry.on_request(route, raw, now, has_key=has_key, machine=host)
         if self.detailed:
@@ -170,6 +177,7 @@ class ReferenceRole(Role):
         raise HaltError(reason)
 
     def close(self) -> None:
+        # `open` may have failed before it created these.
         if hasattr(self, "_stall_guard"):
             self._stall_guard.close()
         if hasattr(self, "_store"):

@@ -1,4 +1,14 @@
-"""Finds out who sent a client's request: the teacher, or which computer (`source` of `Incoming`)."""
+"""Finds out who sent a client's request. The result is its *source*, which moderation and rate limits rely on.
+
+The *teacher* is the user who runs the cluster. That user's programs share a secret, and prove it in the routing id of
+their connections (see `net.owner_secret`).
+
+| connection | source |
+|---|---|
+| with a valid proof, from this computer | `TEACHER` |
+| the same, from a program that forwards for another computer, such as a phone | that computer's address |
+| any other | the address that it comes from, or an empty string if that says nothing |
+"""
 
 from __future__ import annotations
 

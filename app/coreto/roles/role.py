@@ -1,4 +1,9 @@
-"""The base class of the roles. It carries out commands and applies faults to links."""
+"""The base class of the roles, and what they share.
+
+A *role* is one part of a cluster (server, broker, proxy, reference or view), and runs in its own thread. The program
+that supervises it sends it commands, such as "apply these network faults" or "your peer has restarted". The *journal*
+is the trace of events that the roles record for the user; it is not the replicated log.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +51,7 @@ class Shared(NamedTuple):
 
 
 class HaltError(ExplainedError):
-    """Raised by a role to stop itself if continuing could do harm (replication.md D8)."""
+    """Raised by a role to stop itself if continuing could do harm. It is not restarted automatically."""
 
     def __init__(self, reason: Sentence) -> None:
         super().__init__(reason)
@@ -83,14 +88,14 @@ class Role(Worker):
                         link.reconnect()
             case RoleStopped(name):
                 self.on_role_stopped(name)
-            case Mark(number):
+            case Mark(number):  # the sender wants to know when all earlier commands are done
                 self.on_mark(number)
             case RecordMessages() as command:
                 self.detailed = True
                 self.on_command(command)
             case RecordHeartbeats(seconds):
                 self.heartbeats.extend(seconds)
-            case None:
+            case None:  # not a command
                 return
             case command:
                 self.on_command(command)

@@ -2,6 +2,16 @@
 
 A server with an empty data folder forms a new cluster (`Founding`) or joins a running one (`Joining`). A server with a
 damaged log repairs it with entries from other servers (`Repairing`). Then the server runs as a `Node` (`Serving`).
+
+    empty folder -> Founding or Joining --+-> (Repairing) -> Serving
+    folder with an identity --------------/        ^------------/  damage is found
+
+The *bootstrap record* is the server's identity: its name, its replica id and its cluster. An *incarnation* is one run
+from the data on the disk; it begins with `Repairing` or `Serving`. The *tables* (users, channels, messages) are derived
+from the log, so wrong ones are discarded and built again. To *halt* is to stop for good, with a reason for the user.
+
+In a *lab*, a cluster on several computers, the *first machine* runs broker, proxy and reference. A `Follow` command
+tells this server which machine that is.
 """
 
 from __future__ import annotations
@@ -88,14 +98,17 @@ class ServerRole(Role):
         self._phase: Phase | None = None
         self._stream: StreamLink | None = None
         self._has_reported_unproven = False
+        """Whether the journal has been told of a peer that could not prove that it belongs to our user."""
         self.status: dict[str, Any] = {}
         """The state of the server at most `STATUS_SECONDS` ago, for the program that runs this role."""
         self._next_status = 0.0
         self._follow_command: Follow | None = None
         self.on_teacher: Callable[[bytes], bytes] = lambda message: b""
-        """See `ServerPorts.on_teacher`. Set this before the start."""
+        """Returns the reply to a message that names a new first machine, from a connection with the teacher's key. Set
+        this before the start."""
         self.expects_higher = False
-        """See `Startup`. Set this before the start."""
+        """Whether a server of higher rank is starting too, so the first election should wait for it. Set this before
+        the start."""
 
     # The thread.
 
@@ -131,12 +144,7 @@ class ServerRole(Role):
             except WrongTablesError as tables_error:
                 self._discard_tables(self._store, tables_error)
                 self._phase = self._begin_incarnation(self._store, self._sockets)
-            if isinstance(self._phase, WithoutCluster) and self._phase.bootstrap_record is not None:
-                self._lamport = self._phase.lamport
-                self._store.store_bootstrap_record(self._phase.bootstrap_record, self._phase.addresses)
-                self._phase = self._begin_incarnation(self._store, self._sockets)
-            elif isinstance(self._phase, (Repairing, Serving)) and self._phase.done:
-                self._phase = self._begin_incarnation(self._store, self._sockets)
+            self._advance_if_phase_ended(self._store, self._sockets)
             if now >= self._next_status:
                 self.status = self._phase.status(now)
                 self._next_status = now + STATUS_SECONDS
@@ -216,6 +224,15 @@ class ServerRole(Role):
 
     # Phases.
 
+    def _advance_if_phase_ended(self, store: ServerStore, sockets: ServerSockets) -> None:
+        phase = self._phase
+        if isinstance(phase, WithoutCluster) and phase.bootstrap_record is not None:  # it has found its cluster
+            self._lamport = phase.lamport
+            store.store_bootstrap_record(phase.bootstrap_record, phase.addresses)
+            self._phase = self._begin_incarnation(store, sockets)
+        elif isinstance(phase, (Repairing, Serving)) and phase.done:
+            self._phase = self._begin_incarnation(store, sockets)
+
     def _first_phase(self, store: ServerStore, sockets: ServerSockets) -> Phase:
         self._startup = Startup(store.log, store.tables, store.known_voters, expects_higher_rank=self.expects_higher)
         if self._bootstrap_record is not None and store.bootstrap_record() is None:
@@ -228,9 +245,12 @@ class ServerRole(Role):
         return Joining(self.name, replica, self._addresses.reference, sockets, self._shared.catalogue)
 
     def _begin_incarnation(self, store: ServerStore, sockets: ServerSockets) -> Phase:
+        """Start from the data on the disk: with a repair if the end of the log is damaged, or else by serving."""
         stored = store.begin_incarnation()
+        # A log is replicated either by the servers or by a NATS stream. A start cannot switch between the two.
         is_streamed = bool(self._addresses.stream)
-        if is_streamed != (stored.stream is not None) and not store.log.is_blank():
+        was_streamed = stored.stream is not None
+        if is_streamed != was_streamed and not store.log.is_blank():
             self._halt(Sentence("log_on_disk" if is_streamed else "log_in_stream"))
         assert self._startup is not None
         try:

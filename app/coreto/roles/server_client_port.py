@@ -1,5 +1,10 @@
-"""Admits the requests that clients send directly to a server, under the same rules as the broker (replication.md
-§7)."""
+"""Admits the requests that clients send directly to a server, under the same rules as the broker.
+
+Clients do that while the broker is down (docs/design/replication.md §7). Each request gets a *source*: the address of
+the computer that sent it, or `TEACHER` for the user who runs the cluster. A sender is *trusted* if it has the cluster's
+key, or if the cluster has none. A client that exceeds its rate gets the error `overloaded`, after a delay that keeps it
+from retrying at once.
+"""
 
 from __future__ import annotations
 
@@ -33,11 +38,13 @@ class ServerClients:
         route, raw = request
         incoming = read(raw)
         connection, source, is_trusted = self._sockets.ports.sender_of(route)
-        # Without a key, everybody who reaches a server may change the members there (protocol.md §2).
-        may_change_members = bool(connection) and is_trusted
+        is_client = bool(connection)  # else it is a server with the key, which has no limit
+        # Without a key, every client may add or remove voters, so for those services it counts as the teacher.
+        may_change_members = is_client and is_trusted
         incoming.source = TEACHER if may_change_members and incoming.service in CHANGES else source
+        # Writes also count against the limit of their computer, except the teacher's.
         machine = source if incoming.is_write and source != TEACHER else ""
-        if not connection or self._rate_limit.admits(connection, now, machine):
+        if not is_client or self._rate_limit.admits(connection, now, machine):
             self._node.on_incoming(route, incoming, now, trusted=is_trusted)
         else:
             self._rate_limit.delay_refusal(connection, (route, incoming), now)

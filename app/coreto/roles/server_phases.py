@@ -1,7 +1,8 @@
 """The phases of a server that belongs to a cluster: `Serving`, and before it `Repairing` if its log is damaged.
 
-Each phase is a driver: it passes what has arrived to a state machine, and performs the effects that this returns. For
-the phases of a server with an empty data folder, see `server_bootstrap`.
+Each phase is a driver: it passes what has arrived to a state machine (`Node` or `Repair`), and performs the *effects*
+that this returns, such as "send this" or "store that". A *turn* is one iteration of the server's loop. *External*
+programs are those that others wrote. For the phases of a server with an empty data folder, see `server_bootstrap`.
 """
 
 from __future__ import annotations
@@ -35,6 +36,7 @@ from coreto.journal.wall_clock import wall_time
 from coreto.net.role_commands import Follow
 from coreto.net.sockets import Socket
 from coreto.recording.traffic import ServerTraffic
+from coreto.roles.nats_problems import ProblemReport
 from coreto.roles.server_client_port import ServerClients
 from coreto.roles.server_ports import RoutedRequest
 from coreto.roles.server_sockets import ServerSockets
@@ -50,7 +52,7 @@ if TYPE_CHECKING:
 FILES_SECONDS = 0.15
 """Minimum seconds between two checks that the files of a server are still in place."""
 SCRUB_SECONDS = 1.0
-"""Minimum seconds between two steps of the scrub (see `StoredLog.scrub`)."""
+"""Minimum seconds between two steps of the *scrub*, which verifies the checksums of the log, a few rows each time."""
 IDLE_FILES_SECONDS = 1.0
 IDLE_SCRUB_SECONDS = 4.0
 """The same two while the server writes nothing."""
@@ -132,7 +134,7 @@ class Serving:
         self._storage_faults = storage_faults
         self._recorder = recorder
         self._traffic: ServerTraffic | None = None
-        if recorder.detailed:
+        if recorder.detailed:  # the journal wants every message, and not only the important events
             self.record_messages()
         self._halt = halt
         self._stream = stream
@@ -171,13 +173,16 @@ class Serving:
             self._read_stream(self._stream, now)
         for number, data in clock_replies:
             node.berkeley.on_external_reply(number, data, now)
+        # Everything has been handed in. Let the node check its timers and decide, then do what it asks for.
         node.tick(now)
         node.flush(now)
         self._perform_all(now)
-        if now >= self._files_checked_at + (FILES_SECONDS if self._has_written else IDLE_FILES_SECONDS):
+        check_interval = FILES_SECONDS if self._has_written else IDLE_FILES_SECONDS
+        if now >= self._files_checked_at + check_interval:
             self._check_disk(now)
 
     def _check_disk(self, now: float) -> None:
+        """Check that the files are still in place. If a step of the scrub is due, that includes this check."""
         scrub_seconds = SCRUB_SECONDS if self._has_written else IDLE_SCRUB_SECONDS
         self._files_checked_at = now
         self._has_written = False
@@ -194,6 +199,7 @@ class Serving:
         return {**node.status(now), "missing": node.replica.missing_entries, "awaits_snapshot": node.snapshot.is_active}
 
     def follow(self, command: Follow) -> None:
+        """Adopt the addresses for clients and the rate limit of the machine that runs the cluster's broker."""
         self.node.roles = command.roles
         self._clients.set_rate_limit(command.client_rate)
 
@@ -216,9 +222,9 @@ class Serving:
     def _receive_frequent(self, messages: list[AnyPeerMessage | RoutedRequest], now: float) -> None:
         for message_or_request in messages:
             if isinstance(message_or_request, PeerMessage):
-                taken = self.node.on_peer(message_or_request, now)
+                was_handled = self.node.on_peer(message_or_request, now)
                 if self._traffic:
-                    self._traffic.from_peer(message_or_request, was_handled=taken)
+                    self._traffic.from_peer(message_or_request, was_handled=was_handled)
             else:
                 self._clients.on_request(message_or_request, now)
                 if self._traffic:
@@ -244,14 +250,13 @@ class Serving:
                 self._traffic.announced(announcement)
 
     def _read_stream(self, stream: StreamLink, now: float) -> None:
-        for item in stream.messages():
-            if not isinstance(item, tuple):
-                self.node.on_stream_trouble(item, now)
+        for event in stream.messages():
+            if isinstance(event, ProblemReport):
+                self.node.on_stream_trouble(event.problem, now)
                 continue
-            seq, batches = item
-            self.node.on_stream(seq, batches, now)
+            self.node.on_stream(event.seq, event.batches, now)
             if self._traffic:
-                self._traffic.from_stream(batches)
+                self._traffic.from_stream(event.batches)
 
     def _perform_all(self, now: float) -> None:
         """Perform the node's effects, and all further effects that result from them."""

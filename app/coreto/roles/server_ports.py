@@ -3,6 +3,13 @@
 If the cluster has a key, there are two: the peer port requires the key, and the client port is open (see
 `net.security`). Without a key there is only the peer port, and clients use it too. A peer then proves with its routing
 id that it belongs to the same user (see `OwnerSecret`).
+
+The peer port receives four kinds of messages:
+
+- messages of the replication protocol, from peers;
+- requests in the course protocol, which are translated if the clients use other names for fields (a *dialect*);
+- the question `WHOM_DO_YOU_FOLLOW`: which computer runs the broker of this cluster (its *first machine*)?
+- the news of another first machine. Only a connection with a second key, the *teacher's*, may send that.
 """
 
 from __future__ import annotations
@@ -55,12 +62,16 @@ class ServerPorts:
         self._client_socket: Socket | None = None
         """None if the cluster has no key."""
         if key is None:
-            self._peer_socket = inner_socket(context, zmq.ROUTER, addresses, "--bind", None, guard=self._guard_shared)
+            self._peer_socket = inner_socket(
+                context, zmq.ROUTER, addresses, flag="--bind", key=None, guard=self._guard_shared
+            )
             # A peer reconnects with the same routing id, perhaps before its old connection is closed here.
             self._peer_socket.router_handover = True
             self.sockets = [self._peer_socket]
         else:
-            self._peer_socket, self._client_socket = bind_port_pair(context, addresses, "--bind", key, worker.guard)
+            self._peer_socket, self._client_socket = bind_port_pair(
+                context, addresses, flag="--bind", key=key, guard=worker.guard
+            )
             self.sockets = [self._peer_socket, self._client_socket]
             worker.pass_first_frames(self._peer_socket, self._recognise_teacher)
         for socket in self.sockets:
@@ -97,11 +108,12 @@ class ServerPorts:
                 if self._is_proven(connection):
                     yield message
                     continue
-                self.on_unproven(message.sender, not has_proof(connection))
-            elif self._client_socket is not None and frames[1:] == [WHOM_DO_YOU_FOLLOW]:
+                is_older_version = not has_proof(connection)
+                self.on_unproven(message.sender, is_older_version)
+            elif self._client_socket is not None and frames[1:] == [WHOM_DO_YOU_FOLLOW]:  # only asked with a key
                 self._worker.send(self._peer_socket, (connection, self.describe_first_machine()))
                 continue
-            yield split_request(frames, self._dialect)
+            yield split_request(frames, self._dialect)  # also an unproven peer's message, so that it gets an error
 
     def from_client_port(self) -> Iterator[RoutedRequest]:
         """Yield the requests from the client port, if there is one."""
@@ -112,8 +124,8 @@ class ServerPorts:
             yield (_CLIENT_PORT_ROUTE, *route), raw
 
     def sender_of(self, route: Route) -> tuple[bytes, str, bool]:
-        """Return who sent a request: the client's connection, its `source` (see `Incoming`), and whether it is trusted,
-        because it has the key or needs none."""
+        """Return who sent a request: the client's connection (empty for a server), the address of its computer or
+        `TEACHER`, and whether it is trusted, because it has the key or needs none."""
         if self._client_socket is None:
             connection = route[0]
             return connection, self._sources.of(connection), True

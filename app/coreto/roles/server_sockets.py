@@ -11,7 +11,10 @@
 | a ROUTER | an external broker | clients' requests with their replies |
 | `ExternalPeers`: a DEALER for each | any server | requests in the course protocol, such as `clock` |
 
-*External* programs are those that are not part of Coreto, such as a student's broker or server.
+*External* programs are those that are not part of Coreto, such as a student's broker or server. They speak the *course
+protocol*, perhaps with other names for its fields (a *dialect*). The *reference* ranks and lists the servers. The
+*teacher* is the user who runs the cluster; the *first machine* is the computer with broker, proxy and reference. A
+*route* is the frames that lead a reply back to its sender.
 """
 
 from __future__ import annotations
@@ -71,7 +74,7 @@ class ServerAddresses(msgspec.Struct, frozen=True):
     stream: Sequence[str] = ()
     """The addresses of the NATS servers whose stream holds the log; empty if the servers keep the log themselves."""
     roles: dict[str, str] = {}
-    """Where clients find the other roles (see `ServerList`), until a first machine says otherwise."""
+    """The addresses of broker, proxy and so on that this server tells its clients, until a `Follow` replaces them."""
 
 
 class ServerSockets:

@@ -1,4 +1,9 @@
-"""Injects faults into a server's disk, and can kill the server right before or after a write."""
+"""Injects faults into a server's disk: slow writes, a full disk, or a crash around the next write to the log.
+
+`cut` chooses the moment of the crash:
+
+    "before-persist" | write and sync | "after-persist" | first message is sent | "mid-batch" | further messages
+"""
 
 from __future__ import annotations
 
@@ -39,12 +44,14 @@ class StorageFaults:
 
     def after_persist(self, persist: Persist) -> None:
         self._abort_if_due("after-persist", persist)
-        self._aborts_after_next_send = self.cut == "mid-batch" and bool(persist.log)
+        writes_to_log = bool(persist.log)
+        self._aborts_after_next_send = self.cut == "mid-batch" and writes_to_log
 
     def after_send(self) -> None:
         if self._aborts_after_next_send:
             self._abort()
 
     def _abort_if_due(self, cut: KillPoint, persist: Persist) -> None:
-        if self._killed.is_set() or (self.cut == cut and persist.log):
+        is_chosen_moment = self.cut == cut and bool(persist.log)
+        if self._killed.is_set() or is_chosen_moment:
             self._abort()

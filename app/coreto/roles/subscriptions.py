@@ -1,4 +1,8 @@
-"""An XPUB socket that keeps track of the subscriptions of each connection."""
+"""An XPUB socket that keeps track of the subscriptions of each connection.
+
+A plain XPUB reports only the first and the last subscriber of a topic. This one reports every subscription, so that a
+connection with too many can be closed. `changes` filters them again. A connection is known by its file descriptor.
+"""
 
 from __future__ import annotations
 
@@ -22,13 +26,14 @@ class Subscriptions:
     """The subscribers of a proxy or of a `ViewRole`."""
 
     def __init__(self, worker: Worker, context: Context, addresses: Sequence[str], flag: str) -> None:
-        """Bind the socket; raise `AddressError` if that fails."""
-        self.socket: Socket = worker.listen(bound_socket(context, zmq.XPUB, (), flag, from_clients=True))
-        self.socket.xpub_verboser = True
+        """Bind the socket; raise `AddressError` if that fails. `flag`: the command-line option for that error."""
+        # The addresses are bound last, because the limits hold only for later connections.
+        self.socket: Socket = worker.listen(bound_socket(context, zmq.XPUB, addresses=(), flag=flag, from_clients=True))
+        self.socket.xpub_verboser = True  # report every subscription and every cancellation
         self.socket.maxmsgsize = SUBSCRIPTION_BYTES
         self._limiter = worker.guard(self.socket, addresses)
         self._limits = self._limiter.limits if self._limiter else ConnectionLimits()
-        self._audience = SubscriptionCounter(self._limits)
+        self._counter = SubscriptionCounter(self._limits)
         for address in addresses:
             bind(self.socket, address, flag)
 
@@ -41,9 +46,10 @@ class Subscriptions:
             frame = self.socket.recv(zmq.DONTWAIT, copy=False)
             message = frame.bytes
             connection = connection_of(frame)
-            self._limits.suspects.discard(connection)
+            self._limits.suspects.discard(connection)  # it has completed a message, so it is not sending an endless one
             action, topic = message[:1], message[1:]
-            if self._update_subscribers(action, topic, connection if connection >= 0 else None):
+            is_first_or_last = self._update_subscribers(action, topic, connection if connection >= 0 else None)
+            if is_first_or_last:
                 yield message
 
     def _read_connection_events(self) -> None:
@@ -55,10 +61,11 @@ class Subscriptions:
         one."""
         if action == SUBSCRIBE:
             self._read_connection_events()  # the report of a new connection arrives before its first subscription
-            if not self._audience.subscribe(connection, topic) and connection is not None:
+            is_within_limits = self._counter.subscribe(connection, topic)
+            if not is_within_limits and connection is not None:
                 close_connection(connection)
-            return self._audience.subscriber_count(topic) == 1
+            return self._counter.subscriber_count(topic) == 1
         if action == UNSUBSCRIBE:
-            self._audience.unsubscribe(connection, topic)
-            return not self._audience.subscriber_count(topic)
+            self._counter.unsubscribe(connection, topic)
+            return self._counter.subscriber_count(topic) == 0
         return False

@@ -1,4 +1,11 @@
-"""A view translates the proxy's publications into another dialect, and sends them to its own subscribers."""
+"""A *view*: republishes the chat's messages for programs that expect another format, such as JSON or lines of text.
+
+    servers -> proxy -> view -> the view's subscribers          (subscriptions flow the other way)
+
+A *dialect* describes that format and its field names. The base class, `GuardedProxyRole`, already translates into a
+dialect and serves subscribers. This class changes only where the publications come from: it subscribes at the proxy,
+instead of waiting for publishers to connect.
+"""
 
 from __future__ import annotations
 
@@ -21,21 +28,23 @@ class ViewRole(GuardedProxyRole):
     def __init__(
         self, context: Context, name: str, dialect: Dialect, binds: Sequence[str], proxy_sub: str, sink: Sink
     ) -> None:
-        super().__init__(context, (), binds, None, sink, dialect)
+        """`binds`: the addresses for the view's subscribers. `proxy_sub`: the proxy's address for subscribers."""
+        # No publisher connects to a view, so it needs neither addresses nor a key for them.
+        super().__init__(context, xsub=(), xpub=binds, key=None, sink=sink, dialect=dialect)
         self.name = name
         self._proxy_sub = proxy_sub
         self._topics: Counter[bytes] = Counter()
-        """How often each topic is subscribed to at the proxy."""
+        """How often each topic is subscribed to at the proxy. A new socket must repeat these subscriptions."""
 
     def open(self) -> None:
         self._proxy = self.connect("proxy", self._proxy_sub, self._open_proxy_socket)
-        self.open_subscriber_socket("--bind")
+        self.open_subscriber_socket(flag="--bind")  # the option to name in the error if an address is in use
 
     def receive_publications(self) -> list[Frames]:
         return self._proxy.receive(DRAIN_MAX)
 
     def forward_subscription(self, subscription: bytes) -> None:
-        topic = subscription[1:]
+        topic = subscription[1:]  # the first byte says whether it subscribes or cancels
         self._topics[topic] += 1 if subscription.startswith(SUBSCRIBE) else -1
         if self._topics[topic] <= 0:
             del self._topics[topic]

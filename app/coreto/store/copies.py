@@ -1,9 +1,10 @@
 """Copies a server's database file, and turns a copy into a server of a new cluster.
 
 Theory of operation. A copy must never run under the replica id of the original: the original may have promised and
-acknowledged more since the copy was made (replication.md D6). So before a copy runs, it gets a new replica id in a new
-cluster. Every message carries the id of its cluster, and servers ignore messages from other clusters. The copy keeps
-the whole log, because it holds acknowledged writes. Three things must change:
+acknowledged more since the copy was made, and the copy would break those promises (rule D6 of
+docs/design/replication.md). So before a copy runs, it gets a new replica id in a new cluster. Every message carries the
+id of its cluster, and servers ignore messages from other clusters. The copy keeps the whole log, because it holds
+acknowledged writes. Three things must change:
 
 - *Configuration*. The configurations in the old log contain replicas that no longer exist. So a new configuration is
   appended, with the voters of the new cluster. It changes more than one voter at a time. That is safe here, because all
@@ -127,7 +128,7 @@ def enter_new_cluster(folder: Path, bootstrap_record: BootstrapRecord, epoch: Ep
         config = bootstrap_record.initial_config
         last_batch = store.log.last_batch()
         if last_batch is None:
-            batch = make_batch(1, epoch, [Entry(1, 0.0, config)], 0)
+            batch = make_batch(first=1, epoch=epoch, entries=[Entry(lamport=1, time=0.0, body=config)], chain_before=0)
         else:
             last_entry = last_batch.entries()[-1]
             entry = Entry(last_entry.lamport + 1, last_entry.time, config)

@@ -1,8 +1,11 @@
-"""Finds damaged ranges of the log on disk, so that they can be repaired (replication.md D5).
+"""Finds damaged ranges of the log on disk, so that they can be fetched again from other servers.
+
+Each row holds a *batch*: the consecutive entries `first` to `last`. The *chain hash* h(i) is the running CRC-32 of all
+entries up to index i, and each row stores h(last).
 
 Theory of operation. A row must pass three checks. Its checksum, which covers every column, must be correct. Its first
 entry must directly follow the last entry of the previous row. Its chain hash must continue the chain hash of the
-previous row: h(last) = CRC-32 of the bytes of its entries, continued from h(first - 1).
+previous row: h(last) = CRC-32 of the bytes of its entries, continued from h(first - 1). Such a row is *trusted*.
 
 Each transaction that changes the log also stores the last index and its h in `log_end`, with a separate checksum. This
 detects rows that are missing at the end.
@@ -11,6 +14,9 @@ A damaged range begins after the last row that passes all three checks. It ends 
 checksum and a higher index. Missing rows are a damaged range too. If a row has a correct checksum and index but does
 not continue the chain, then either this row or the previous one does not belong to this log. Nothing shows which of the
 two, so the range includes both.
+
+    rows: [1-3] [4-6] [7-9]    [4-6] has a wrong checksum, or is missing:     4 to 6 are damaged
+                               [7-9] is intact, but does not continue h(6):   4 to 9 are damaged
 
 A repair must produce the right h(last). CRC-32 can be computed backwards, so the intact row after the range gives this
 value. Without such a row, `log_end` gives the last index and h(last). If `log_end` is damaged as well, the values in
@@ -39,6 +45,7 @@ class Row(NamedTuple):
     entry_count: int
     counter: int
     replica: bytes
+    """With `counter`: the epoch in which the entries were written."""
     body: bytes
     chain: int
     checksum: int
@@ -125,16 +132,17 @@ class _DamageScanner:
 
     def add_row(self, row: Row) -> None:
         batch = intact_batch(row)
-        if self._damage_start is None:
+        if self._damage_start is None:  # all is well so far: the row continues the log, or begins a damaged range
             if batch is not None and self._continues_log(batch):
                 self._trust(batch)
                 return
             if batch is not None and batch.first <= self._expected.next_index:
                 # The row is intact but does not fit. Either it or the previous row is wrong, so both count as damaged.
                 self._damage_start = self._last_trusted_start
-                batch = None
-            else:
-                self._damage_start = self._expected
+                self._last_damaged_row = row
+                return
+            self._damage_start = self._expected  # the row is damaged, or rows before it are missing
+        # Inside a damaged range: an intact row with a higher index ends it.
         if batch is not None and batch.first > self._damage_start.next_index:
             self._end_damage(batch.first - 1, chain_before(batch))
             self._expected = Boundary(batch.first, chain_before(batch))
@@ -148,9 +156,10 @@ class _DamageScanner:
             if end.next_index > self._expected.next_index:  # rows are missing at the end
                 self._damage_start = self._expected
             elif end.next_index == self._expected.next_index and end.chain != self._expected.chain:
-                self._damage_start = self._last_trusted_start
+                self._damage_start = self._last_trusted_start  # the last row is not the one that was written
         if self._damage_start is None:
             return
+        # The damage reaches the end of the log. `log_end` says where that is, or else the damaged last row does.
         if end is not None and end.next_index > self._damage_start.next_index:
             self._end_damage(end.next_index - 1, end.chain)
         elif (row := self._last_damaged_row) is not None:
@@ -168,7 +177,7 @@ class _DamageScanner:
     def _end_damage(self, last: int, chain: int | None) -> None:
         assert self._damage_start is not None
         start = self._damage_start
-        if self.damages and self.damages[-1].last + 1 >= start.next_index:
+        if self.damages and self.damages[-1].last + 1 >= start.next_index:  # merge it with the range that it touches
             adjacent = self.damages.pop()
             start = Boundary(adjacent.first, adjacent.before)
         self.damages.append(DamagedRange(start.next_index, last, start.chain, chain))

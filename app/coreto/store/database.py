@@ -1,8 +1,11 @@
 """Opens database files in write-ahead mode, with a sync at every commit.
 
 Each file is used by only one thread. `synchronous=FULL` makes a commit return only when its bytes are on the disk. A
-server acknowledges a write only after that (replication.md D4). A failed sync is fatal: the content of the disk is then
-unknown, and a second sync might report a false success (Rebello et al., ATC 2020).
+server acknowledges a write only after that. A failed sync is fatal: the content of the disk is then unknown, and a
+second sync might report a false success (Rebello et al., ATC 2020).
+
+A `Sentence` is a text for the user, given by its code and translated later. A *remedy* is the sentence that says what
+to do about a damaged file.
 """
 
 from __future__ import annotations
@@ -31,7 +34,7 @@ _PRIMARY_CODE = 0xFF
 _DAMAGED = frozenset({sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB})
 
 DiskError = sqlite3.Error
-"""Raised when the disk fails or is full; the role must stop (replication.md D4)."""
+"""Raised when the disk fails or is full; the role must stop."""
 
 
 SERVER_REMEDY = Sentence("wipe_server")
@@ -203,15 +206,17 @@ def _prepare(
     connection.execute("PRAGMA journal_mode = WAL")
     connection.execute("PRAGMA synchronous = FULL")
     connection.execute("PRAGMA fullfsync = ON")
-    if not object_count:
+    is_new_file = not object_count
+    is_older_format = version < newest_format(migrations)
+    if is_new_file:
         _create(connection, schema, newest_format(migrations))
-    elif version < newest_format(migrations) and upgrade:
+    elif is_older_format and upgrade:
         with transaction(connection):
             migrate(connection, version, migrations)
-    elif version < newest_format(migrations):
+    elif is_older_format:  # migrate only for this reader: the transaction is never committed
         connection.execute("BEGIN")
         migrate(connection, version, migrations)
-        connection.execute(f"PRAGMA user_version = {version}")
+        connection.execute(f"PRAGMA user_version = {version}")  # still report the format on the disk
 
 
 def _create(connection: sqlite3.Connection, schema: Sequence[str], version: int) -> None:

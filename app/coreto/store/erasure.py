@@ -1,4 +1,4 @@
-"""Writes a copy of a server's file in which some texts are erased (replication.md §9, M8).
+"""Writes a copy of a server's file in which some texts are erased, for `coreto erase` (docs/design/replication.md §9).
 
 Theory of operation. Nothing is changed in place: SQLite keeps old bytes in free pages and in its write-ahead log, and
 hashes of a text are in the tables. Instead every entry is copied to a new file, with a placeholder for each erased
@@ -7,6 +7,8 @@ text, and the tables are derived from that log.
 Every entry keeps its index, and every message its number. That needs care, because the log recognises a retry by its id
 *and its text*. So equal texts get equal placeholders, and different texts different ones: a placeholder contains the
 index at which its text came first.
+
+    index 7: "hi"    index 8: "secret"    index 9: "secret" (a retry)    ->    "hi", ERASED + "8", ERASED + "8"
 """
 
 from __future__ import annotations
@@ -90,7 +92,7 @@ def write_without(source: Path, target: Path, selects: Selects, progress: Progre
         assert last_batch is not None
         target_store.store_bootstrap_record(bootstrap_record)
         eraser = _Eraser(selects)
-        chat = Chat(Tables(target_store.tables, 0, 0))
+        chat = Chat(Tables(target_store.tables, 0, 0))  # empty tables, to which no entry has been applied
         pending_batches: list[Batch] = []
         pending_bytes = 0
         for batch in map(eraser.rewrite, _batches(source_store)):
@@ -101,11 +103,12 @@ def write_without(source: Path, target: Path, selects: Selects, progress: Progre
             if pending_bytes >= WRITE_BYTES or batch.last == last_batch.last:
                 tables = chat.tables.take_writes(batch.last, chat.applied, chat.digest)
                 meta = (
+                    # The tables are complete up to this index, and nothing is left to publish.
                     ("checkpoint", (chat.applied, chat.digest)),
                     ("published", (chat.applied,)),
                     ("promised", source_store.promised()),
                 )
-                target_store.persist(Persist(0, tuple(pending_batches), meta, tables))
+                target_store.persist(Persist(number=0, log=tuple(pending_batches), meta=meta, tables=tables))
                 chat.tables.persisted(batch.last)
                 pending_batches = []
                 pending_bytes = 0

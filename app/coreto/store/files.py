@@ -1,7 +1,7 @@
 """Creates files and folders that survive a power cut and that only their owner can use.
 
-A synced file is lost if its directory entry was not synced (replication.md D4). Windows syncs directories itself, and
-has access lists instead of modes.
+A power cut loses even a synced file if its directory entry was not synced. Windows syncs directories itself, and has
+access lists instead of modes.
 """
 
 from __future__ import annotations

@@ -1,7 +1,12 @@
 """Stores the replicated log in SQLite: one row for each batch, with its bytes unchanged (architecture.md §7).
 
+A *batch* is some consecutive entries, `first` to `last`. Its `chain` is the running CRC-32 of all entries up to `last`,
+which ties each row to the one before. The single row of `log_end` repeats the last index and its chain hash, so that
+rows that are lost at the end are noticed. A *configuration* is an entry with the list of voters.
+
 A row with a wrong checksum is damaged. The log is not assumed to end there, because the rows after it might hold
-acknowledged writes (replication.md D5).
+acknowledged writes. A *repair* replaces such rows with batches from other servers. To *scrub* is to verify the log in
+the background, a few rows at a time.
 """
 
 from __future__ import annotations
@@ -136,7 +141,8 @@ class StoredLog:
         """
         truncation_points = {change for change in changes if isinstance(change, int)}
         for repair in repairs:
-            self._apply_repair(repair, is_last=repair.last + 1 in truncation_points)
+            log_ends_here = repair.last + 1 in truncation_points
+            self._apply_repair(repair, is_last=log_ends_here)
         for change in changes:
             if isinstance(change, Batch):
                 self._append(change)
@@ -160,6 +166,7 @@ class StoredLog:
         self._connection.execute("INSERT INTO log VALUES (?, ?, ?, ?, ?, ?, ?, ?)", row)
 
     def _truncate(self, index: int) -> None:
+        """Delete the entries from `index` on. Of a batch that spans `index`, keep the earlier entries."""
         cut_batch = self.batch_at(index)
         self._connection.execute("DELETE FROM log WHERE first >= ?", (index,))
         if cut_batch is not None and cut_batch.first < index:
@@ -169,6 +176,7 @@ class StoredLog:
             self._append(slice_batch(cut_batch, cut_batch.first, index - 1, previous_chain))
 
     def _record_end(self, changes: Sequence[int | Batch]) -> None:
+        """Store the end of the log in `log_end`. `changes` is empty if there were only repairs."""
         if changes:
             last = changes[-1] if isinstance(changes[-1], Batch) else self.last_batch()
         else:
@@ -199,6 +207,7 @@ class StoredLog:
 
     def _check_repair_fits(self, repair: RepairWrite) -> None:
         """Raise `DamageError` unless the batches of a repair form one chain with the intact rows around them."""
+        # Without an intact row before the repair, its own first batch says where the chain begins.
         expected = START if repair.first == 1 else Boundary(repair.first, chain_before(repair.batches[0]))
         if previous_batch := self._intact_batch_at(repair.first - 1):
             expected = Boundary(previous_batch.last + 1, previous_batch.chain)

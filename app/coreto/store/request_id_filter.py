@@ -2,6 +2,9 @@
 
 Each write with an id is looked up there, in case it is a retry. Nearly all ids are new, and for most of these the
 filter saves the query. It uses one hash function, and is kept only in memory.
+
+The log is divided into ranges of equal length, and the column `age` holds the number of the range in which a request
+was logged. Ids are looked up only in the latest ranges, so each range has its own filter, and old ones are dropped.
 """
 
 from __future__ import annotations

@@ -1,4 +1,24 @@
-"""Stores the data of one server: identity, promises, the log, and the tables derived from it."""
+"""Stores the data of one server: identity, promises, the log, and the tables derived from it.
+
+All are in one SQLite file, so one transaction can change them together. The *derived tables* hold the users, channels
+and messages that result from applying the log. Single values are in the table `meta`, each as a tuple:
+
+| key | value |
+|---|---|
+| `birth` | the `BootstrapRecord` (a struct) |
+| `incarnation` | how often the server has started |
+| `promised` | the newest epoch that it has promised: counter and replica id |
+| `commit`, `published` | the last log index that is committed, and that was sent to subscribers |
+| `checkpoint` | the last index that the derived tables include, and the hash of that state |
+| `rank` | its priority in elections |
+| `addresses` | replica id and address of each peer, alternating |
+| `stable` | the seconds that it waits before it asks a coordinator of lower rank to hand over |
+| `stream` | if the log is in NATS: the last message that was read, and the last log index then |
+| `is_copy` | whether the tables come from a snapshot that the other servers have not confirmed |
+| `rebuilds_to` | the index up to which discarded tables must be derived again |
+
+Further keys hold the *peer memory*: what each other server has promised and acknowledged.
+"""
 
 from __future__ import annotations
 
@@ -56,7 +76,7 @@ class MovedError(DiskError):
 
 
 class BootstrapRecord(msgspec.Struct, frozen=True):
-    """The identity that a server gets when it forms or joins a cluster (replication.md M0)."""
+    """The identity that a server gets when it forms or joins a cluster."""
 
     name: str
     replica: str
@@ -163,7 +183,7 @@ class ServerStore:
         incarnation = int(self._value("incarnation")[0]) + 1
         with transaction(self._connection):
             self._meta.put("incarnation", msgspec.msgpack.encode((incarnation,)))
-            self.tables.drop_staged()  # a transfer does not outlast a crash
+            self.tables.drop_staged()  # the transfer of a snapshot begins again after a crash
         checkpoint, digest = self._value("checkpoint")
         return StoredState(
             identity=ServerIdentity(
@@ -203,6 +223,7 @@ class ServerStore:
         self.check_files()
 
     def _write_snapshot(self, write: SnapshotWrite) -> None:
+        """The rows of a snapshot are *staged* beside the tables, and replace them when the last one has arrived."""
         if write.clear:
             self.tables.drop_staged()
         if write.rows or write.install:
@@ -240,9 +261,9 @@ class ServerStore:
             raise damaged(str(verdict))
         _raise_if_damaged(self.log.damages())
         last_batch = self.log.last_batch()
-        if max(int(self._value("commit")[0]), int(self._value("checkpoint")[0])) > (
-            last_batch.last if last_batch else 0
-        ):
+        last_index = last_batch.last if last_batch else 0
+        highest_index_in_use = max(int(self._value("commit")[0]), int(self._value("checkpoint")[0]))
+        if highest_index_in_use > last_index:
             raise damaged(Sentence("damaged_length"))
 
     def scrub(self, limit: int) -> None:

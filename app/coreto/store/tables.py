@@ -1,4 +1,12 @@
-"""Stores in SQLite the tables that are derived from the log. `core.chat.tables` describes their columns."""
+"""Stores in SQLite the tables that are derived from the log: users, channels, messages and so on.
+
+`TABLES` gives the names of each table's key columns and value columns, and all SQL here is generated from it. `CHECKED`
+names the tables that have a checksum, and `LOCAL` those that each server fills on its own, such as the search index.
+A key and a value are both tuples.
+
+A server that is far behind receives a *snapshot*: all rows of another server's tables. They are *staged* in a second
+set of tables, which replaces the first when the snapshot is complete.
+"""
 
 from __future__ import annotations
 
@@ -50,6 +58,7 @@ class StoredTables:
         self._request_ids = RequestIdFilter(connection)
 
     def get(self, table: str, key: Key) -> Value | None:
+        """Return the value of a row, or None if there is no such row. A table without value columns gives `()`."""
         if table == "requests" and not self._request_ids.might_contain(age=key[0], request_id=key[1]):
             return None
         row: Value | None = self._connection.execute(self._get_statements[table], key).fetchone()
@@ -59,6 +68,11 @@ class StoredTables:
     def scan(
         self, table: str, prefix: Key, after: Key, before: Key, limit: int, reverse: bool
     ) -> Iterable[tuple[Key, Value]]:
+        """Return up to `limit` rows whose keys begin with `prefix` and lie between `after` and `before`, in the order
+        of their keys. The bounds are excluded, and an empty one sets no limit.
+
+        With the key columns (a, b), `prefix=(1,)` and `after=(1, 5)` give `WHERE a = 1 AND (b) > (5)`.
+        """
         keys, values = TABLES[table]
         conditions = [f"{column} = ?" for column in keys[: len(prefix)]]
         parameters: list[str | int | float] = list(prefix)

@@ -1,4 +1,4 @@
-"""Verifies SQLite's write-ahead log before SQLite opens it (replication.md D7).
+"""Verifies SQLite's write-ahead log before SQLite opens it (rule D7 of docs/design/replication.md).
 
 Background (sqlite.org/fileformat2.html, section 4). The file NAME-wal is a header and a series of *frames*, each with
 one page of the database. A *commit frame* ends a transaction. Each frame has a checksum that continues the checksum of
@@ -17,7 +17,7 @@ continues. Frames left from an earlier use of the file continue frames that have
 The limits. Some damage looks like a power cut and is not detected: damage to the last transaction, and damage to the
 field that marks the commit frame before it. If the header of that commit frame lies in two sectors, no damage to its
 transaction is detected. The other servers remember how much of the log this server had, and refuse this server if it
-has less (D6).
+has less.
 """
 
 from __future__ import annotations
@@ -137,6 +137,7 @@ def _read_frames(file: IO[bytes], header: _Header) -> Iterator[_Frame]:
         offset = HEADER_BYTES + (number - 1) * frame_bytes
         yield _Frame(
             number,
+            # A damaged header does not tell the current salts, so then every frame that was ever written counts.
             has_current_salts=salts != _NO_SALTS if header.salts is None else salts == header.salts,
             is_commit=_is_commit(offset, database_size),
             stored_checksum=(sum_0, sum_1),

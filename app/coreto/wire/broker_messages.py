@@ -1,6 +1,12 @@
 """Messages between the broker and Coreto's servers (architecture.md §4).
 
-One frame carries everything that was waiting to be sent.
+    server -> broker   `Ready`               "I am alive", several times a second
+    broker -> server   `RegisterSession`     before the first write; answered with `SessionRegistered`
+    broker -> server   `Work`                clients' requests; answered with `Answers`
+
+The broker's *session* numbers its writes, so that each takes effect once. If a server does not answer, the broker sends
+the same request to another one; each sending is a *copy*. An *incarnation* is one run of a server, and a *learner* is a
+server that copies the log but does not vote. One frame carries everything that was waiting to be sent.
 """
 
 from __future__ import annotations
@@ -32,6 +38,7 @@ class Ready(BackendMessage, frozen=True, kw_only=True, tag="ready"):
     incarnation: int
     """Rises with each start of the server."""
     role: str
+    """Its state in the election, such as follower or coordinator."""
     epoch: Epoch
     commit: int
     applied: int

@@ -1,8 +1,13 @@
 """Translates messages for programs whose field names and values differ from Coreto's (protocol.md §4 rule 7).
 
+A *dialect* is a file with tables of names. With `services = {postar = "publish"}` among its rules for requests, a
+client's request for the service `postar` is read as one for `publish`.
+
 Requests are translated when they arrive, and replies and publications before they are sent. In every table of a
 dialect, the name on the left is translated to the name on the right. Replies and publications also keep Coreto's field
 names, so Coreto's clients understand every dialect.
+
+The protocol's values of `status` are Portuguese: `sucesso` and `erro`. The `rule` of an error names its cause.
 """
 
 from __future__ import annotations
@@ -86,7 +91,7 @@ class Dialect(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         data = request.get("data")
         if isinstance(data, dict):
             envelope["data"] = _with_our_keys(data, rules.keys)
-        for key in ("service", "action", "type"):
+        for key in ("service", "action", "type"):  # the first of these that is present names the service
             if service := as_text(envelope.get(key)):
                 envelope[key] = rules.services.get(service, service)
                 break
@@ -101,11 +106,12 @@ class Dialect(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         if envelope is None or not isinstance(envelope.get("data"), dict):
             return raw
         data: Map = dict(envelope["data"])
-        if data.get("rule") in rules.accepted:
+        if data.get("rule") in rules.accepted:  # turn the error into a success
             data = {key: value for key, value in data.items() if key not in ("code", "rule", "fields")}
             data["status"] = "sucesso"
         if rules.success:
-            data.setdefault(rules.success, data.get("status") != "erro" and envelope.get("service") != "error")
+            has_succeeded = data.get("status") != "erro" and envelope.get("service") != "error"
+            data.setdefault(rules.success, has_succeeded)
         if "status" in data:
             data["status"] = rules.status.get(str(data["status"]), data["status"])
         data = _with_client_keys(data, rules.keys)

@@ -1,5 +1,16 @@
-"""Reads the requests and writes the replies of the course protocol, which all student projects use (protocol.md §2 and
-§4)."""
+"""Reads the requests and writes the replies of the course protocol, which all student projects use.
+
+Every message is an *envelope* (docs/design/protocol.md §2 and §4):
+
+    {"service": "login", "data": {"user": "ana", "timestamp": 1.5, "clock": 7}}
+
+Students' programs vary, so the reader also accepts JSON, other names for keys, and fields outside `data`. A reply has
+the *shape* of its request: the same encoding, and the same kind of timestamp. The protocol comes from a Brazilian
+course, so some of its words are Portuguese: `sucesso`, `erro`, `falha`, `lista`.
+
+Coreto adds optional fields: `id` (makes a write safe to repeat), `level` and `min_index` (how fresh a read must be),
+`name_code` (the secret of a protected user name) and `entrances` (asks for the addresses of the servers).
+"""
 
 from __future__ import annotations
 

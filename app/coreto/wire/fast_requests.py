@@ -25,8 +25,11 @@ class _Data(msgspec.Struct):
     id: str | None = None
     level: Level | None = None
     min_index: int = 0
+    """With `level`: how fresh a read must be."""
     entrances: bool = False
+    """Whether the reply must list the addresses of the servers."""
     name_code: str = ""
+    """The secret code of the user's name, if the name is protected."""
 
 
 class _PublishData(_Data, kw_only=True):
@@ -61,7 +64,7 @@ _SECONDS_MAX = 1e10
 
 def read_typed(raw: bytes) -> Incoming | None:
     """Parse a request that follows Coreto's schema exactly; return None for any other request."""
-    if _PUBLISH not in raw and _MESSAGE not in raw:
+    if _PUBLISH not in raw and _MESSAGE not in raw:  # much cheaper than a failed attempt to decode
         return None
     try:
         data: _PublishData | _DirectData = _decoder.decode(raw).data

@@ -1,4 +1,8 @@
-"""Limits for data from sockets (protocol.md §3 and §4)."""
+"""Limits for data from sockets (docs/design/protocol.md §3 and §4).
+
+`history`, `search`, `places`, `users` and `channels` are requests. `places` lists a user's conversations (channels and
+direct chats) with their unread messages.
+"""
 
 FRAME_BYTES_CLIENT = 64 * 1024
 """Maximum bytes of a frame from a client."""

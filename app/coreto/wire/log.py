@@ -1,8 +1,24 @@
-"""The contents of the log: epochs, entries, commands, configurations, and batches of entries.
+"""The contents of the replicated log: epochs, entries, commands, configurations, and batches of entries.
 
-A batch contains consecutive entries of one epoch in encoded form. These bytes are sent and stored unchanged. `chain` is
-the *chain hash* of the batch's last entry: the running CRC-32 of all entries from the start of the log up to that one.
-It does not depend on where batches begin and end, so equal logs have equal hashes (replication.md §2).
+An `Entry` holds a `Noop`, a `Config` (the voters) or a `Command` (a client's write). A `Batch` contains consecutive
+entries of one epoch in encoded form. These bytes are sent and stored unchanged. `chain` is the *chain hash* of the
+batch's last entry: the running CRC-32 of all entries from the start of the log up to that one. It does not depend on
+where batches begin and end, so equal logs have equal hashes (docs/design/replication.md §2).
+
+Words of the chat: The *teacher* is the user who runs the cluster and moderates it. A user can *protect* a name with a
+secret *code*; the log holds only its hash. A user who has lost the code can *claim* the name with a new one. That claim
+gets four digits, by which the teacher can grant it.
+
+Entries are never rewritten, so each must be applied by the rules of the version that logged it. A new field therefore
+has a default that means "as before":
+
+| in entries before `APPLY_VERSION` | |
+|---|---|
+| 2 | commands are `OldCommand` |
+| 5 | `ChannelCommand.keeps_creator` is false |
+| 8 | `uses_ids` is false; `ModerateCommand.text` is the address of the user's computer |
+| 9 | `RequestKey.is_from_broker` is always true |
+| 10 | `pins` and `hides_newcomers` are false; a login or protect has no `target` |
 """
 
 from __future__ import annotations
@@ -57,10 +73,12 @@ class RequestKey(NamedTuple):
     seq: int
     """The number of the write in its session."""
     first_unanswered: int
-    """The lowest `seq` without a reply. From version 9 on, it is above `seq` if the write came without a broker."""
+    """The lowest `seq` of the session that has no reply yet. Servers can forget the results of all lower ones."""
 
     @property
     def is_from_broker(self) -> bool:
+        """A broker sends only unanswered writes, so its `first_unanswered` is at most `seq`. A write that a client has
+        sent directly to a server is logged only once, so its key counts it as answered already: `seq` + 1."""
         return self.first_unanswered <= self.seq
 
 
@@ -80,16 +98,25 @@ class Noop(msgspec.Struct, frozen=True, array_like=True, tag=0):
 class Command(msgspec.Struct, frozen=True, array_like=True, tag=3):
     """A client's write in canonical form; `kind` decides which fields are used.
 
-    login: `user` · channel: `target` · publish: `user`, `target` (channel), `text` ·
-    message: `user` (sender), `target` (receiver), `text` · open: `text` (the nonce of the broker) ·
-    protect, claim: `user`, `text` (the hash of the code).
+    | kind | what it does | `user` | `target` | `text` |
+    |---|---|---|---|---|
+    | open | registers a session | | | a nonce of its owner |
+    | login | logs a user in | the user | (*) | |
+    | channel | creates a channel | | the channel | |
+    | publish | writes in a channel | the author | the channel | the message |
+    | message | writes to a user | the sender | the receiver | the message |
+    | protect | protects a name | the name | (*) | the hash of the code |
+    | claim | asks the teacher for a name | the name | | the hash of the new code |
 
-    From version 10 on, a login or protect has the user in `target` too, if it may take the name of a former channel.
+    (*) The user again, if the user may take the name of a former channel.
+
+    The kinds `place`, `change_channel` and `moderate` have subclasses, below.
     """
 
     kind: CommandKind
     key: RequestKey
     id: str = ""
+    """Chosen by the client, and the same in all its retries."""
     user: str = ""
     target: str = ""
     text: str = ""
@@ -106,7 +133,8 @@ class SourcedCommand(Command, frozen=True, array_like=True, tag=7):
 
 
 class MarkedCommand(SourcedCommand, frozen=True, array_like=True, tag=8):
-    """A command that protects a name, or a message that keeps its marks after a name has been freed."""
+    """A command that protects a name, or a message with two flags. They are logged with it because the protection of a
+    name can end, and the message must stay private, or the teacher's."""
 
     by_teacher: bool = False
     """Whether the name `user` belongs to the teacher."""
@@ -115,16 +143,18 @@ class MarkedCommand(SourcedCommand, frozen=True, array_like=True, tag=8):
 
 
 class PlaceCommand(Command, frozen=True, array_like=True, tag=4):
-    """A command of the kind `place`: how far `user` has read the conversation `target`, and whether the user joined or
-    left it.
+    """A command of the kind `place` (a conversation): how far `user` has read the conversation `target`, and whether
+    the user joined or left it.
 
     `target` is a channel, or a user with @ in front, or empty for all conversations.
     """
 
     read: int = 0
+    """The log index of the last message that was read."""
     joined: bool | None = None
+    """None if the user neither joined nor left."""
     uses_ids: bool = False
-    """Whether channels are known by their ids (see `core.chat.channels`). False before version 8."""
+    """Whether channels are known by their ids (the log index of their creation), and not by their names."""
 
 
 class ChannelCommand(Command, frozen=True, array_like=True, tag=5):
@@ -135,33 +165,37 @@ class ChannelCommand(Command, frozen=True, array_like=True, tag=5):
 
     change: Literal["create", "topic", "rename", "remove"] = "create"
     keeps_creator: bool = False
-    """Whether a channel without a creator still has none after the change. In commands of earlier versions, the user
-    who changes it becomes its creator."""
+    """Whether a channel without a creator still has none after the change. Otherwise `user` becomes its creator."""
     uses_ids: bool = False
-    """Whether channels are known by their ids (see `core.chat.channels`). False before version 8."""
+    """As in `PlaceCommand`."""
     machine: str = ""
     """The address of the computer that sent the command, if known."""
     by_teacher: bool = False
     """Whether the teacher sent the command. The teacher is allowed to change every channel."""
     pins: bool = False
-    """Whether only the teacher can replace this topic. False before version 10."""
+    """Whether only the teacher can replace this topic."""
 
 
 class ModerateCommand(Command, frozen=True, array_like=True, tag=6):
-    """A teacher's command that limits what users can write, or hides messages.
+    """A teacher's command; `action` decides which fields are used.
 
-    `target` is the user who is muted or unmuted, or whose messages are hidden. `number` is the delay in seconds for
-    `slow`, or the log index of the message to hide. Before version 8, `text` is the address of the user's computer.
-
-    mute_author: `number`, `target` and `text` are the log index, the user and the computer of a message ·
-    code: `target`, `text` (the hash of the new code) · free: `target` ·
-    confirm: `target`, `number` (the digits of a request for that name).
+    | action | what it does | `target` | `number` | `text` |
+    |---|---|---|---|---|
+    | close, open | forbids or allows the students' writes | | | |
+    | slow | sets a pause between a user's messages | | seconds | |
+    | mute, unmute | forbids or allows one user's writes | the user | | |
+    | hide | hides a user's messages, or one | the user | or its log index | |
+    | mute_author | mutes the author of a message | the author | its log index | its computer |
+    | code | gives a name a new code | the name | | the hash of the code |
+    | free, free_all | ends the protection of one name, or of all | the name | | |
+    | confirm | grants one claim | the name | the claim's digits | |
+    | admit | grants all claims that nobody contests | | | |
     """
 
     action: Decision = "open"
     number: int = 0
     hides_newcomers: bool = False
-    """For `close`: whether new users stay out of the lists until the class is open. False before version 10."""
+    """For `close`: whether new users stay out of the list of users until the next `open`."""
 
 
 ERASED = "\0"

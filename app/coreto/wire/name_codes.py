@@ -1,5 +1,8 @@
 """The codes of protected names (docs/en/names.md).
 
+The chat has no accounts. A user who wants a name for herself *protects* it with a *code*: a password that Coreto
+generates. Her requests then carry the code, and the servers store only its hash.
+
 A code is random, with 66 bits, so a fast hash without a salt is enough. Its form, such as `kfm7-pqa3-zzt9-wec4`, is
 unlike any word. So a code that was typed in the wrong place can be kept out of messages and files. But lists such as
 `msg2 msg3 msg4 msg5` and `cap2-sec3-tab4-pag5` have this form too, and must be sent.
@@ -48,7 +51,8 @@ def looks_random(text: str) -> bool:
 
 
 def has_stray_code(text: str, known_codes: Container[str] = ()) -> bool:
-    """Whether an ordinary text contains a code: a `known_codes` one in any form, or another as Coreto writes codes."""
+    """Whether a text that should hold no code has one: any of `known_codes` in any spelling, or one that is spelled
+    with dashes and looks random."""
     return any(code_in(match[0]) in known_codes or looks_random(match[0]) for match in CODE.finditer(text))
 
 

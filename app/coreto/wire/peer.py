@@ -1,4 +1,15 @@
-"""Messages between Coreto's servers (replication.md §4).
+"""Messages between Coreto's servers. Sections (§) and rules (such as D6) are those of docs/design/replication.md.
+
+The protocol is close to Raft. The *coordinator* is the leader, and an *epoch* is its term. A *voter* counts for
+majorities; a *learner* only copies the log. A *replica id* identifies one server with its disk. The server with the
+highest *rank* should coordinate. Unlike in Raft, a candidate with an old log can win: it fetches the rest first.
+
+    start        Hello -> HelloReply;   a new server: Join -> Append, JoinRedirect or JoinRefused
+    election     PreVote -> PreVoteReply,   Prepare -> Promise,   Fetch -> Entries
+    replication  Append -> AppendAccepted or AppendRejected
+    handover     HandoverRequest -> TimeoutNow
+
+The *application clock* gives the times that users see; the Berkeley algorithm keeps it synchronized (`Clock…`).
 
 The header of a message (`PeerMessage`) is filled in when the message is sent. On the wire, in journals and in scripts a
 message is known by its `tag`, and a field by its `name` if it has one. These never change, because servers of different
@@ -45,6 +56,7 @@ class Hello(PeerMessage, frozen=True, kw_only=True, tag="hello"):
     name: str = ""
     address: str = ""
     apply: int = APPLY_VERSION
+    """The version of the sender's rules for applying entries. Servers with different ones refuse each other."""
 
 
 class HelloReply(PeerMessage, frozen=True, kw_only=True, tag="hello_answer"):
@@ -56,6 +68,7 @@ class HelloReply(PeerMessage, frozen=True, kw_only=True, tag="hello_answer"):
     accepted: bool = msgspec.field(name="known")
     promised: Epoch
     match: int
+    """The last log index that the receiver has acknowledged, as far as the sender knows."""
     apply: int = APPLY_VERSION
     last: Position = POSITION_ZERO
     """The end of the sender's log."""
@@ -114,6 +127,7 @@ class PreVoteReply(PeerMessage, frozen=True, kw_only=True, tag="call_answer"):
     max_epoch_counter: int = msgspec.field(name="counter_seen")
     """The greatest epoch counter that the sender has seen."""
     election: str = "OK"
+    """Constant: the word with which the bully algorithm answers."""
 
 
 class Prepare(PeerMessage, frozen=True, kw_only=True, tag="prepare"):
@@ -267,10 +281,13 @@ class Forward(PeerMessage, frozen=True, kw_only=True, tag="forward"):
 
     epoch: Epoch
     number: int
+    """Numbers the forwarded requests. The reply repeats it."""
     key: RequestKey | None
+    """The broker's idempotency key, if the request has one."""
     incoming: Incoming
     left_ms: int
     min_index: int = 0
+    """A read must show the state after at least this log index."""
 
 
 class ForwardReply(PeerMessage, frozen=True, kw_only=True, tag="result"):

@@ -1,7 +1,11 @@
 """Builds the typed requests of `services` from the fields that a client has sent. `READERS` has a function for each.
 
-The functions accept aliases of keys (protocol.md §2, and §4 rule 5), and raise `RefusalError` if a request breaks a
-rule.
+Students' programs use different keys for the same field, such as `user`, `username` or `from`, so the functions accept
+aliases (docs/design/protocol.md §2, and §4 rule 5). They raise `RefusalError`, with the key of an error message, if a
+request breaks a rule.
+
+A *place* is a conversation: a channel, or a user with @ in front. A *code* is the generated password of a protected
+user name.
 """
 
 from __future__ import annotations
@@ -107,6 +111,7 @@ def _natural_number(data: Data, key: str, default: int | None) -> int | None:
 
 
 def _bounded_number(data: Data, key: str, default: int, maximum: int) -> int:
+    """Return a number of at most `maximum`; `default` if it is missing or 0."""
     return min(_natural_number(data, key, default) or default, maximum)
 
 
@@ -177,10 +182,10 @@ def _read_history(data: Data) -> History:
         channel,
         user,
         peer="" if channel else _optional_name(data, "peer"),
-        after=_natural_number(data, "after", None),
-        before=_natural_number(data, "before", None),
+        after=_natural_number(data, "after", default=None),
+        before=_natural_number(data, "before", default=None),
         limit=_bounded_number(data, "limit", HISTORY_ROWS_DEFAULT, HISTORY_ROWS_MAX),
-        created=_natural_number(data, "created", 0) or 0,
+        created=_natural_number(data, "created", default=0) or 0,
     )
 
 
@@ -225,6 +230,7 @@ def _read_change_channel(data: Data) -> ChangeChannel:
 
 
 def _read_moderation(data: Data) -> Moderate:
+    """Each action needs certain fields. An unknown action, or one that lacks them, is refused."""
     user = _optional_name(data, "user")
     number = _natural_number(data, "number", 0) or 0
     match data.get("action"):
@@ -254,7 +260,8 @@ def _user_with_code(data: Data) -> str:
 
 
 def _require_code(data: Data) -> None:
-    """Refuse a password that somebody has chosen: it would cross the network unencrypted."""
+    """Refuse a request without a generated code. A password that somebody has chosen is refused too: it would cross
+    the network unencrypted."""
     if not code_in((as_text(data.get(NAME_CODE)) or "")[:TYPED_MAX]):
         raise RefusalError("name_code_form")
 

@@ -89,13 +89,13 @@ def _request_schema(kind: type[services.Request], struct: Schema) -> Schema:
     """Return the schema of a request as clients send it. `struct`: the schema of the struct that it is read into."""
     tag = kind.__struct_config__.tag_field
     fields = {name: field for name, field in struct["properties"].items() if name != tag}
-    # A request must have at least one key of each group.
+    # A request must have at least one key of each group, such as ("dst", "to").
     required_groups = [(name, *ALIASES.get(name, ())) for name in struct["required"] if name != tag]
-    if kind is services.ChangeChannel:
+    if kind is services.ChangeChannel:  # clients do not send `change` and `text`, but one of three other keys
         del fields["change"], fields["text"]
         required_groups.remove(("change",))
         fields |= {"topic": TEXT, "rename": NON_EMPTY_TEXT, "remove": {"type": "boolean"}}
-    for keys in required_groups:
+    for keys in required_groups:  # each alias has the schema of its field, and a required text must not be empty
         field_schema = fields[keys[0]]
         fields |= dict.fromkeys(keys, NON_EMPTY_TEXT if field_schema == TEXT else field_schema)
     if kind is services.ChangeChannel:

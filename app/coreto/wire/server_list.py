@@ -18,10 +18,10 @@ class ServerList(msgspec.Struct, frozen=True, omit_defaults=True):
     servers: dict[str, str]
     """The address of each server, by name."""
     learners: dict[str, str] = {}
-    """The addresses of the learners. Only the coordinator knows them."""
+    """The addresses of the servers that copy the log but do not vote. Only the coordinator knows them."""
     roles: dict[str, str] = {}
-    """In a lab: the addresses of `broker`, `proxy`, `reference` and `journal` on its first machine. Elsewhere, only
-    that of the `proxy`."""
+    """In a cluster on several computers: the addresses of `broker`, `proxy`, `reference` and `journal`, which run on
+    one of them. Otherwise only that of the `proxy`."""
 
 
 def write_server_list(
@@ -45,8 +45,5 @@ def take_server_list(data: dict[str, object]) -> ServerList | None:
         server_list = msgspec.convert(data.pop(SERVER_LIST_KEY), ServerList)
     except msgspec.ValidationError:
         return None
-    return (
-        server_list
-        if 0 < len(server_list.servers) <= SERVERS_MAX and len(server_list.learners) <= SERVERS_MAX
-        else None
-    )
+    has_valid_size = 0 < len(server_list.servers) <= SERVERS_MAX and len(server_list.learners) <= SERVERS_MAX
+    return server_list if has_valid_size else None

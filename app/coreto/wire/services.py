@@ -1,6 +1,14 @@
 """The requests of the course protocol, which all student projects use, as typed structs (protocol.md §2).
 
-`request_readers` builds them from the fields that a client has sent.
+`request_readers` builds them from the fields that a client has sent. The `tag` of each is the name of its service.
+
+- The *teacher* is the user who runs the cluster and moderates the chat, for example by *closing the class* to writes.
+- A user can *protect* a name with a generated password, its *name code*. A user who has lost it can *claim* the name
+  with a new code. That request gets four *digits*, by which the teacher can grant it.
+- A *place* is a conversation: a channel, or a direct chat.
+- `seq` numbers the messages of one channel or receiver. A *log index* numbers all writes.
+- The *reference* is the role that lists the servers and gives each a *rank*, its priority in elections. The
+  *coordinator* is their leader. A *voter* counts for majorities; a *learner* only copies the log.
 """
 
 from __future__ import annotations
@@ -18,6 +26,8 @@ from coreto.wire.log import Decision
 from coreto.wire.timestamps import TimestampKind
 
 Level = Literal["local", "session", "linear"]
+"""How fresh a read must be: whatever the server has; at least up to the log index `min_index`, which the client has
+seen; or linearizable."""
 
 
 class Request(msgspec.Struct, frozen=True):
@@ -306,7 +316,9 @@ class Incoming(msgspec.Struct, array_like=True):
     """The name of the service; `error` if there is no such service."""
     request: AnyRequest | Refused
     clock: int | None = None
+    """The sender's Lamport value, if it has sent a valid one."""
     id: str = ""
+    """Chosen by the client, and the same in all retries of a write."""
     level: Level = "session"
     min_index: int = 0
     source: str = ""

@@ -1,4 +1,8 @@
-"""The content of a snapshot: rows of the tables that are derived from the log (replication.md §10)."""
+"""The content of a snapshot: the state of the chat, as rows of the tables that are derived from the log.
+
+A server that is far behind copies it from another, instead of applying every entry. One such copy is a *transfer*. It
+consists of *pages* of rows, and ends with a `SnapshotEnd` (docs/design/replication.md §10).
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,7 @@ class TableRows(msgspec.Struct, frozen=True, array_like=True):
     rows: list[tuple[Any, ...]]
     """The columns of the key, then those of the value."""
     deleted: list[tuple[Any, ...]] = []
-    """Keys."""
+    """The keys of rows to delete, because they were deleted after an earlier page had them."""
 
 
 class SnapshotEnd(msgspec.Struct, frozen=True, array_like=True):
@@ -27,9 +31,9 @@ class SnapshotEnd(msgspec.Struct, frozen=True, array_like=True):
 
     position: Position
     chain: int
-    """The chain hash of the log up to that entry."""
+    """The running CRC-32 of the log up to that entry."""
     digest: int
-    """The state hash after that entry."""
+    """The hash of the state after that entry, which servers compare with each other."""
 
 
 write_rows = msgspec.msgpack.Encoder().encode
