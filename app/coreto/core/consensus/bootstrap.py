@@ -1,16 +1,22 @@
 """Lets a server without data form a new cluster or join a running one (replication.md §9, M0 and M1).
 
-Theory of operation. *Forming*: each server creates a replica id, stores it on disk, and sends it to the reference. Once
-the reference knows as many servers as the new cluster should have, it sends all of them the same set of servers. A
-server accepts only the first set that it receives. The cluster id is a hash of the set, so servers with different sets
-refuse each other's messages. A cluster of one server needs no set.
+Theory of operation. The *reference* is the name server: it lists the live servers, and gives each a rank for elections.
+A *replica id* is a random id that belongs to one data folder.
 
-An external reference sends no set, only ranks. Then the servers announce themselves through the proxy: each one
-repeatedly publishes a list of all servers that it knows. The set is complete when all its members have published the
-same one. Each member publishes it several times, so that the others receive it.
+*Forming* (`ClusterBootstrap`): each server creates a replica id, stores it on disk, and sends it to the reference. Once
+the reference knows as many servers as the new cluster should have, it sends all of them the same set of servers, the
+*founders* ("genesis" on the wire). A server accepts only the first set that it receives. The cluster id is a hash of
+the set, so servers with different sets refuse each other's messages. A cluster of one server needs no set.
 
-*Joining*: the new server asks the reference for its list, and each server on the list for its cluster. It accepts the
-first reply. Then it copies the log (see `core.consensus.joining`).
+An *external* reference is one that somebody else wrote. It sends no set, only ranks. Then the servers announce
+themselves through the publish/subscribe proxy: each one repeatedly publishes a list of all servers that it knows. The
+set is complete when all its members have published the same one. Each member publishes it several times, so that the
+others receive it.
+
+*Joining* (`ClusterDiscovery`): the new server asks the reference for its list, and each server on the list for its
+cluster. It accepts the first reply. Then it copies the log (see `core.consensus.joining`).
+
+Codes such as M0 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -106,7 +112,7 @@ class ClusterBootstrap:
         return self._next_request_at
 
     def on_answer(self, data: dict[str, Any]) -> None:
-        """Handle a reply of the reference. Accept the first complete set of servers."""
+        """Handle a reply of the reference. It has the founders, or the number of waiting servers, or only a rank."""
         if self.config is not None:
             return
         rank = data.get("rank")
@@ -179,7 +185,7 @@ class ClusterDiscovery:
         self.waits_for_reference = False
         """Whether the broker is there, but the reference does not answer."""
         self.has_other_version = False
-        """Whether the cluster uses a different `APPLY_VERSION`."""
+        """Whether the cluster executes log entries by other rules than we do (its `APPLY_VERSION` differs)."""
         self.cluster = ""
         """The id of the cluster, once it is found."""
         self.initial_config: Config | None = None

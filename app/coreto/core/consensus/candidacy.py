@@ -11,8 +11,13 @@ highest rank can win even with an old log.
 The majority is counted among the voters that the best log names, because the candidate's own configuration may be old.
 A voter sends entries only while our epoch is the newest that it has promised, so its log cannot change meanwhile.
 
-While entries are on their way, the candidate does not ask for them again. It sends a FETCH for no entries instead, as a
-probe (see `retransmission`). That also keeps the voter from starting an election of its own.
+While entries are on their way, the candidate does not ask for them again. It sends a FETCH for no entries instead, a
+*probe*: if the probe is answered before the entries arrive, they were lost (see `retransmission`). A probe also keeps
+the voter from starting an election of its own.
+
+A *coordinator* is Raft's leader, an *epoch* is its term, and a *configuration* is the list of voters in a log.
+
+Codes such as P6 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -40,7 +45,7 @@ class Candidacy:
         """Whether a coordinator is handing over to us."""
         self._progress_timer = ProgressTimer(now)
         self._next_prepare_at = now
-        # A voter waits `yield_time` after each FETCH, so probes must come more often.
+        # After each FETCH a voter starts no election for `yield_time` seconds, so probes must come more often.
         self._pending_entries = PendingReply(self._retry_interval, interval_max=context.settings.yield_time / 2)
         self.has_failed = False
         """Whether the best log turned out to differ from what its promise said."""
@@ -166,7 +171,8 @@ class Candidacy:
             return
         if message.prev.index != self._match_index:
             return  # the reply to an earlier FETCH
-        if not message.batches and self._pending_entries.probe_count:
+        is_probe_answer = not message.batches and self._pending_entries.probe_count > 0
+        if is_probe_answer:
             self._pending_entries.on_probe_answered(now)
             self._fetch_if_due(best, now)
             return

@@ -1,4 +1,7 @@
-"""The objects and values that the components of one server share."""
+"""The objects and values that the components of one server share.
+
+The components do no input or output. The *driver* does that for them: a real process, or the simulator.
+"""
 
 from __future__ import annotations
 
@@ -22,12 +25,13 @@ class Environment(msgspec.Struct, frozen=True, eq=False):
     random: Random
     settings: Settings
     catalogue: Catalogue
+    """The sentences that users read, in their language."""
     address: str = ""
     """The address at which other programs reach the server."""
     looks_up_peers: bool = False
-    """Whether to ask the reference for the addresses of peers."""
+    """Whether to ask the reference (the name server) for the addresses of peers."""
     is_streamed: bool = False
-    """Whether the log is in a stream (see `core.consensus.stream`)."""
+    """Whether the log is kept in NATS JetStream (see `core.consensus.stream`)."""
     is_local: bool = False
     """Whether only this computer can reach the server, so that no link to a peer is slow."""
 
@@ -44,4 +48,4 @@ class Context(msgspec.Struct, frozen=True, eq=False):
     outbox: Outbox
     timeouts: TimeoutBackoff = msgspec.field(default_factory=TimeoutBackoff)
     is_local: bool = False
-    """See `Environment`."""
+    """Whether only this computer can reach the server, so that no link to a peer is slow."""

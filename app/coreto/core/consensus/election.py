@@ -13,6 +13,12 @@ A server of higher rank may reply, and still be unable to reach a majority. So a
 becomes a candidate anyway (Omni-Paxos, EuroSys 2023, §2).
 
 Safety does not depend on this module: a candidate must still collect promises (see `candidacy`).
+
+A *coordinator* is Raft's leader, and an *epoch* is its term. A server's *rank* is its priority, which it gets from the
+*reference* (the name server). A server that starts sends HELLO, so that the voters can check that its disk is not an
+old copy. It starts no pre-vote until a majority has accepted that.
+
+Codes such as E3 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -55,10 +61,12 @@ class Election:
         self.max_epoch_counter = 0
         """The greatest epoch counter in any message so far. A candidate takes the next one."""
         self.wants_candidacy = False
+        """Set when we have won a pre-vote. `Node` clears it, and starts the candidacy."""
         self.was_rejected = False
         """Whether a voter replied in the latest round that its coordinator is alive."""
         self._round = PreVoteRound(number=0, deadline=-inf, state=RoundState.ENDED)
         self._yield_count = 0
+        """How often in a row we have yielded to a higher rank."""
         self._has_started = False
 
     @property
@@ -69,7 +77,7 @@ class Election:
     # Timers.
 
     def start(self, now: float, rank: int) -> None:
-        """Take part in elections, because a majority has accepted our HELLO.
+        """Take part in elections, because a majority has accepted our HELLO. `rank` is 0 if we have none yet.
 
         The first pre-vote starts as soon as we have a rank, unless there is a coordinator already (E1).
         """
@@ -240,7 +248,8 @@ class Election:
         if not self.readiness.expects_higher_rank(now) or self._higher_ranks_that_replied():
             return False
         voters_with_rank = {reply.sender for reply in self._round.replies.values() if reply.rank}
-        return not self._log.voters <= {self._me, *voters_with_rank}
+        knows_all_ranks = self._log.voters <= {self._me, *voters_with_rank}
+        return not knows_all_ranks
 
     # Helpers.
 

@@ -5,7 +5,11 @@ heartbeat. A follower that receives none for its *election timeout* suspects the
 The suspicion may be wrong, because a slow or cut-off coordinator looks the same as a dead one.
 
 The timeout is random, so that the followers rarely start at the same moment (Raft §5.2). It is shorter for servers of
-higher rank, so that the server that will win usually starts first.
+higher rank, so that the server that will win usually starts first. By default it is 1.0 to 1.5 s, plus 0.2 s for each
+voter of higher rank: the lowest of three servers waits 1.4 to 1.9 s. While servers are slow, it is multiplied by a
+backoff factor.
+
+Codes such as E5 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -57,7 +61,10 @@ class FailureDetector:
         self.coordinator = ""
 
     def forget_coordinator(self, now: float, *, at_once: bool) -> None:
-        """Discard the coordinator's heartbeats so far. With `at_once`, the election timer expires now (E5)."""
+        """Discard the coordinator's heartbeats so far, and restart the election timer.
+
+        With `at_once`, the timer expires now instead, as it should when the connection to the coordinator broke (E5).
+        """
         self.coordinator = ""
         self.last_heartbeat_at = -inf
         if at_once:

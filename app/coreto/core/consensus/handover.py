@@ -11,6 +11,16 @@ coordinator, and each time it finds no majority after a handover. The delay retu
 `stable`, when the server has been the coordinator for `DELAY_RESET_AFTER` seconds.
 
 `HandoverTarget` and `HandoverSource` have the rules of the two sides. `Handover` sends their messages.
+
+    target                              source (the coordinator)
+    keeps up for the handover delay
+    HandoverRequest            ---->    stops accepting commands, sends the rest of its log
+                               <----    TimeoutNow
+    becomes a candidate
+
+The source calls the target its *successor*. `yield_time`, `stable`, `min_tenure` and `preempt` are settings.
+
+Codes such as H4 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -39,13 +49,14 @@ class HandoverTarget:
 
     def __init__(self, settings: Settings, stored_delay: float) -> None:
         """`stored_delay`: the handover delay that was loaded from disk, or 0 for the default."""
-        self._is_enabled = settings.preempt
+        self._is_enabled = settings.preempt  # whether a higher rank may take over at all
         self.default_delay = settings.stable
         self.delay = max(stored_delay, self.default_delay)
         """Seconds for which our log must keep up with the coordinator before we ask to take over."""
         self._caught_up_since = inf
         """Since when our log has had all committed entries; infinity while it lacks some."""
         self._has_begun_to_wait = False
+        """Whether `begins_to_wait` has returned True for the present coordinator."""
         self._next_request_at = 0.0
         self._elected_at = -inf
 

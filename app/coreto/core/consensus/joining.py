@@ -4,6 +4,10 @@ Such a server is a *learner*. It repeats JOIN for as long as it wants to receive
 JOIN answers with the address of the coordinator. The coordinator's side is in `core.consensus.membership`.
 
 A voter that cannot find its cluster sends JOIN too, because it may have been removed while it was down.
+
+The *reference* is the name server, which lists the live servers. A *replica id* identifies one server with one disk.
+
+Codes such as M1 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -60,6 +64,7 @@ class Joiner:
         coordinator = self._replica.coordinator
         if self._replica.has_live_coordinator(now) and coordinator:
             self._next_join_at = now + JOIN_INTERVAL
+            # If our log does not list the coordinator, we may lack its address. The voters redirect us to it.
             self._send_join([*voters, coordinator] if self._follows_unknown_coordinator else [coordinator])
             return
         self._next_join_at = now + JOIN_RETRY_INTERVAL
@@ -106,7 +111,11 @@ class Joiner:
 
     @property
     def _must_join(self) -> bool:
-        """Whether we are not a voter, or may have been removed while we were down."""
+        """Whether we are not a voter, or may have been removed while we were down.
+
+        There are three signs of that: our log does not list the coordinator, a voter hears a coordinator that sends us
+        nothing (it rejected our pre-vote), or no majority replies to us.
+        """
         is_voter = self._me in self._log.voters
         return (
             not is_voter

@@ -1,12 +1,16 @@
 """Finds out whether a pre-vote timed out only because its voters are slow (replication.md §6.1, E7).
 
-Two kinds of reply show that, and make `TimeoutBackoff` lengthen the timeouts:
+A server that suspects its coordinator sends a *pre-vote*: it asks all voters whether they still hear a coordinator.
+Each such *round* has a number and a deadline. Slow voters need longer timeouts, but dead ones do not. Two kinds of
+reply show slowness, and make `TimeoutBackoff` lengthen the timeouts:
 
 - a reply to an earlier round, while we still try to reach a majority;
 - a reply from the coordinator that we suspected, to the round that this suspicion started.
 
 A new heartbeat from the suspected coordinator shows nothing, because the same happens when a partition heals. But a
 partition would have lost our pre-vote.
+
+Codes such as E7 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -54,12 +58,14 @@ class LateReplyDetector:
             self._on_false_suspicion(self.suspicion, now)
 
     def on_reply(self, reply: PreVoteReply, current_round: PreVoteRound, now: float) -> None:
+        """Lengthen the timeouts if the reply is of one of the two kinds that the module's docstring lists."""
         suspicion = self.suspicion
+        is_for_earlier_round = reply.round < current_round.number
         if suspicion is not None and reply.sender == suspicion.coordinator and reply.round == suspicion.round:
             is_late = now > suspicion.since + self._round_duration
             if reply.coordinator_is_alive or is_late:
                 self._on_false_suspicion(suspicion, now)
-        elif reply.round < current_round.number and current_round.state is not RoundState.ENDED:
+        elif is_for_earlier_round and current_round.state is not RoundState.ENDED:
             rounds_ago = current_round.number - reply.round
             self._backoff.on_late_reply(self._deadline_of(rounds_ago), now)
 

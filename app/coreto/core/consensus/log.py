@@ -1,8 +1,18 @@
 """The log of a server: the entries on disk, and those that are still being written.
 
-Entries are numbered from 1, and kept in batches (see `wire.log`). Appending and truncating take effect immediately, and
-the disk follows later (replication.md D2). The newest batches are kept in memory, in the *window*: all that are not on
-disk yet, and some more for fast reads. Older batches are read from disk.
+Entries are numbered from 1, and kept in *batches*: consecutive entries of one epoch (Raft's term), encoded together.
+Appending and truncating take effect immediately, and the disk follows later (replication.md D2). The newest batches are
+kept in memory, in the *window*: all that are not on disk yet, and some more for fast reads. Older batches are read from
+disk. For example:
+
+    index     1 ........ 700 ........ 950 ........ 1000
+    on disk   [-------------------------]                 `durable_index` is 950
+    window               [-------------------------]      `last.index` is 1000
+
+The *chain* of an entry is a running CRC-32 of the log up to that entry. A *configuration* is an entry that lists the
+voters. Disk writes are numbered: `take_writes` begins one, and `persisted` ends it.
+
+Codes such as D2 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -113,7 +123,7 @@ class ReplicatedLog:
         self.last = self.position_at(last_kept)
         self.chain = chain
         self.durable_index = min(self.durable_index, last_kept)
-        # A disk write under way must not make the replacements of these entries count as durable (S25).
+        # A disk write under way must not make the replacements of these entries count as durable.
         self._pending_writes = [
             _PendingWrite(write.number, min(write.last_index, last_kept)) for write in self._pending_writes
         ]
@@ -204,7 +214,9 @@ class ReplicatedLog:
         index = after + 1
         while index <= upto and total_bytes < bytes_max:
             batch = self._batch_from(index, upto)
-            if bytes_max < self._settings.batch_bytes and len(batch.body) > bytes_max:
+            is_limit_lowered = bytes_max < self._settings.batch_bytes
+            if is_limit_lowered and len(batch.body) > bytes_max:
+                # An estimate that takes the entries of the batch to be of equal size.
                 count_that_fits = max(1, batch.count * (bytes_max - total_bytes) // len(batch.body))
                 return (*batches, self._batch_from(index, index + count_that_fits - 1))
             batches.append(batch)

@@ -17,9 +17,19 @@ The coordinator changes the voters automatically in three cases:
 - There are fewer voters than the cluster began with: add a learner that has caught up and never was a voter.
 - A voter has not answered for `REPLACE_AFTER`: add such a learner, then remove the dead voter.
 
-All other changes are made by hand. With `votes_by_hand`, the coordinator adds only voters that returned with a blank
-disk, at their old address. Otherwise a student's server could replace one that the teacher has stopped. At another
-address, `promote` begins the same replacement.
+All other changes are made by hand. With the setting `votes_by_hand`, the coordinator adds only voters that returned
+with a blank disk, at their old address. Otherwise a student's server could replace one that the teacher has stopped. At
+another address, `promote` begins the same replacement.
+
+A server has a *name*, such as "s2", and a *replica id*, which belongs to its disk. So s2 with a blank disk is a new
+replica under the old name, and the two are *namesakes*. With the voters s1, s2 and s3, its replacement is:
+
+    {s1, old s2, s3}  ->  {s1, s3}  ->  {s1, s3, new s2}
+
+A *configuration* is a set of voters. A peer is *active* if it has replied to the coordinator within `quorum_timeout`,
+or has only just become its peer. The *noop* is the empty entry with which a coordinator begins its epoch.
+
+Codes such as M5 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -125,7 +135,8 @@ class Membership:
     @property
     def has_lost_majority(self) -> bool:
         """Whether the voters that still have their disks are too few. With an empty log we do not know the voters."""
-        return self._log.last.index > 0 and 2 * len(self._lost_voters()) >= len(self._log.config.voters)
+        has_log = self._log.last.index > 0
+        return has_log and 2 * len(self._lost_voters()) >= len(self._log.config.voters)
 
     def _lost_voters(self) -> list[Voter]:
         """Return the voters whose name belongs to a newer replica."""
@@ -155,6 +166,7 @@ class Membership:
             self._check_members(coordinator_state, now)
 
     def _check_members(self, coordinator_state: CoordinatorState, now: float) -> None:
+        """Update the list of learners. Then propose at most one change of the voters, the most pressing one."""
         self._forget_silent_learners(now)
         self._forget_refused(now)
         self._report_missing(coordinator_state, now)
@@ -172,7 +184,7 @@ class Membership:
     # Learners.
 
     def on_join(self, message: Join, now: float) -> None:
-        """Accept a learner. A follower answers with the coordinator's address instead."""
+        """Accept the sender as a learner, or refuse it. A follower answers with the coordinator's address instead."""
         if self._replica.coordinator_state is None:
             self._on_join_as_follower(message, now)
             return
@@ -236,7 +248,8 @@ class Membership:
             index = self._uncommitted_change_index(name)
             if index:
                 return index
-        if not self._active_peers(now).isdisjoint(namesakes) or self._identity.replica in namesakes:
+        has_live_namesake = not self._active_peers(now).isdisjoint(namesakes) or self._identity.replica in namesakes
+        if has_live_namesake:
             return 0
         replica = self._live_learner(name, now)
         if not replica:
@@ -259,7 +272,8 @@ class Membership:
         config = self._config_without(namesakes[0])
         answering = self._answering_peers(now) | {self._identity.replica}
         answering_voters = [voter for voter in config.voters if voter.replica in answering]
-        if 2 * len(answering_voters) <= len(config.voters):
+        keeps_answering_majority = 2 * len(answering_voters) > len(config.voters)
+        if not keeps_answering_majority:
             raise RefusalError("promote_first" if self.learner_names() else "too_few_left", name=name)
         self._require_no_change_in_progress()
         return self._propose(config, now)
@@ -340,7 +354,7 @@ class Membership:
         voters = self._log.config.voters
         newest_by_name = {voter.name: voter.replica for voter in voters}
         for voter in voters:
-            # Coordinators up to release 0.5.0 add the new replica of a server before they remove the old one.
+            # Of two voters with one name, remove the older. Coordinators up to release 0.5.0 leave such a pair.
             if newest_by_name[voter.name] != voter.replica:
                 return self._config_without(voter.replica)
         if len(voters) < self._target_voter_count:
@@ -456,14 +470,19 @@ class Membership:
                 del self._first_join_at[replica]
 
     def _is_name_taken(self, message: Join, first_join_at: float) -> bool:
-        """Whether another server with the sender's name was still alive `NAME_GRACE` after the sender's first JOIN."""
+        """Whether another server with the sender's name was still alive `NAME_GRACE` after the sender's first JOIN.
+
+        A server that returns with a blank disk has the name of its former replica, which has fallen silent. A namesake
+        that still replies after the grace period is a different server. Of two learners, the earlier keeps the name.
+        """
         coordinator_state = self._replica.coordinator_state
         assert coordinator_state is not None
         grace_end = first_join_at + NAME_GRACE
         for voter in self._log.config.voters:
             if voter.name == message.name and voter.replica != message.sender:
                 is_our_name = voter.replica == self._identity.replica
-                return is_our_name or grace_end < coordinator_state.check_quorum.last_reply_at(voter.replica) < inf
+                last_reply_at = coordinator_state.check_quorum.last_reply_at(voter.replica)  # infinity if not a peer
+                return is_our_name or grace_end < last_reply_at < inf
         for replica, learner in self.learners.items():
             joined_earlier = self._first_join_at[replica] < first_join_at
             if learner.name == message.name and joined_earlier and learner.last_join_at > grace_end:

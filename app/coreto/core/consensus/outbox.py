@@ -4,7 +4,17 @@ The state machines do no input or output. They put *effects* into the outbox, an
 (see `core.effects`). A message is stored as a function that creates it, so that it gets its Lamport value and its time
 at the moment when it leaves.
 
-A message that depends on a change, such as a promise, waits until that change is on disk (replication.md D1).
+A message that depends on a change, such as a promise, waits until that change is on disk (replication.md D1). It passes
+through three queues:
+
+    `_awaiting_write`   `send_after_persist` puts it here; the disk write with its change has not begun
+    `_held`             `end_iteration` moves it here while that write is under way
+    `_ready`            `persisted` moves it here, and `take` returns it
+
+An *origin* says how a client's request came, and so how its answer must travel: through the *broker* (which passes the
+requests of clients to the servers), through a follower, or directly.
+
+Codes such as D1 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -54,7 +64,9 @@ class BrokerOrigin(msgspec.Struct, frozen=True):
 
     broker: str
     number: int
+    """The broker's number for the request."""
     copy: int
+    """A broker may send one request several times. This says which of these copies it is."""
 
 
 class PeerOrigin(msgspec.Struct, frozen=True):
@@ -136,8 +148,12 @@ class Outbox:
         self._ready.append(make_effect)
 
     def answer(self, origin: Origin, incoming: Incoming, data: _ReplyData, code: str = "ok", index: int = 0) -> None:
-        """Answer a client's request, on the way by which it came. `index` is the log index that the answer reflects."""
-        if incoming.wants_entrances and isinstance(data, dict):
+        """Answer a client's request, on the way by which it came.
+
+        `data` is for the client. `code` and `index` are for a broker or follower in between: the outcome, by which it
+        decides whether to try again, and the log index that the answer reflects.
+        """
+        if incoming.wants_entrances and isinstance(data, dict):  # the client asks for the addresses of the servers
             data = data | self.list_endpoints()
         if isinstance(origin, BrokerOrigin):
             answers = self._broker_answers.setdefault(origin.broker, [])

@@ -9,6 +9,8 @@ A newer epoch may replace the end of a log. So a shorter log is a sign of a rest
 
 Each time a server starts, it gets the next number (its *incarnation*) and a random nonce. If a data folder was copied,
 two servers may have the same number. The nonce distinguishes them.
+
+Codes such as D6 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""One round of a pre-vote, and the replies that it has collected (see `election`)."""
+"""One round of a pre-vote, and the replies that it has collected (see `election`).
+
+In a pre-vote, a server asks all voters whether they still hear a coordinator, before it runs for coordinator itself.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +20,7 @@ class RoundState(Enum):
     NO_MAJORITY = auto()
     """The deadline passed before a majority replied. Late replies still count."""
     ENDED = auto()
+    """The round is decided or cancelled. Further replies do not count."""
 
 
 class PreVoteRound:

@@ -1,4 +1,7 @@
-"""What the coordinator knows about the log of one follower (see `replication`)."""
+"""What the coordinator knows about the log of one follower (see `replication`).
+
+APPEND is Raft's AppendEntries. Each one has a rising sequence number, `seq`, which its reply repeats.
+"""
 
 from __future__ import annotations
 
@@ -27,5 +30,6 @@ class Progress:
         self.is_catching_up = False
         """Whether the peer lacked more entries than the latest APPEND could carry."""
         self.message_size = message_size
+        """How many bytes of entries the next APPEND may carry."""
         self.loss_detector = LossDetector()
-        """Each APPEND is a probe for those before it, and its `seq` is the probe's number."""
+        """Tells whether a rejected APPEND was sent after we last went back. Only then do we go back again."""

@@ -1,8 +1,13 @@
 """Tracks whether a server may take part in elections yet, and whether it is cut off from the majority.
 
-A server that has just started sends HELLO, and may start an election only after a majority has accepted it
-(replication.md D6). If it was started together with a server of higher rank, it also gives that server some time to
-come up (E8).
+A server that has just started sends HELLO, to let the voters check that its disk is not an old copy. It may start an
+election only after a majority has accepted that (replication.md D6). If it was started together with a server of higher
+rank, it also gives that server some time to come up, because the highest rank should win (E8).
+
+An *attempt* to reach a majority is one wait for the replies to HELLO, or one pre-vote (the poll before an election). A
+server is *cut off* if its latest attempts have all failed. Then it refuses writes at once, instead of holding them.
+
+Codes such as D6 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations

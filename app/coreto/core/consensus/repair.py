@@ -14,14 +14,19 @@ Sometimes our log already differs from the committed log at an index below the d
 was never committed. So we go back, one batch at a time, to the last batch that both logs have, and replace everything
 after it.
 
-The other servers may remember a longer log. Then ours would look like an older copy of the disk (D6).
-They compare lengths only within one epoch, and a newer epoch has replaced the end of our log. So we also promise the
-smallest newer epoch.
+The other servers remember how long our log was, and halt a server that returns with a shorter one, because its disk
+looks like an old copy (D6). But they compare lengths only within one epoch. So when we shorten our log, we also promise
+the smallest newer epoch.
 
 Once a peer has sent entries that we can use, we ask only that one, for as long as it makes progress. While a reply may
 be on its way, its sender gets only a probe: a request for no entries (see `retransmission`).
 
 When every range is repaired, the server restarts normally.
+
+The *running CRC* of an entry (`chain`) covers the whole log up to that entry. A `DamagedRange` has the indexes `first`
+and `last`, the running CRC `before` it, and, if that is known, the running CRC `chain` that it must end with.
+
+Codes such as D5 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -190,7 +195,11 @@ class Repair:
         return sum(batch.count for batch in self._unverified_batches)
 
     def _accept_batches(self, batches: Sequence[Batch], sender_commit: int) -> bool:
-        """Use the received entries if they are the next ones that we need. Return whether that was any progress."""
+        """Use the received entries if they are the next ones that we need. Return whether that was any progress.
+
+        Entries that continue the running CRC are collected. They are stored once the sender has committed them, or they
+        end with the expected CRC. If they fill the range without either, they are dropped.
+        """
         if not batches:
             return False
         damage = self._damaged_ranges[0]
@@ -268,7 +277,8 @@ class Repair:
         """On disk, replace our entries up to `last` with the received ones. `truncate`: also remove all later ones."""
         log_changes: tuple[int, ...] = ()
         if truncate:
-            log_changes = (last + 1,)
+            log_changes = (last + 1,)  # an index among the changes means: truncate the log from there
+            # Epochs are compared by counter and then by replica id, and no string lies between x and x + "\0".
             smallest_newer_epoch = (self._promised.counter, self._promised.replica + "\0")
             self._outbox.set_persistent("promised", smallest_newer_epoch)
         self._awaited_write = self._outbox.next_write_number

@@ -1,16 +1,29 @@
 """One replica of the log: it promises epochs, follows a coordinator, or becomes coordinator.
 
-Theory of operation (replication.md §6; the sources are in its §12). Time is divided into epochs, each with at most one
-coordinator. A server promises an epoch to a candidate. The promise is on disk before it is sent, and from then on the
-server rejects every message from a lower epoch. A server is in one of these roles:
+Theory of operation (replication.md §6; the sources are in its §12). A *coordinator* is Raft's leader, and an *epoch* is
+its term: each epoch has at most one coordinator. A server *promises* an epoch to a candidate, which is its vote. The
+promise is on disk before it is sent, and from then on the server rejects every message from a lower epoch. A server is
+in one of these roles:
 
     FOLLOWER      copies the log of the coordinator
-    CANDIDATE     collects promises for a new epoch and adopts the best log (`Candidacy`)
+    CANDIDATE     collects promises for a new epoch, and adopts the most up-to-date log among them (`Candidacy`)
     ESTABLISHING  has adopted that log, and replicates its first entry, an empty *noop* (`CoordinatorState`)
     COORDINATOR   its noop is committed, so it answers requests and publishes messages (`CoordinatorState`)
 
+Three properties tell the last two roles apart:
+
+                        ESTABLISHING   COORDINATOR   either, while it hands over
+    `is_coordinating`   yes            yes           yes
+    `is_established`    no             yes           as its role
+    `accepts_commands`  yes            yes           no
+
+A server's *rank* is its priority in elections. In a *handover*, the coordinator passes its role to a follower of higher
+rank. *Voters* are the servers that count towards a majority.
+
 Every change that a message causes is on disk before the reply is sent (`Outbox.send_after_persist`). A committed entry
 is never truncated: if a message would truncate one, the server halts.
+
+Codes such as D9 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -59,7 +72,7 @@ class Replica:
     """The role, the epochs, the log and the commit index of one server."""
 
     is_streamed = False
-    """Whether the log is in a stream (see `core.consensus.stream`)."""
+    """Whether the log is kept in NATS JetStream (see `core.consensus.stream`)."""
     coordinator_state_type = CoordinatorState
 
     def __init__(
@@ -93,17 +106,18 @@ class Replica:
         self.coordinator_commit_index = commit_index
         """The commit index in the coordinator's latest APPEND. Our log may be shorter."""
         self.published_index = 0
-        """All messages up to this index have been published."""
+        """All chat messages up to this index have been published to the subscribers."""
 
         # Other components of the server set these values.
         self.awaits_snapshot = False
-        """Whether our state is far behind our log. Then we do not ask to take over."""
+        """Set by `SnapshotReceiver`: our chat tables are far behind our log, so we do not ask to take over."""
         self.is_rebuilding = False
-        """Whether we derive discarded tables again (D9). Meanwhile we vote, but leave coordinating to others."""
+        """Set at the start, and cleared by `Applier`: our chat tables were discarded, and we fill them again by
+        applying the log (D9). Meanwhile we vote, but leave coordinating to others."""
         self.state_hash = NO_STATE_HASH
-        """Our latest state hash (see `core.consensus.state_hashes`), sent with every `AppendAccepted`."""
+        """Set by `DivergenceCheck`: the latest hash of our chat tables, sent with every `AppendAccepted`."""
         self.is_unverified = False
-        """Whether that hash comes from a snapshot that no majority has confirmed."""
+        """Set by `DivergenceCheck`: whether that hash comes from a snapshot that no majority has confirmed."""
 
         self._entries_size = MessageSize(context.settings.batch_bytes, is_local=context.is_local)
         """The size of our replies to the FETCH of the candidate that has our promise."""
@@ -152,12 +166,12 @@ class Replica:
 
     @property
     def is_coordinating(self) -> bool:
-        """Whether this server is the coordinator, or will be once its noop is committed."""
+        """Whether our role is ESTABLISHING or COORDINATOR: we lead an epoch, even if its noop is not committed yet."""
         return self.coordinator_state is not None
 
     @property
     def is_established(self) -> bool:
-        """Whether this server is the coordinator and its noop is committed."""
+        """Whether our role is COORDINATOR: we lead an epoch, and its noop is committed."""
         return self.role is Role.COORDINATOR
 
     @property
@@ -168,7 +182,7 @@ class Replica:
 
     @property
     def accepts_commands(self) -> bool:
-        """Whether this server accepts new commands. Only the coordinator does, and not during a handover."""
+        """Whether we append new commands: as ESTABLISHING or COORDINATOR, unless we are handing over."""
         return self.coordinator_state is not None and not self._handover.is_under_way
 
     # Changes of role.
@@ -202,7 +216,10 @@ class Replica:
         self._update_commit_and_role(now)
 
     def _update_commit_and_role(self, now: float) -> None:
-        """Take the commit index from `coordinator_state`. Act if it has passed our noop (P5), or our removal (C4)."""
+        """Take the commit index from `coordinator_state`, and change our role if that commits one of two entries.
+
+        Our own removal from the voters: we hand over and step down (C4). Our noop: we become COORDINATOR (P5).
+        """
         state = self.coordinator_state
         assert state is not None
         self.commit_index = max(self.commit_index, state.commit_index)
@@ -234,7 +251,7 @@ class Replica:
         self.coordinator = ""
         self.role = Role.FOLLOWER
         self.reports.role_changed(self.role.value, self.promised, reason)
-        self._failure_detector.forget_coordinator(now, at_once=False)
+        self._failure_detector.forget_coordinator(now, at_once=False)  # wait a whole timeout before an election
 
     # As a voter.
 
@@ -255,7 +272,7 @@ class Replica:
             self.reports.promised(prepare)
             self.coordinator = ""
             if self.role is Role.FOLLOWER:
-                self._failure_detector.forget_coordinator(now, at_once=False)
+                self._failure_detector.forget_coordinator(now, at_once=False)  # give the candidate a whole timeout
             else:
                 self.become_follower(now, "newer_promise")
         config_index, config = self.log.config_after(prepare.commit)
@@ -474,13 +491,13 @@ class Replica:
 
     def _tick_as_candidate(self, candidacy: Candidacy, now: float) -> None:
         if candidacy.has_failed or now >= candidacy.expires:
-            self._abandon_epoch(now, "no_promises")  # P6
+            self._abandon_epoch(now, "no_promises")  # the candidacy has failed, or makes no progress (P6)
         else:
             candidacy.tick(now)
 
     def _tick_as_coordinator(self, state: CoordinatorState, now: float) -> None:
         if state.is_stalled(now) or not state.check_quorum.has_quorum(now):
-            self._abandon_epoch(now, "no_majority")  # P6, C3
+            self._abandon_epoch(now, "no_majority")  # our noop makes no progress (P6), or no majority replies (C3)
         else:
             self._handover.tick_as_coordinator(state.epoch, now)
 

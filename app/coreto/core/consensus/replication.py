@@ -1,8 +1,9 @@
 """The coordinator's side of log replication: sends entries, and commits them (replication.md §6.3, §6.4; Raft §5.3).
 
-Theory of operation. The coordinator has adopted the best log, and has appended a *noop*: an empty entry of its own
-epoch. It sends each peer `Append` (Raft's AppendEntries) with the entries from that peer's `next_index` on. If the peer
-accepts them, its `match_index` rises. If it rejects them, its log differs earlier, and `next_index` moves back.
+Theory of operation. The coordinator (Raft's leader) has adopted the most up-to-date log of a majority, and has appended
+a *noop*: an empty entry of its own epoch (Raft's term). It sends each peer `Append` (Raft's AppendEntries) with the
+entries from that peer's `next_index` on. If the peer accepts them, its `match_index` rises. If it rejects them, its log
+differs earlier, and `next_index` moves back.
 
 An entry is committed when a majority of the voters has it on disk. Only entries of our own epoch are counted; older
 ones are committed together with the noop (Raft §5.4.2, Figure 8).
@@ -12,6 +13,8 @@ whether a majority still followed us *after* a read arrived (ReadIndex, Raft the
 
 `send_schedule` decides when an APPEND is sent, `retransmission` how large it is and whether it was lost, and
 `check_quorum` whether enough peers still reply.
+
+Codes such as A1 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -70,9 +73,13 @@ class CoordinatorState:
 
         # Other components set these values, and every APPEND carries them to the followers.
         self.rank = 0
+        """Our priority in elections. A follower of higher rank may ask to take over."""
         self.published_index = 0
+        """All chat messages up to this index have been published to the subscribers."""
         self.agreed_state_hash = NO_STATE_HASH
+        """The latest hash of the chat tables that a majority agrees on."""
         self.is_disputed = False
+        """Whether voters have different hashes at a later index."""
 
         self._progress_timer = ProgressTimer(now)
         """Runs since a voter last acknowledged more entries."""

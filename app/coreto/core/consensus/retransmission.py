@@ -11,6 +11,8 @@ cannot tell such a message from a lost one, and each needless copy makes the lin
   progress well within its timeouts.
 
 Safety does not depend on this module: if a probe overtakes a message, a harmless copy is sent.
+
+Codes such as R1 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -116,6 +118,9 @@ class MessageSize:
 
     One full message at a time is timed until the peer has its entries. The fastest such time stands for the distance to
     the peer. Whatever a message takes beyond that is its *delay*, which comes from its size and from those before it.
+
+    If the fastest took 0.05 s, then a message that takes 0.10 s doubles `limit`, and one that takes 0.70 s halves it.
+    A message is *full* if more entries were waiting than it could carry.
     """
 
     def __init__(self, bytes_max: int, *, is_local: bool) -> None:

@@ -8,8 +8,9 @@ number of the last message that it knows. If the stream already has a newer mess
   only after it has read its previous message from the stream. If it sends a message twice, the stream accepts the
   message only once.
 - Every server reads the stream in order. An entry that it has read is committed.
-- The best log (P3) is the stream itself, so a candidate adopts no entries of other servers. If the stream refuses its
-  noop because of newer messages, it reads these and appends the noop again.
+- The most up-to-date log is the stream itself, so a candidate adopts no entries of other servers. It begins its epoch
+  with an empty entry, the *noop*. If the stream refuses that because of newer messages, it reads these and appends the
+  noop again.
 - The log of a server that is not the coordinator has exactly the entries that the server has read.
 
 A coordinator may have been replaced without knowing it. Once the noop of its successor is in the stream, the stream
@@ -63,7 +64,7 @@ class Bookmark(NamedTuple):
     stream_seq: int = 0
     """The number of the last message that it has read."""
     chain: int = 0
-    """The chain hash of the log up to the end of that message."""
+    """The running CRC-32 of the log up to the end of that message."""
 
 
 class StreamError(RuntimeError):
@@ -115,7 +116,8 @@ class StreamCoordinatorState(CoordinatorState):
         if self.stream_seq != self._appending_after:  # the stream has grown, so the next attempt is a first one
             self._first_attempt_at = now
             self._last_attempt_at = -inf
-        if self._log.last.index > self.commit_index and now >= self._last_attempt_at + APPEND_RETRY_INTERVAL:
+        has_uncommitted_entries = self._log.last.index > self.commit_index
+        if has_uncommitted_entries and now >= self._last_attempt_at + APPEND_RETRY_INTERVAL:
             self._appending_after = self.stream_seq
             self._last_attempt_at = now
             if not self.is_behind:
@@ -208,6 +210,7 @@ class StreamReplica(Replica):
         """Count a promise for our candidacy. We read the sender's entries from the stream, not from the sender."""
         if message.epoch == self.promised:
             self._voters_commit_index = max(self._voters_commit_index, message.commit)
+        # With an empty log in the promise, our own log counts as the best one, and we fetch nothing.
         super().on_promise(msgspec.structs.replace(message, last=POSITION_ZERO), now)
 
     def on_stream_problem(self, problem: Sentence | None, now: float) -> None:
@@ -216,7 +219,7 @@ class StreamReplica(Replica):
         self._is_unreadable = problem is not None and problem.code in READ_PROBLEMS
         is_readable_again = was_unreadable and not self._is_unreadable
         if is_readable_again and self.role is Role.FOLLOWER and not self.has_live_coordinator(now):
-            self._failure_detector.forget_coordinator(now, at_once=True)
+            self._failure_detector.forget_coordinator(now, at_once=True)  # we may run for coordinator again
         reason = problem or Sentence("")
         name = self._context.identity.name
         self._outbox.emit(Report(StreamTrouble(role="server", name=name, reason=reason.code, fields=reason.fields)))
@@ -255,7 +258,7 @@ class StreamReplica(Replica):
         return self.log.last.index >= batch.last and self.log.chain_at(batch.last) == batch.chain
 
     def _adopt(self, batch: Batch) -> None:
-        """Put a batch into our log, in stream_seq of any uncommitted entries."""
+        """Put a batch into our log, in place of any uncommitted entries."""
         if self.log.last.index >= batch.first:
             self.log.truncate(batch.first, self.commit_index)
         self.log.append_batch(batch)

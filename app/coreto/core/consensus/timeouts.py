@@ -6,6 +6,11 @@ server that is down sends no late replies, so its failure is still noticed quick
 
 An outage that has ended says nothing about speed. A partition that loses messages causes no late replies. A pause, or a
 partition that TCP survives, causes many at once. None of them counts if the first is too late for any timeout.
+
+For example, two late replies raise the factor from 1 to 2 to 4. Without another one it is 2 after a minute, and 1 after
+two minutes.
+
+Codes such as E7 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -33,7 +38,7 @@ class TimeoutBackoff:
         """Double the timeouts, because a reply arrives now whose timeout ended at `expired_at`."""
         if now - expired_at > OVERDUE_MAX:
             self._outage_ended_at = now
-        elif expired_at > self._outage_ended_at:
+        elif expired_at > self._outage_ended_at:  # otherwise the same outage has held up this reply too
             self._doublings = min(self._doublings_at(now) + 1, DOUBLINGS_MAX)
             self._last_late_reply_at = now
 
