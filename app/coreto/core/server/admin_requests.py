@@ -2,6 +2,17 @@
 
 Most of these requests are answered immediately, without the log. A membership change is answered when its entry is
 committed. If another server becomes coordinator before that, the reply is `unknown`.
+
+Who may do what depends on how a request came, and from whom:
+
+- Its `origin` is the broker, a follower that forwarded it, or our own port (`DirectOrigin`). Only a request to our own
+  port may set our clock or call an election.
+- A sender at our own port is *trusted* if it has the cluster key, or none is needed. Anybody else, usually a student,
+  may move the clock only near the real time, and can be silenced by the teacher.
+- Its `source` is the address of the sender's computer, or `TEACHER` for the programs of the person who runs the
+  cluster. Only the teacher may change the voters.
+
+Codes such as M5 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -76,7 +87,7 @@ class AdminRequests:
         self._is_announced_by_outsider = not announcement.epoch or announcement.coordinator not in voter_names
 
     def try_answer(self, origin: Origin, incoming: Incoming, now: float) -> bool:
-        """Answer a request about this server; return False for any other request."""
+        """Take charge of a request about this server, and return True. Return False if `RequestTable` must have it."""
         request = incoming.request
         if isinstance(request, Promote | Remove):
             if self._needs_forwarding(origin, incoming):
@@ -84,7 +95,8 @@ class AdminRequests:
             self._start_change(origin, incoming, request, now)
             return True
         data = self._reply_data(incoming, origin, now)
-        if data is None and incoming.refusal is None and incoming.service in ("rank", "list", "heartbeat"):
+        is_for_name_server = incoming.refusal is None and incoming.service in ("rank", "list", "heartbeat")
+        if data is None and is_for_name_server:
             data = error_data("bad_request", "reference_only", self._catalogue, service=incoming.service)
         if data is None:
             return False
@@ -119,7 +131,7 @@ class AdminRequests:
         initial_voters = [[voter.replica, voter.name] for voter in self._log.initial_config.voters]
         return {
             "cluster": self._identity.cluster,
-            "genesis": initial_voters,
+            "genesis": initial_voters,  # those with which the cluster was formed
             "apply": APPLY_VERSION,
             # While a disk is being replaced, the old replica and the new one are both voters, under one name.
             "voters": list(dict.fromkeys(voter.name for voter in self._log.config.voters)),
@@ -149,6 +161,7 @@ class AdminRequests:
             "digest": self._chat.digest,
             "voters": members["voters"],
             "learners": members["learners"],
+            # Not opposites: early in an election we have no coordinator, but no sign yet that a majority is missing.
             "quorum": replica.has_live_coordinator(now),
             "no_quorum": replica.lacks_quorum(now),
             "uptime": now - self.started_at,
@@ -171,7 +184,8 @@ class AdminRequests:
         return replica.role.value if replica.is_voter and not is_joining else "learner"
 
     def _name_request_status(self, now: float, *, for_teacher: bool) -> dict[str, Any]:
-        """Return the number of open requests for names, if there are any. The teacher also gets the requests."""
+        """Return how many users wait for the teacher to give them a protected name, if any do. The teacher also gets
+        their requests."""
         requests = self._chat.owners.requests
         listed = requests.list_open(self._clock.read(now)) if requests.by_user else []
         if not listed:
@@ -213,6 +227,7 @@ class AdminRequests:
                 return None
 
     def _clock_data(self, request: Clock, origin: Origin, source: str, now: float) -> dict[str, Any]:
+        """Return the state of our clock. First set or adjust it, if the request says so and its sender may."""
         if request.time is not None or request.adjust is not None:
             if not isinstance(origin, DirectOrigin):
                 return error_data("bad_request", "read_only", self._catalogue)
@@ -235,17 +250,23 @@ class AdminRequests:
         return {"election": "OK", "coordinator": self.coordinator_name(), "epoch": self._replica.epoch.counter}
 
     def _needs_forwarding(self, origin: Origin, incoming: Incoming) -> bool:
-        """Whether a membership change goes to the coordinator like a linear read. A coordinator on another machine
-        would not recognise the teacher, so it is no use sending the teacher there."""
-        is_at_open_port = isinstance(origin, DirectOrigin) and not origin.trusted
-        is_from_teacher = incoming.source == TEACHER and incoming.level == "linear"
-        return is_at_open_port and is_from_teacher and not self._replica.is_coordinating
+        """Whether we pass a membership change on to the coordinator, instead of refusing it with `not_coordinator`.
+
+        That refusal tells the sender to ask the coordinator itself. For a teacher without the key this is no use: a
+        coordinator on another machine would not recognise the teacher. So we forward the request, if it has the level
+        "linear", which means that only the coordinator may answer it.
+        """
+        is_direct_without_key = isinstance(origin, DirectOrigin) and not origin.trusted
+        is_from_teacher = incoming.source == TEACHER
+        asks_for_coordinator = incoming.level == "linear"
+        return is_direct_without_key and is_from_teacher and asks_for_coordinator and not self._replica.is_coordinating
 
     def _start_change(self, origin: Origin, incoming: Incoming, request: Promote | Remove, now: float) -> None:
         try:
             index = self._propose_change(incoming.source, request, now)
         except RefusalError as refusal:
-            # With this code the broker sends the request to the next coordinator.
+            # The client reads the refusal in the data. The code is for the broker: after "no_coordinator" it sends the
+            # request to the next coordinator, and "ok" means that this reply is final.
             code = "no_coordinator" if refusal.rule == "not_coordinator" else "ok"
             self._answer(origin, incoming, refusal_data(refusal, self._catalogue), code)
             return

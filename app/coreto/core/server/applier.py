@@ -48,12 +48,13 @@ class Applier:
     def apply_committed(self, now: float, *, has_entries: bool, is_busy: bool) -> None:
         """Apply the next committed entries, answer their requests, and publish their messages.
 
-        `has_entries`: see `Node.is_applying`. `is_busy`: whether the timers pause (`TimerPause`).
+        `has_entries`: whether there are committed entries that we may apply now. `is_busy`: whether the server is so
+        busy that it skips work which can wait (`TimerPause`).
         """
         replica = self._replica
         applied = self._apply_entries() if has_entries else []
         if replica.is_rebuilding and (not has_entries or self._chat.applied >= replica.commit_index):
-            replica.is_rebuilding = False
+            replica.is_rebuilding = False  # the discarded tables are complete again
         if applied:
             if replica.is_coordinating:
                 self._answer(applied)

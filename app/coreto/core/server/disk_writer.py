@@ -1,12 +1,16 @@
 """Decides what a server writes to disk, and when (replication.md §3 and §10).
 
-Theory of operation. There is one disk write at a time. Changes that arrive meanwhile go into the next one. The log and
-urgent values (for example a promise) are part of every write. Rows of derived tables can wait, because the server can
-derive them again after a restart. They are written when many entries have been applied, or after `flush_after` seconds
-at the latest.
+Theory of operation. There is one disk write at a time. Changes that arrive meanwhile go into the next one. There are
+two kinds of changes:
 
-If the log is kept in NATS JetStream, the server can read it again from there. Then a change is urgent only if a message
-has to wait until the change is on disk.
+- *Primary changes* are part of every write: log entries, persistent values (for example a promise), and the pages of a
+  snapshot. They are *urgent*, so they begin a write at once. The exception is a server whose log is kept in NATS
+  JetStream, and can be read again from there. Its changes are urgent only if a message waits until they are on disk.
+- Rows of the *derived tables* (users, channels, messages) can wait, because after a restart the server gets them again
+  by applying the log. The *checkpoint* is the last entry whose rows have been taken for a write.
+
+With the default settings, rows join a write that happens anyway once 500 entries have been applied (`flush_entries`).
+They begin a write of their own after 16 * 500 entries, or when the oldest change is 1 s old (`flush_after`).
 """
 
 from __future__ import annotations
@@ -44,24 +48,31 @@ class DiskWriter:
         self._is_writing = False
 
     def write(self, now: float, commit: int, published: int) -> bool:
-        """Begin a disk write if one is due and none is under way. Return whether changes are left for another one.
+        """Begin a disk write if one is due and none is under way. Return whether primary changes are still unwritten.
 
         `commit`, `published`: the indexes to store with the rows of the tables.
         """
+        # Step 1: what has changed, and since when?
         unwritten_entries = 0  # applied, but their rows are not on disk
         if self._tables.has_changes:
             unwritten_entries = max(1, self._chat.applied - self._tables.checkpoint)
-        is_dirty = self._log.has_writes or self._outbox.has_persistent_values or self._snapshot.write is not None
-        if unwritten_entries or is_dirty:
+        has_primary_changes = (
+            self._log.has_writes or self._outbox.has_persistent_values or self._snapshot.write is not None
+        )
+        if unwritten_entries or has_primary_changes:
             self._oldest_change_at = min(self._oldest_change_at, now)
         else:
             self._oldest_change_at = inf
-        is_overdue = now >= self._oldest_change_at + self._flush_after
-        is_urgent = is_dirty and (not self._is_streamed or self._outbox.awaits_disk)
-        is_due = is_urgent or is_overdue or unwritten_entries >= self._flush_entries * FORCED_FLUSH_FACTOR
-        if self._is_writing or not is_due:
-            return is_dirty
 
+        # Step 2: is there a reason to write now?
+        is_overdue = now >= self._oldest_change_at + self._flush_after
+        is_urgent = has_primary_changes and (not self._is_streamed or self._outbox.awaits_disk)
+        has_too_many_rows = unwritten_entries >= self._flush_entries * FORCED_FLUSH_FACTOR
+        is_due = is_urgent or is_overdue or has_too_many_rows
+        if self._is_writing or not is_due:
+            return has_primary_changes
+
+        # Step 3: write all primary changes, and the rows unless they are few and recent.
         self._is_writing = True
         number = self._outbox.next_write_number
         rows: tuple[TableWrite, ...] = ()
@@ -85,7 +96,7 @@ class DiskWriter:
 
     @property
     def has_urgent_changes(self) -> bool:
-        """Whether the log or an urgent value has changed since the latest disk write began, or a message waits."""
+        """Whether something may be urgent, so that `write` should be called: a primary change, or a waiting message."""
         outbox = self._outbox
         return (
             self._log.has_writes
@@ -95,7 +106,7 @@ class DiskWriter:
         )
 
     def hurry(self) -> None:
-        """Write the rows of derived tables as soon as possible, because they take much memory."""
+        """Make the unwritten changes overdue, so that the next call of `write` stores the rows of the tables too."""
         self._oldest_change_at = -inf
 
     def deadline(self) -> float:

@@ -1,11 +1,15 @@
 """Halts a server whose tables differ from those of the majority (replication.md §10, N6).
 
-The same log must produce the same state on every server. A follower sends its latest state hash with each reply to an
-APPEND. The coordinator finds the hash of the majority (`StateHashes`), and sends that one with each APPEND.
+The same log must produce the same state on every server. The *state hash* covers all changes to the chat's tables up to
+some log index. A follower sends its latest one with each reply to an APPEND. The coordinator finds the hash of the
+majority (`StateHashes`), the *agreed* hash, and sends that one with each APPEND. If voters differ at a later index, the
+hash is *disputed*.
 
 A server with a different hash has applied an entry wrongly, because of a bug or faulty memory. It halts without
-changing its files. If its state is an unverified snapshot, the mistake may be inherited. Then it does not halt, but
-rebuilds its tables from its log.
+changing its files. But a server that has copied its tables from another (a snapshot) is *unverified* until it has an
+agreed hash, and its mistake may be inherited. It does not halt, but rebuilds its tables from its log.
+
+Codes such as N6 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -26,7 +30,7 @@ class DivergenceCheck:
     def __init__(
         self, context: Context, replica: Replica, halt: Callable[[Sentence], None], *, is_unverified: bool
     ) -> None:
-        """`halt`: stops this server. `is_unverified`: see `StoredState`."""
+        """`halt`: stops this server. `is_unverified`: whether it was unverified when it last stopped."""
         self._me = context.identity.replica
         self._log = context.log
         self._outbox = context.outbox
@@ -54,7 +58,7 @@ class DivergenceCheck:
         differs = self.hashes.contradicts(agreed)
         if self.hashes.is_unverified:
             if self.hashes.confirm(agreed):
-                self._outbox.set_persistent("is_copy", (0,))
+                self._outbox.set_persistent("is_copy", (0,))  # the key under which `is_unverified` is stored
             elif differs or is_disputed:
                 raise WrongTablesError("disputed")
         elif differs:

@@ -6,6 +6,11 @@ that sent the HELLO halts. A server takes part in elections only after a majorit
 
 A server may have missed a change of the voters, and too many of those that it knows may be down. So a majority of the
 voters in a more up-to-date log counts too.
+
+A server with an old copy of its disk has forgotten *promises* (its votes for an epoch, Raft's term) and entries that it
+acknowledged, and could break them. An *incarnation* is one run of a server, from a start to its end.
+
+Codes such as D6 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations

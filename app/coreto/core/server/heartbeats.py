@@ -1,8 +1,14 @@
 """Tells the broker and the reference that this server is alive, and whether it is the coordinator.
 
-The broker receives READY at regular intervals, and immediately when the coordinator changes. The reference gives the
-server a rank once, and receives heartbeats afterwards. A new coordinator also announces itself on the topic `servers`.
-The heartbeats between servers are APPEND messages, which this module does not send.
+The *broker* passes the requests of clients to the servers. It receives READY at regular intervals, and immediately when
+the coordinator changes. The *reference* is the name server. It gives the server a rank (its priority in elections)
+once, and receives heartbeats afterwards. A new coordinator also announces itself on the topic `servers`. The heartbeats
+between servers are APPEND messages, which this module does not send.
+
+A server is *idle* if it has a coordinator, and its READY has not changed for `idle_after` seconds. To save processor
+time, it then sends READY less often, and mostly in iterations for which something else has woken it.
+
+Codes such as E6 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -135,6 +141,7 @@ class Heartbeats:
         if not self.is_registered:
             return RankRequest(identity.name, address, identity.replica, self.rank, cluster=identity.cluster)
         is_coordinator = self._replica.role is Role.COORDINATOR
+        # The reference lists no new server from a machine that the teacher has silenced.
         silenced = silenced_machines(self._chat.tables) if is_coordinator else ()
         return Heartbeat(
             identity.name,

@@ -1,4 +1,8 @@
-"""Decides which messages from other servers a server handles at all."""
+"""Decides which messages from other servers a server handles at all.
+
+A *replica* is one server with one disk: with a blank disk it gets a new replica id. Its *incarnation* counts its
+starts, so a message with a lower incarnation than the latest was sent before a restart.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +34,7 @@ class MessageFilter:
         return is_for_us and self._check_incarnation(message)
 
     def _report_other_cluster(self, message: PeerMessage) -> None:
-        """Report a message from a server of another cluster, once for each cluster (replication.md §14, S28)."""
+        """Report a message from a server of another cluster, once for each cluster."""
         if message.cluster not in self._reported_clusters and len(self._reported_clusters) < CLUSTERS_MAX:
             self._reported_clusters.add(message.cluster)
             name = self._identity.name
@@ -39,7 +43,7 @@ class MessageFilter:
     def _check_incarnation(self, message: PeerMessage) -> bool:
         """Return whether a message was sent after its sender's last restart. Record a restart that is new to us."""
         if isinstance(message, Hello):
-            return True  # `PeerMemory` checks it
+            return True  # a HELLO with an old incarnation shows a restored disk, and must be answered (`PeerMemory`)
         latest_incarnation = self._incarnations.get(message.sender, 0)
         if message.incarnation < latest_incarnation:
             return False

@@ -8,6 +8,15 @@ A write passes through `RequestIntake`, `RequestTable`, `Replica` (the replicate
 
 A server must not call an election merely because its own process was suspended (E6). So the driver handles all input
 before it calls `tick`, and `wake` extends the timers after a long gap.
+
+Under load, most input is *routine*: it only passes entries on. A *busy* server, one that gets much of it, runs its
+timers less often (`TimerPause`). Routine input calls `_pause.on_routine`, and other input `_pause.end`.
+
+The other programs are the *broker* (also "backend"), which passes on the requests of clients, and the *reference*, the
+name server, which gives each server a *rank*: its priority in elections. The *course protocol* is what clients speak,
+and the *teacher* is the person who runs the cluster. A server that *halts* stops, and leaves its files unchanged.
+
+Codes such as E6 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -133,12 +142,13 @@ class Node:
         self.unfinished = False
         """Whether the driver must call `flush` again immediately."""
         self.roles: dict[str, str] = {}
-        """Where clients find the roles of the lab's first machine (see `ServerList`). The driver sets it."""
+        """The addresses of programs other than servers, for clients (see `ServerList`). The driver sets it."""
 
     def _create_cluster_components(self, context: Context, stored: StoredState, environment: Environment) -> None:
         """Create the components that keep in touch with the other servers, the broker and the reference."""
         replica, election = self.replica, self.election
         nonce = int(environment.random.uniform(1, NONCE_MAX))
+        # The stored tuple alternates between replica ids and addresses.
         addresses = dict(zip(stored.addresses[::2], stored.addresses[1::2], strict=True))
         self._addresses = PeerAddresses(context, environment, replica, addresses)
         self._joiner = Joiner(context, replica, election, environment.address, addresses)
@@ -211,7 +221,8 @@ class Node:
             self._halt(Sentence("committed_truncated", {"index": error.index, "commit": error.commit}))
         self._outbox.cause = None
         state_after = (replica.role, replica.coordinator, replica.promised, self.log.config)
-        if message_type in (Append, AppendAccepted) and state_after == state_before:
+        is_routine = message_type in (Append, AppendAccepted) and state_after == state_before
+        if is_routine:
             self._pause.on_routine(now)
         else:
             self._pause.end()
@@ -369,6 +380,12 @@ class Node:
         """End the iteration: apply committed entries, write new entries, and send messages.
 
         If the attribute `unfinished` is true afterwards, call this again immediately.
+
+        New writes are always proposed first. Then there are three cases:
+
+        1. A busy follower whose state nobody waits for only writes to disk, and applies entries later.
+        2. If there are new entries as well as committed ones, the new ones leave first, and the next call applies.
+        3. Otherwise: apply, compare state hashes, send entries and answers, and write to disk.
         """
         self.unfinished = False
         if self._is_halted:
@@ -379,20 +396,21 @@ class Node:
         self._start_wanted_candidacy(now)
         self.requests.resume(now)
         self.requests.propose(now)
-        if self._may_apply_later:
+        if self._may_apply_later:  # case 1
             self._outbox.end_iteration(has_unwritten_changes=self._write_to_disk(now))
             return
         if self.replica.reports.is_detailed:
             self._state_reports.report(now)
         is_applying = self.is_applying
-        if is_applying and self.log.has_writes and not self._has_postponed_apply:
+        if is_applying and self.log.has_writes and not self._has_postponed_apply:  # case 2
             self._replicate_before_applying(now)
             return
         self._has_postponed_apply = False
         self._applier.apply_committed(now, has_entries=is_applying, is_busy=self._pause.is_on)
         self.unfinished = self.requests.has_proposals  # writes that waited for the entries just applied
         if not self._pause.is_on:
-            if not self.snapshot.is_active and self._indexer.fill(now):
+            has_new_index_rows = not self.snapshot.is_active and self._indexer.fill(now)  # the index for searches
+            if has_new_index_rows:
                 self._writer.hurry()
             self._heartbeats.send_ready_if_changed(now)
         self._divergence.compare()
@@ -416,7 +434,8 @@ class Node:
     def persisted(self, number: int, now: float) -> None:
         """Continue, now that the `Persist` with this number is on disk."""
         self._writer.persisted(number)
-        if self.snapshot.persisted(number):
+        is_snapshot_installed = self.snapshot.persisted(number)
+        if is_snapshot_installed:
             self._is_halted = True  # all that we know of the tables is out of date
             self._outbox.emit(Reload())
             return
@@ -571,7 +590,7 @@ class Node:
             self._handshake.send_to_candidate(message.sender)
 
     def _on_promise(self, message: Promise, now: float) -> None:
-        self._peer_memory.record(message.sender, message.incarnation, message.epoch, 0)
+        self._peer_memory.record(message.sender, message.incarnation, message.epoch, match=0)
         self.replica.on_promise(message, now)
 
     # Elections.

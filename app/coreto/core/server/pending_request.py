@@ -1,4 +1,9 @@
-"""What a server remembers about a request until it has answered it."""
+"""What a server remembers about a request until it has answered it.
+
+A follower passes a request to the coordinator in a FORWARD message. The coordinator *admits* a write if no rule of the
+chat forbids it, such as a mute. A *linear* read is linearizable. Before the coordinator answers one, or refuses a
+forbidden write, it has a majority confirm that it still coordinates (Raft's ReadIndex).
+"""
 
 from __future__ import annotations
 
@@ -50,7 +55,7 @@ class PendingRequest(msgspec.Struct, eq=False):
     hold_until: float = 0.0
     """When to stop waiting for a coordinator, or 0 before the first wait."""
     may_be_in_log: bool = False
-    """Whether a FORWARD of this write was not answered."""
+    """Whether a FORWARD of this write was not answered, so that a former coordinator may have logged it."""
     timer_at: float = 0.0
     """When the timer of the request expires."""
     read_seq: int = 0

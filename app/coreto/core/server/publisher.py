@@ -1,13 +1,17 @@
 """Publishes stored messages (replication.md §8, "Publication").
 
-Only the coordinator publishes, in log order. It begins after it has applied the first entry of its epoch, because the
-teacher may have hidden an inherited message. The last published index is sent with APPEND and stored on disk, so a new
+Only the coordinator publishes, in log order. The entries of earlier coordinators are *inherited*. It begins after it
+has applied all of them and the first entry of its own epoch (the *noop*), because the teacher, who moderates the chat,
+may have hidden an inherited message. The last published index is sent with APPEND and stored on disk, so a new
 coordinator knows where to continue. It may publish some messages again, but never skips one.
 
 A change of a channel is published too, but only by the coordinator that has just applied it. A subscriber that misses
 it learns the change from `history`.
 
 A private message is published without its author and its text. That makes its receiver fetch it from `history` at once.
+
+A *topic* is a channel, or the receiver of a direct message. `seq` numbers the messages of one topic, and `index` the
+entries of the log. `history` is the request with which a client reads stored messages.
 """
 
 from __future__ import annotations
@@ -25,6 +29,7 @@ from coreto.wire.log import ChannelCommand, Command, Entry, MarkedCommand
 from coreto.wire.publication import Publication
 
 _MESSAGE_KINDS = ("publish", "message")
+"""The kinds of commands that store a message: one in a channel, and a direct one."""
 _CHANGE_SENTENCES = {"topic": "topic_changed", "rename": "channel_renamed", "remove": "channel_removed"}
 """The sentence for each change of a channel."""
 

@@ -4,8 +4,12 @@ A request arrives in one of three ways: from the broker, from a follower that fo
 It is dropped if it was sent to an earlier incarnation of this server, or if the network has delivered it before.
 `AdminRequests` answers the requests about the server itself, and `RequestTable` those about the chat.
 
-Before a broker sends writes, it registers a session (Ongaro's thesis §6.3). That is an entry of the log, and the index
-of the entry is the id of the session.
+The broker passes the requests of clients to the servers. Before it sends writes, it registers a session (Ongaro's
+thesis §6.3). That is an entry of the log, and the index of the entry is the id of the session.
+
+An *incarnation* is one run of a server, from a start to its end. A read at the level "session" must reflect the log up
+to its `min_index`, so that a client never sees an older state than before. One at the level "linear" is answered by the
+coordinator, and reflects all acknowledged writes.
 """
 
 from __future__ import annotations
@@ -64,7 +68,7 @@ class RequestIntake:
     def on_forward(self, message: Forward, now: float) -> None:
         """Handle a request that a follower has forwarded."""
         if message.epoch <= self._promised_at_start:
-            return  # sent before this server restarted
+            return  # we coordinate no epoch of an earlier run, so it was sent before this server restarted
         if not self._duplicates.admits(message.sender, message.number):
             return
         origin = PeerOrigin(message.sender, message.number)

@@ -7,6 +7,15 @@ enough of the log is applied.
 Replies must be true. A write gets `ok` or `refused` only after its log entry was applied. `no_quorum`,
 `no_coordinator`, `overloaded` and `bad_request` are *definite* refusals: this copy of the request is not in the log and
 never will be. Once a write may be in the log, the only possible replies are `ok`, `refused` and `unknown`.
+
+The broker, which passes on the requests of clients, may send one write several times, also to different servers. These
+*copies* have the same *key*: the id of the broker's *session*, and a sequence number. So only one of them takes effect.
+
+    a write   HELD (no coordinator, or not admitted yet)  ->  PROPOSED (on the coordinator) or FORWARDED  ->  reply
+    a read    READING (our state is too old)  ->  reply, or FORWARDED if that lasts too long
+
+A forwarded write is held again if the coordinator changes. The *level* of a read says how recent its answer must be:
+"local" accepts any state, "session" needs the log up to `min_index`, and "linear" needs all acknowledged writes.
 """
 
 from __future__ import annotations
@@ -145,8 +154,9 @@ class RequestTable:
         return command
 
     def _fail_ignored(self, request: PendingRequest, session_id: int) -> None:
-        """Answer a write with an error, because the chat has ignored its log entry."""
-        if self._chat.tables.get("starts", (session_id,)) is not None:
+        """Answer a write with an error, because the chat has ignored its entry: a late copy, or an unknown session."""
+        is_session_known = self._chat.tables.get("starts", (session_id,)) is not None  # "starts" has the sessions
+        if is_session_known:
             self._fail(request, "unknown")
             return
         if self._own_session_id == session_id:
@@ -158,7 +168,8 @@ class RequestTable:
     def resume(self, now: float) -> None:
         """Continue the requests that are waiting for a coordinator, for a majority, or for entries to be applied."""
         # Hot path: each step first tests whether it has any requests, which is cheaper than a call.
-        if (self._proposed or self._to_propose or self._own_session_id) and not self._consensus.is_coordinating:
+        has_coordinator_state = self._proposed or self._to_propose or self._own_session_id
+        if has_coordinator_state and not self._consensus.is_coordinating:
             self._fail_proposals()
         if self._held:
             self._resume_held(now)
@@ -195,10 +206,10 @@ class RequestTable:
             if request is None or request.timer_at > now:
                 continue
             if request.state is RequestState.READING and now < request.deadline:
-                self._forward_read(request, now)
+                self._forward_read(request, now)  # we are still behind, and there is time to ask the coordinator
             elif request.state is RequestState.HELD or not request.incoming.is_write:
                 self._give_up(request, "no_coordinator")
-            else:
+            else:  # a proposed or forwarded write may still be committed
                 self._fail(request, "unknown")
 
     def deadline(self) -> float:

@@ -1,16 +1,28 @@
 """Gets a snapshot of the derived tables, instead of applying a long log entry by entry (replication.md §10).
 
-Theory of operation. The log itself arrives as always, by APPEND, because it is the history of the chat. But a follower
-that is far behind does not apply it. It asks its coordinator for the tables (N1), and stores the pages beside its own
-tables. The last part names the entry after which the tables have this state. When that entry is on our disk and
-committed, and our log has the sender's running CRC there, one transaction puts the new tables in place (N4). Then the
-server starts again from its disk, and applies the rest of the log.
+Theory of operation. The *derived tables* (users, channels, messages) are the state that results from applying the log.
+The log itself arrives as always, by APPEND, because it is the history of the chat. But a follower that is far behind
+does not apply it. It asks its coordinator for the tables (N1). They come in *pages* of rows, and each page in one or
+more *parts* (messages). The follower stores the pages beside its own tables. The last part names the entry after which
+the tables have this state. When that entry is on our disk and committed, and our log has the sender's running CRC
+there, one transaction puts the new tables in place (N4). Then the server starts again from its disk, and applies the
+rest of the log.
 
 A snapshot saves processor time, but adds to the bytes of the log. So the follower first lets entries pile up for a
 moment. If few arrive, the link is slower than the processor, and the follower applies them as they come.
 
 A snapshot has only rows that follow from the log. Identity, promises and peer memory stay our own. Until that one
 transaction, the old tables are untouched. So after any failure the server can drop the pages and apply the log (N5).
+
+The receiver passes through these stages:
+
+    idle                  `is_active` is False, and entries are applied
+    measuring the link    `is_active`, without a `_download`, until `_probe_until`
+    downloading           there is a `_download`, without an `end`
+    waiting for the log   the download has its `end`, whose entry is not yet on our disk and committed
+    installing            the disk write that puts the tables in place is prepared or under way
+
+Codes such as N1 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -32,14 +44,14 @@ from coreto.wire.snapshot import SnapshotEnd, TableRows, TransferId, read_page
 
 APPLY_COST = 8
 """Applying an entry costs about this many times as much as copying its rows. A snapshot has the rows of all entries, so
-it pays if more than this fraction of the log is missing."""
+it pays if at least 1 / APPLY_COST of the log is not applied: 25,000 of 200,000 entries."""
 PROBE_SECONDS = 0.5
 """A link is fast enough for a snapshot if it brings `snapshot_behind` entries in this time: about 25 Mbit/s."""
 PAGE_BYTES_MAX = 64 * 1024 * 1024
 """Maximum bytes of one page. A usual page is one part."""
 RESEND_INTERVAL_MIN = 0.25
 RESEND_INTERVAL_MAX = 4.0
-"""The range of the seconds until a request is repeated. A repeated request is only a probe (N3)."""
+"""The range of the seconds until a request is repeated. A repeated request only asks whether the part was sent (N3)."""
 PROGRESS_TIMEOUT = 15.0
 """Seconds without progress after which we give up."""
 FORMER_COORDINATOR_TIMEOUT = 1.0
@@ -78,7 +90,7 @@ class SnapshotReceiver:
     """Decides when this server needs a snapshot, fetches it, and has it installed."""
 
     def __init__(self, context: Context, replica: Replica, chat: Chat, *, rebuilds_to: int = 0) -> None:
-        """`rebuilds_to`: see `StoredState`."""
+        """`rebuilds_to`: up to this index we must apply the log ourselves, because our tables were discarded."""
         self._rebuilds_to = rebuilds_to
         self._is_local = context.is_local
         self._probe_until = inf
@@ -91,7 +103,7 @@ class SnapshotReceiver:
         self._chat = chat
         self._download: Download | None = None
         self._attempts = 0
-        self._retry_at = inf if replica.is_streamed else -inf
+        self._retry_at = inf if replica.is_streamed else -inf  # a server whose log is in NATS never takes a snapshot
         self._retry_delay = RETRY_FIRST
         self.write: SnapshotWrite | None = None
         """What the next disk write must include."""
@@ -217,7 +229,7 @@ class SnapshotReceiver:
         self.write = None
         if write is not None and write.install:
             self._install_write_number = number
-            self._outbox.set_persistent("is_copy", (1,))
+            self._outbox.set_persistent("is_copy", (1,))  # unverified, until a majority has our state hash (N6)
         elif write is not None and self._download is not None:
             self._request_part_if_due(self._download, now)
         return write
@@ -233,7 +245,7 @@ class SnapshotReceiver:
 
     def _request_part_if_due(self, download: Download, now: float) -> None:
         if now >= self.deadline() and download.pending_part.take_due(now):
-            # The sender tells a probe from a request by `losses`.
+            # The sender sends the part again only if `losses` has risen. Otherwise it replies with `SnapshotSent`.
             losses = download.pending_part.losses
             request = SnapshotRequest(transfer=download.transfer, number=download.number, losses=losses)
             self._outbox.send(download.source, request)

@@ -8,6 +8,12 @@ pages add up to exactly the present state, and the last part says which entry of
 Each table is verified against its checksum as it is read, so a snapshot with a damaged row never gets its last part.
 
 The receiver asks for each part. The sender keeps only the current page, and sends a part again only if it was lost.
+
+The *derived tables* (users, channels, messages) are the state that results from applying the log. A *page* is a group
+of rows, and travels in one or more *parts* (messages). A request names a part, and its `losses`: how often the receiver
+has found that this part was lost. If that count has not risen, the sender replies only with a short `SnapshotSent`.
+
+Codes such as N2 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -47,9 +53,9 @@ class Transfer:
         """The bytes of the latest page that have not been sent."""
         self._end: SnapshotEnd | None = None
         self.part = SnapshotPart(transfer=transfer, number=-1, body=b"", checksum=0, ends_page=True)
-        """The latest part."""
+        """The latest part. At first it is an empty one that is never sent, so that the first real part has number 0."""
         self.losses = -1
-        """The `losses` of the latest request that was answered with that part."""
+        """The `losses` of the latest request that was answered with that part, or -1 if it has not been sent."""
         self.last_request_at = 0.0
 
     def can_reach(self, number: int) -> bool:
@@ -131,6 +137,7 @@ class SnapshotSender:
     def on_request(self, message: SnapshotRequest, now: float) -> None:
         """Send the next part, or a lost one again. Refuse a transfer that we do not know or have no room for."""
         transfer = self._transfers.get(message.sender)
+        # Transfer ids rise, so a lower one is a late request of an abandoned transfer, and a higher one a new attempt.
         if transfer is not None and message.transfer < transfer.part.transfer:
             return
         if transfer is None or message.transfer > transfer.part.transfer:
@@ -142,7 +149,7 @@ class SnapshotSender:
         if message.number > transfer.part.number:
             transfer.advance()
         if message.number < transfer.part.number:
-            return
+            return  # a late request for a part that has arrived
         if message.losses > transfer.losses:
             transfer.losses = message.losses
             self._context.outbox.send(message.sender, transfer.part)

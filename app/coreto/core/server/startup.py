@@ -2,6 +2,10 @@
 
 The real driver (`roles.server`) and the simulator both start servers with this module. A server without data finds its
 cluster before that (see `core.consensus.bootstrap`).
+
+An *incarnation* is one run of the server's state machine. A server's *rank* is its priority in elections.
+
+Codes such as E8 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,13 @@
-"""Reports the end of a server's log and its election timer, for the page's lenses."""
+"""Reports the end of a server's log and its election timer, so that Coreto's web page can draw them.
+
+The reports are events in the journal, and nothing in the protocol depends on them. A timer has one of these kinds:
+
+    "heartbeat"   a follower hears its coordinator, and would suspect it after this much silence
+    "election"    a follower has no coordinator, and starts a pre-vote at the deadline
+    "pre_vote"    it waits for the replies to its pre-vote
+    "promises"    a candidate waits for votes
+    ""            no timer runs, as on the coordinator
+"""
 
 from __future__ import annotations
 
@@ -126,7 +135,7 @@ def _tcp_host(address: str) -> str:
 def _describe(entry: Entry) -> tuple[str, str, str]:
     """Return the kind, the user and the topic of an entry."""
     body = entry.body
-    if isinstance(body, PlaceCommand):
+    if isinstance(body, PlaceCommand):  # a user joins, leaves or reads a channel, or a direct chat ("@name")
         if body.joined is None or body.target.startswith("@"):
             return "place", body.user, ""  # whose direct messages somebody reads is private
         kind = "join" if body.joined else "leave"

@@ -1,4 +1,7 @@
-"""What a server reads from its disk when it starts."""
+"""What a server reads from its disk when it starts.
+
+Codes such as N6 name rules of docs/design/replication.md.
+"""
 
 from __future__ import annotations
 
@@ -26,15 +29,16 @@ class StoredState(msgspec.Struct, frozen=True):
     digest: int
     """The state hash at `checkpoint`."""
     rank: int
+    """The server's priority in elections, or 0 if it has none yet."""
     handover_delay: float = 0.0
     """The waiting time before this server asks for a handover, in seconds, or 0 for the default."""
     addresses: tuple[str, ...] = ()
     """Replica id and address of each peer, alternating."""
     peer_memory: tuple[tuple[str, Value], ...] = ()
-    """The rows of `PeerMemory`."""
+    """What the other servers have promised and acknowledged: the rows of `PeerMemory`."""
     stream: tuple[int, int] | None = None
-    """The number of the last message that the server has read from the stream, and the log index of the last entry in
-    that message. None if the log is not in a stream."""
+    """If the log is kept in a NATS stream: the number of the last message that the server has read from it, and the log
+    index of the last entry in that message. Otherwise None."""
     is_unverified: bool = False
     """Whether the tables come from a snapshot that the other servers have not confirmed yet (N6)."""
     rebuilds_to: int = 0

@@ -1,11 +1,13 @@
 """Tells the coordinator whether it knows what the teacher has decided (replication.md §7, "Moderation").
 
-Theory of operation. A write is judged by the table `moderation`, and then goes to the end of the log. That is right
-only if every decision in the log has been applied. So writes wait for the decisions that this coordinator has accepted
-itself, and for those in the log that it inherited. Without such decisions nothing waits, and an election takes no
+Theory of operation. The *teacher* moderates the chat, and a *decision* is a log entry that, for example, mutes a user.
+A write is judged by the table `moderation`, and then goes to the end of the log. That is right only if every decision
+in the log has been applied. So writes wait for the decisions that this coordinator has accepted itself, and for those
+in the log that it inherited from earlier coordinators. Without such decisions nothing waits, and an election takes no
 longer.
 
-Protecting a name counts as a decision too, because writes are also judged by the table `owners`.
+A user can protect a name with a secret. That counts as a decision too, because writes are also judged by the table
+`owners`.
 """
 
 from __future__ import annotations
@@ -29,7 +31,7 @@ class TeacherDecisions:
         self._log = log
         self._chat = chat
         self._inspected_for = POSITION_ZERO
-        """The noop of the epoch for which `_last_decision_index` holds."""
+        """The first entry (noop) of the epoch for which `_last_decision_index` holds."""
         self._last_decision_index = 0
         """No decision in the log has a greater index."""
         self.has_queued_decision = False

@@ -18,7 +18,7 @@ class TimerPause:
     """Decides in each iteration whether the timers run."""
 
     def __init__(self, busy_after: int) -> None:
-        """`busy_after`: see `Settings`."""
+        """`busy_after`: the timers pause after more routine messages than this in quick succession."""
         self._busy_after = busy_after
         self.is_on = False
         """Whether the timers pause."""
@@ -30,7 +30,8 @@ class TimerPause:
 
     def on_routine(self, now: float) -> None:
         """Note a message that only passes entries on."""
-        self._routine_count = self._routine_count + 1 if now < self._last_routine_at + PAUSE_SECONDS else 1
+        continues_series = now < self._last_routine_at + PAUSE_SECONDS
+        self._routine_count = self._routine_count + 1 if continues_series else 1
         self._last_routine_at = now
         self.is_on = self._routine_count > self._busy_after and now < self.until
 

@@ -1,4 +1,8 @@
-"""Remembers the writes whose outcome a server does not know yet (replication.md §7, "Copies")."""
+"""Remembers the writes whose outcome a server does not know yet (replication.md §7, "Copies").
+
+The broker, which passes on the requests of clients, may send one write several times. These *copies* have the same key:
+the id of the broker's session, and a sequence number.
+"""
 
 from __future__ import annotations
 

@@ -1,8 +1,14 @@
 """Decides on the coordinator whether a write may enter the log (replication.md §7, "Moderation").
 
-A write is forbidden if a decision of the teacher rules it out, or if it uses a name that belongs to somebody else. A
-forbidden write leaves nothing in the log. So its refusal is a read of our state, and like a linear read it waits until
-that state is known to be current (J2).
+The *teacher* moderates the chat with *decisions*: log entries that, for example, mute a user or close the chat to the
+class. A write is forbidden if a decision rules it out, or if it uses a name that belongs to somebody else. A forbidden
+write leaves nothing in the log. So its refusal is a read of our state, and like a linearizable read it waits until that
+state is known to be current (J2).
+
+A write waits, and `admit` is called for it again, in two cases: a decision in the log is not applied yet, or the write
+looks forbidden and our state is not yet confirmed. The teacher's own decisions never wait.
+
+Codes such as J2 name rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -63,7 +69,10 @@ class WriteAdmission:
                 self._decisions.on_proposed(index)
 
     def _check_rules(self, request: PendingRequest, now: float) -> bool:
-        """Like `admit`, once all decisions are applied."""
+        """Return True if the write may be proposed, and False if it looks forbidden but cannot be refused yet.
+
+        Raise `RefusalError` if it is certainly forbidden. All decisions must be applied.
+        """
         incoming = request.incoming
         try:
             self._chat.owners.check(incoming)
@@ -81,9 +90,9 @@ class WriteAdmission:
         return True
 
     def _may_refuse(self, request: PendingRequest, now: float) -> bool:
-        """Whether our state is current, as for a linear read. The first call in an epoch asks a majority.
+        """Whether our state is current, as for a linearizable read. The first call in an epoch asks a majority.
 
-        Otherwise another coordinator may have opened the class, or an entry that we have not applied may be an earlier
+        Otherwise another coordinator may have lifted the ban, or an entry that we have not applied may be an earlier
         attempt of this write.
         """
         if not self._consensus.is_established:
