@@ -3,7 +3,8 @@
 Only the coordinator publishes, in log order. The entries of earlier coordinators are *inherited*. It begins after it
 has applied all of them and the first entry of its own epoch (the *noop*), because the teacher, who moderates the chat,
 may have hidden an inherited message. The last published index is sent with APPEND and stored on disk, so a new
-coordinator knows where to continue. It may publish some messages again, but never skips one.
+coordinator knows where to continue. It may publish some messages again. It goes back at most `REPUBLISH_MAX` entries;
+subscribers get older messages from the history.
 
 A change of a channel is published too, but only by the coordinator that has just applied it. A subscriber that misses
 it learns the change from `history`.
