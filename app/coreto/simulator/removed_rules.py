@@ -1,6 +1,6 @@
 """Removes one rule of the protocol at a time, to show which problem it prevents (replication.md §15).
 
-Only `coreto play` and tests do this, with virtual servers.
+Protocol scripts (in `coreto play` and on the page), puzzles and tests do this, always with virtual servers.
 """
 
 from __future__ import annotations

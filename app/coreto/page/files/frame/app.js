@@ -12,7 +12,7 @@ import { language } from "../texts/catalogue.js";
  */
 
 /**
- * @typedef {object} Recording What Coreto says about a finished journal (page/chapters.py).
+ * @typedef {object} Recording What Coreto says about a finished journal (page/timeline/chapters.py).
  * @property {string} title
  * @property {{ time: number, words: import("../model/types.js").Words, tab: string }[]} chapters
  * @property {number} opening the index of the chapter to open at

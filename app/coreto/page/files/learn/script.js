@@ -1,4 +1,4 @@
-// A protocol script in the lenses. Coreto plays it in the simulator, and sends a frame for each step (page/lessons.py).
+// A protocol script in the lenses. Coreto plays it in the simulator, and sends a frame for each step (page/teaching/protocol_scripts.py).
 
 import { app, change, page, showTab } from "../frame/app.js";
 import { showCluster } from "../frame/stream.js";

@@ -26,7 +26,7 @@ import { inOrder, unknownServers } from "./health.js";
  * @property {number | null} average of the counted offsets; null if no majority agreed
  */
 
-export const NARROW_SECONDS = 0.256; // SYNCHRONISED_TOLERANCE of machines/clocks/berkeley.py
+export const NARROW_SECONDS = 0.256; // SYNCHRONISED_TOLERANCE of core/clocks/average.py
 const STEP_SECONDS = 0.128; // a larger correction is made at once
 export const NOTABLE_SECONDS = 0.05;
 const REMEMBERED_SECONDS = 300; // how long a notable round is shown instead of the quiet ones after it

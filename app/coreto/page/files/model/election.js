@@ -1,4 +1,4 @@
-// An election as phases, promises and timers. Which events explain it is decided by Coreto (page/stories.py).
+// An election as phases, promises and timers. Which events explain it is decided by Coreto (page/timeline/election_explanations.py).
 
 import { isCut, majorityOf, unknownServers, votersOf } from "./health.js";
 import { entryAt } from "./log-tail.js";

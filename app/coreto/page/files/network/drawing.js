@@ -1,4 +1,4 @@
-// The lanes and the plots. Coreto draws them (page/drawing.py); a click on an arrow or a mark explains it.
+// The lanes and the plots. Coreto draws them (page/timeline/diagrams.py); a click on an arrow or a mark explains it.
 
 import { html, useEffect, useMemo, useState } from "../base/view.js";
 import { app, page } from "../frame/app.js";

@@ -1,4 +1,4 @@
-// The decoded messages and the log lines of a tapped system, in the order of time (page/tapped.py sends them).
+// The decoded messages and the log lines of a tapped system, in the order of time (page/tools/tapped_details.py sends them).
 
 /**
  * @typedef {{ time: number, name: string, text: string }} Line
@@ -26,7 +26,7 @@
  * @typedef {Line | Decoded} Entry
  */
 
-/** @typedef {{ time?: number, rank?: number, refused?: boolean, text?: string, posts?: string[] }} Reading see journal/traffic.py */
+/** @typedef {{ time?: number, rank?: number, refused?: boolean, text?: string, posts?: string[] }} Reading see journal/traffic_events.py */
 /** @typedef {"election" | "time" | "rank" | "posts"} Subject */
 
 const NO_READING = Object.freeze({});
