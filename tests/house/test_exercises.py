@@ -1,4 +1,4 @@
-"""The exercises of docs/contributing.md work as written. Each section runs in a new copy of the package.
+"""The recipes of contributing.md and extending.md work as written. Each section runs in a new copy of the package.
 
 A `diff` block is applied. A `console` block has shell commands after `$ `, and a `text` block lines for the prompt
 after `> `. Their other lines must appear in the output, in order; `…` stands for any text.
@@ -21,7 +21,8 @@ ROOT = Path(__file__).parents[2]
 BLOCK = re.compile(r"^```(diff|console|text)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 SECTIONS = {
     section.partition("\n")[0]: blocks
-    for section in re.split(r"^##+ ", (ROOT / "docs/contributing.md").read_text("utf-8"), flags=re.MULTILINE)
+    for page in ("docs/contributing.md", "docs/extending.md")
+    for section in re.split(r"^##+ ", (ROOT / page).read_text("utf-8"), flags=re.MULTILINE)
     if (blocks := BLOCK.findall(section))
 }
 

@@ -17,6 +17,8 @@ SAME_COMMANDS = (
     "report",
     "running",
     "lab",
+    "operations",
+    "README",
     "jetstream",
     "protocol",
     "connect",
@@ -107,6 +109,8 @@ def test_a_majority_is_connected_after_each_command_of_the_ten_minutes_page():
 
 def test_list_of_pages_contains_every_page():
     listed = text_of("docs/README.md")
+    for language in ("en", "pt"):
+        listed += text_of(f"docs/{language}/README.md").replace("](", f"]({language}/")
     pages = {path.relative_to(ROOT / "docs").as_posix() for path in (ROOT / "docs").rglob("*.md")}
     missing = {
         page for page in pages if f"]({page})" not in listed and not re.match(r"\w+/(guide|lessons|exercises)/", page)
@@ -116,9 +120,9 @@ def test_list_of_pages_contains_every_page():
 
 @pytest.mark.parametrize("language", ["en", "pt"])
 def test_every_page_is_a_chapter_of_the_guide(language):
-    """`coreto guide` reads the list of pages, and understands only a row with one page in each language."""
+    """`coreto guide` reads the index of the language, and understands only a list item that begins with a link."""
     pages = {f"{language}/{path.name}" for path in (ROOT / "docs" / language).glob("*.md")}
-    assert pages <= {chapter.path for chapter in chapters(documents(), language)}
+    assert pages - {chapter.path for chapter in chapters(documents(), language)} == {f"{language}/README.md"}
 
 
 def test_protocol_page_advises_a_time_limit_for_replies():

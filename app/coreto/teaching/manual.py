@@ -18,7 +18,7 @@ ARCHIVE = PACKAGE / "docs.zip"
 """The pages of an installed package, written by setup.py."""
 FOLDER = Path(__file__).parents[3] / "docs"
 COLUMNS = ("en", "pt")
-"""The languages of the columns in the list of all pages."""
+"""The languages of the manual, in the order of a page's two names."""
 
 PORTUGUESE_NAMES = {
     "by-hand": "na-mao",
@@ -26,6 +26,7 @@ PORTUGUESE_NAMES = {
     "commands": "comandos",
     "connect": "conectar",
     "lab": "laboratorio",
+    "operations": "operacao",
     "page": "pagina",
     "puzzles": "quebra-cabecas",
     "report": "relatorio",
@@ -35,8 +36,8 @@ PORTUGUESE_NAMES = {
 }
 """What a Portuguese reader types after `coreto guide`; the files have English names in both languages."""
 
-_INDEX_ROW = re.compile(r"\| \[([^]]+)\]\((\S+)\) \| \[([^]]+)\]\((\S+)\) \|$", re.MULTILINE)
-"""A row in the list of all pages: a page in both languages."""
+_INDEX_ITEM = re.compile(r"^- \[([^]]+)\]\(([\w/-]+\.md)\)", re.MULTILINE)
+"""A page in the index of a language."""
 _ITEM = re.compile(r"^- \[([^]]+)\]\(([\w-]+)\.md\)", re.MULTILINE)
 """A chapter in the list on the first page of a folder."""
 _TYPE_COMMENT = re.compile(r"(?m)^ */\*\* @.*\*/\n")
@@ -143,16 +144,16 @@ def _with_line_feeds(name: str, content: bytes) -> bytes:
 
 
 def chapters(pages: Mapping[str, bytes], language: str) -> Iterator[Chapter]:
-    """Yield the pages listed in docs/README.md, each followed by the chapters in its folder."""
+    """Yield the pages listed in the index of a language, each followed by the chapters in its folder."""
     column = COLUMNS.index(language)
-    for row in _INDEX_ROW.findall(pages.get("README.md", b"").decode()):
-        title, path = (row[:2], row[2:])[column]
+    for title, link in _INDEX_ITEM.findall(pages.get(f"{language}/README.md", b"").decode()):
+        path = f"{language}/{link}"
         names = (_page_name(path), PORTUGUESE_NAMES.get(_page_name(path), _page_name(path)))
         yield Chapter(names[column], title.replace("`", ""), path, names[1 - column])
         folder, is_first, _end = path.partition("/README.md")
         if is_first:
-            for title, name in _ITEM.findall(pages[path].decode()):
-                yield Chapter(name, title, f"{folder}/{name}.md", name)
+            for chapter_title, name in _ITEM.findall(pages[path].decode()):
+                yield Chapter(name, chapter_title, f"{folder}/{name}.md", name)
 
 
 def find_chapter(name: str, chapters: Iterable[Chapter]) -> Chapter | None:

@@ -148,7 +148,7 @@ def remove(lab, name):
 
 def _may_take_over(lab):
     running = [name for name, machine in lab.places.items() if machine.runs and machine is not lab.first]
-    # Exempt by lab.md: "A take-over needs a coordinator."
+    # Exempt by operations.md: "A take-over needs a coordinator."
     if not lab.codes or not lab.is_majority(running):
         return []
     return [name for name, one in lab.machines.items() if not one.runs and (one.has_prompt or not one.command)]
@@ -378,7 +378,7 @@ def erase(lab):
     text = lab.acknowledged[0]
     lab.stop_all()
     is_done, said = lab.run_offline(lab.first, "erase", text)
-    # Exempt by running.md: "So `erase` lists the `/promote` and `/remove` commands that bring all votes"
+    # Exempt by operations.md: "So `erase` lists the `/promote` and `/remove` commands that bring all votes"
     if changes := re.findall(r"/(promote|remove) ([\w-]+)", said):
         first, voters = lab.first, set(lab.voters)
         make_whole(lab)

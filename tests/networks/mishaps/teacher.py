@@ -111,7 +111,7 @@ class Teacher(Model):
         if "This is the first machine of the lab now" in machine.unread:
             self.first = machine
             return True
-        # Exempt by lab.md: "A take-over needs a coordinator."
+        # Exempt by operations.md: "A take-over needs a coordinator."
         machine.note(f"  # {machine.unread.strip()}")
         machine.require_unchanged(before)
         machine.command = former
