@@ -149,7 +149,9 @@ def parse(arguments: list[str]) -> argparse.Namespace:
             arguments = _with_command_first(arguments, parser, commands)
             command_name = arguments[0]
             apply_settings(commands[command_name], _all_command_parsers(), arguments, os.environ)
-        options = parser.parse_args(arguments)
+        options, unknown_arguments = parser.parse_known_args(arguments)
+        if unknown_arguments:
+            _refuse_unknown_arguments(commands.get(command_name, parser), unknown_arguments)
         _check_dialects(commands[command_name], options)
     except _UsageError as error:
         command = commands.get(command_name)
@@ -160,6 +162,19 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     module, _colon, function = options.run.partition(":")
     options.run = getattr(importlib.import_module(module), function)
     return options
+
+
+def _refuse_unknown_arguments(parser: argparse.ArgumentParser, unknown_arguments: list[str]) -> None:
+    """Raise the usage error of this command, and suggest its most similar flag."""
+    from coreto.texts.toml_shape import closest
+
+    problem = _translated("unrecognized arguments: %s") % " ".join(unknown_arguments)
+    documented_actions = [action for action in flag_actions(parser) if action.help != argparse.SUPPRESS]
+    flag_names = [name[2:] for action in documented_actions for name in action.option_strings if name.startswith("--")]
+    typed_names = [argument[2:].partition("=")[0] for argument in unknown_arguments if argument.startswith("--")]
+    if typed_names and typed_names[0] not in flag_names and (similar_name := closest(typed_names[0], flag_names)):
+        problem += " (" + _("did you mean {word}?", word=f"--{similar_name}") + ")"
+    parser.error(problem)
 
 
 def _check_dialects(parser: argparse.ArgumentParser, options: argparse.Namespace) -> None:
