@@ -42,6 +42,20 @@ CASES = {
         "endless-loop",
         {"on_start": "while True: # blamed\n            try: 1 / 0\n            except: pass"},
     ),
+    # Long but finite, so that a broken guard fails the test and does not hang it.
+    **{
+        f"loop inside {call}": (
+            "endless-loop",
+            {"outside": "from itertools import *", "on_start": f"{call} # blamed"},
+        )
+        for call in (
+            "sum(islice(cycle([1]), 10**6))",
+            "max(permutations(range(10)))",
+            "sum(islice(iter(int, 1), 10**6))",
+            "sum(range(10**6))",
+            "self.peers.extend(islice(map(abs, self.peers), 10**6))",
+        )
+    },
     "messages that multiply": (
         "flood",
         {"on_start": "self.send(1, {})", "on_message": "for peer in self.peers: self.send(peer, {}) # blamed"},
@@ -58,6 +72,10 @@ CASES = {
     "swapped arguments of a timer": ("timer", {"on_start": "self.set_timer(1, 'retry') # blamed"}),
     "unknown report": ("report", {"on_start": "self.report(leader=1) # blamed"}),
     "global": ("shared-state", {"outside": "seen = [] # blamed", "on_start": "seen.append(self.id)"}),
+    "global counter": (
+        "shared-state",
+        {"outside": "import itertools; numbers = itertools.count() # blamed", "on_start": "next(numbers)"},
+    ),
     "class attribute": ("shared-state", {"in_class": "votes = set() # blamed", "on_start": "self.votes.add(1)"}),
     "default argument": (
         "shared-state",
@@ -66,6 +84,18 @@ CASES = {
     "chance without the seed": (
         "not-repeatable",
         {"outside": "import random", "on_start": "self.set_timer('t', random.Random().random()) # blamed"},
+    ),
+    **{
+        f"chance from {call}": (
+            "not-repeatable",
+            {"outside": "import random", "on_start": f"x = {call} # blamed\n        self.send(1, {{'x': x}})"},
+        )
+        for call in ("random.Random().random()", "random.SystemRandom().random()", "random.seed() or random.random()")
+    },
+    "unknown handler": ("handler", {"in_class": "def on_receive(self, sender, message): pass # blamed"}),
+    "unknown handler that dispatches": (
+        "handler",
+        {"in_class": "def on_receive(self, kind): getattr(self, kind)() # blamed"},
     ),
     "real time": ("import", {"outside": "from time import sleep # blamed"}),
     "file": ("input-output", {"on_start": "open('votes.txt') # blamed"}),
@@ -96,6 +126,42 @@ def test_bad_code_is_reported_with_its_line(case):
     line = parts.get("blamed_line") or source.partition(BLAMED)[0].count("\n") + 1
     failure = failure_of(source)
     assert (failure.rule, failure.line) == (rule, line), failure.sentence
+
+
+@pytest.mark.parametrize(
+    ("call", "advice"),
+    [
+        ("self.store('clock', 1)", "self.store(name=value)"),
+        ("self.report({'coordinator': 1})", "self.report(name=value)"),
+        ("self.send(1, kind='ok')", 'self.send(receiver, {"name": value})'),
+        ("self.set_timer(1)", 'self.set_timer("name", seconds)'),
+        ("self.store(votes={1})", "only None, booleans, numbers, strings, bytes, and lists and dicts"),
+    ],
+)
+def test_action_with_wrong_arguments_is_answered_with_the_right_ones(call, advice):
+    assert advice in failure_of(source_with({"on_start": call})).sentence
+
+
+@pytest.mark.parametrize("call", ["self.on_vote()", "getattr(self, 'on_' + 'vote')()"])
+def test_own_method_named_like_a_handler_runs_if_she_calls_it(call):
+    parts = {"in_class": "def on_vote(self): raise ValueError('voted')", "on_start": call}
+    assert failure_of(source_with(parts)).sentence.endswith("voted")
+
+
+@pytest.mark.parametrize(
+    "expression",
+    [
+        "list(itertools.islice(itertools.cycle('ab'), 3)) == ['a', 'b', 'a']",
+        "list(zip(itertools.count(1), map(str, filter(None, [0, 7])))) == [(1, '7')]",
+        "list(iter([0, 1, 2].pop, 0)) == [2, 1]",
+        "random.sample(range(10**12), 1)[0] in range(10**12)",
+        "next(reversed(range(10**12))) == 10**12 - 1",
+        "isinstance(range(3), range)",
+    ],
+)
+def test_short_use_of_a_long_sequence_works_as_in_python(expression):
+    parts = {"outside": "import itertools, random", "on_start": f"raise ValueError({expression})"}
+    assert failure_of(source_with(parts)).sentence.endswith("ValueError: True")
 
 
 def test_solution_with_constants_dataclasses_and_its_own_init_passes():

@@ -67,14 +67,38 @@ def test_failure_in_the_manual_is_that_of_the_starter(language):
     starter = starter_path("lamport", language)
     shown = starter.with_name("README.md").read_text("utf-8").partition("```text\n")[2].partition("```")[0]
     assert shown
-    assert shown in coreto("simulate", starter, language=language).stdout
+    output = coreto("simulate", starter, language=language).stdout
+    assert shown in output
+    assert output.count(shown.splitlines()[2]) == 1
+    assert {"en": "left out", "pt": "omitidos"}[language] not in output
 
 
-def test_quitting_the_debugger_ends_the_command_without_a_verdict():
+def test_long_failure_repeats_its_sentence_and_says_that_steps_are_left_out():
+    edits = {"self.store(clock=clock)": "self.store(clock=clock); self.set_timer('idle', 0.01); assert clock < 9"}
+    Path("mine.py").write_text(solution_text("lamport", edits))
+    above, _legend, below = coreto("simulate", "mine.py").stdout.partition("Steps that do not explain it are left out.")
+    assert "Your code raised AssertionError" in above
+    assert "Your code raised AssertionError" in below
+
+
+def test_endless_loop_inside_a_builtin_is_answered_with_its_line():
+    Path("mine.py").write_text("import itertools\nsum(itertools.count())\n")
+    finished = coreto("simulate", "mine.py")
+    assert finished.returncode == 1
+    assert "mine.py:2: sum(itertools.count())\nThis line goes through an endless" in finished.stdout
+
+
+def test_pass_of_the_chat_names_the_exercise_that_tests_elections():
+    Path("mine.py").write_text(solution_text("replicated-chat"))
+    assert "majority-election tests elections" in coreto("simulate", "mine.py", "--level", "1", "--seeds", "0").stdout
+
+
+@pytest.mark.parametrize("commands", ["q\n", ""])
+def test_quitting_the_debugger_ends_the_command_without_a_verdict(commands):
     Path("mine.py").write_text(
         solution_text("lamport", {"self.clock = clock": "breakpoint()\n        self.clock = clock"})
     )
-    finished = coreto("simulate", "mine.py", "--seeds", "0", commands="q\n")
+    finished = coreto("simulate", "mine.py", "--seeds", "0", commands=commands)
     assert (finished.returncode, finished.stderr) == (130, "")
 
 
@@ -94,6 +118,7 @@ def test_file_from_an_old_windows_editor_is_read_and_its_line_is_quoted():
         (["simulate", "mine.py", "--level", "4"], "levels 1 to 3"),
         (["simulate", "mine.py", "--page", "mine.py"], "ends in .html"),
         (["simulate", "--level", "1"], "coreto simulate FILE"),
+        (["simulate", "mine.py", "--seed", "3"], "(did you mean --seeds?). See coreto simulate --help"),
         (["learn", "mine.py"], "coreto simulate mine.py"),
     ],
 )

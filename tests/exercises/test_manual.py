@@ -63,6 +63,14 @@ def test_chapter_quotes_its_solution_and_names_functions_that_core_has(exercise,
         assert path.endswith(name) or f"def {name}(" in (ROOT / path).read_text("utf-8")
 
 
+@pytest.mark.parametrize("language", LANGUAGES)
+@pytest.mark.parametrize("exercise", EXERCISES)
+def test_chapter_links_to_its_lesson_by_the_title(exercise, language):
+    lesson_file = f"lessons/{EXERCISES[exercise].lesson}.md"
+    title = re.search(r"^# (.*)", (ROOT / "docs" / language / lesson_file).read_text("utf-8"), re.MULTILINE)[1]
+    assert f"[{title}](../{lesson_file})" in page(exercise, language)
+
+
 def test_every_exercise_belongs_to_a_lesson():
     assert {exercise.lesson for exercise in EXERCISES.values()} <= {
         lesson.name for lesson in lessons(documents(), "en")

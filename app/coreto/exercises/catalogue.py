@@ -45,6 +45,8 @@ class Exercise(NamedTuple):
     """The lesson that offers it."""
     judge: type[Judge]
     levels: tuple[Level, ...]
+    blind_spot: str = ""
+    """What the judge can hardly see. A pass says it."""
 
     @property
     def file_name(self) -> str:
@@ -102,6 +104,10 @@ _IN_ORDER = (
         "partition",
         ChatJudge,
         (_PERFECT, _LOSSES, _RESTARTS, _PARTITIONS),
+        blind_spot=N_(
+            "This judge sees only the chat, so it often misses a bug in your election, such as a vote that is "
+            "forgotten or counted twice. The exercise majority-election tests elections harder."
+        ),
     ),
 )
 EXERCISES = {exercise.name: exercise for exercise in _IN_ORDER}

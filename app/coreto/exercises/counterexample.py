@@ -65,6 +65,12 @@ def relevant_steps(run: Run) -> list[Step]:
     return [step for step in run.steps if step in steps]
 
 
+def has_untold_steps(run: Run) -> bool:
+    """Whether `tell` leaves out anything but the first start of a node."""
+    untold_steps = set(run.steps) - set(relevant_steps(run))
+    return any(step.kind is not StepKind.START for step in untold_steps)
+
+
 def tell(run: Run, node_count: int) -> list[ToldStep]:
     """Describe the relevant steps of an inspected run that has failed."""
     assert run.failure is not None

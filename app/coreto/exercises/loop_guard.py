@@ -1,7 +1,8 @@
 """Stops endless loops in the learner's code, by counting instead of timing.
 
 Before her file is compiled, a call that counts is added to each loop and function. So the verdict does not depend on
-the speed of the computer, and she can stay in the debugger as long as she likes.
+the speed of the computer, and she can stay in the debugger as long as she likes. Loops inside builtins are
+counted by `counted_iterators`.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Callable, Iterable
 
+from coreto.exercises.counted_iterators import counted_builtins, counted_if_long_range
 from coreto.exercises.trace import Misuse
 from coreto.exercises.variables import describe
 from coreto.texts import _
@@ -28,7 +30,12 @@ class LoopGuard:
 
     def functions(self) -> dict[str, Callable[..., object]]:
         """Return the functions that guarded code calls, by their names there."""
-        return {"__count_while__": self._count_while, "__count__": self._count, "__ordered__": _in_repeatable_order}
+        return counted_builtins(self._count_item) | {
+            "__count_while__": self._count_while,
+            "__count__": self._count,
+            "__ordered__": _in_repeatable_order,
+            "__counted_range__": lambda value: counted_if_long_range(value, self._count_item),
+        }
 
     def _count_while(self) -> None:
         self._iterations += 1
@@ -41,6 +48,15 @@ class LoopGuard:
         if self._iterations > 2 * ITERATIONS_MAX:
             raise _endless_loop()
         return True
+
+    def _count_item(self) -> None:
+        self._iterations += 1
+        if self._iterations > 2 * ITERATIONS_MAX:
+            sentence = _(
+                "This line goes through an endless or very long sequence, such as itertools.count() or a huge range(). "
+                "Take only the items that you need, with next() or itertools.islice()."
+            )
+            raise Misuse("endless-loop", sentence)
 
 
 def add_guards(tree: ast.Module) -> None:
@@ -58,6 +74,12 @@ def add_guards(tree: ast.Module) -> None:
             position = 0 if ast.get_docstring(node) is None else 1
             if position < len(node.body):
                 node.body.insert(position, _statement("__count__", node.body[position]))
+        elif isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id == "range":
+            # `range` has no subclasses, and she may use its name as a type. So its result is wrapped instead.
+            range_call = ast.copy_location(ast.Call(node.func, node.args, node.keywords), node)
+            node.func = ast.copy_location(ast.Name("__counted_range__", ast.Load()), node)
+            node.args = [range_call]
+            node.keywords = []
 
 
 def _call(function: str, location: ast.expr | ast.stmt, *arguments: ast.expr) -> ast.Call:

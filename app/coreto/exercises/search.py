@@ -62,7 +62,7 @@ class Search:
             schedule = self.exercise.draw_schedule(level, seed)
             run = self._run(schedule)
             if run.failure is not None or seed < seeds.start + REPEATED_SEEDS:
-                _check_repeatable(run, self._run(schedule, is_inspected=True))
+                _check_repeatable(self.solution, run, self._run(schedule, is_inspected=True))
             if run.failure is not None:
                 failed_runs.append(self._shrink(schedule, run.failure))
             if failed_runs and _has_searched_enough(failed_runs, seed):
@@ -92,7 +92,7 @@ class Search:
                 candidates = _simpler_schedules(schedule)
         run = self._run(schedule, is_inspected=True)
         if run.failure is None:
-            raise _not_repeatable(None)
+            raise _not_repeatable(self.solution)
         return FailedRun(schedule, run, run.failure)
 
 
@@ -147,18 +147,21 @@ def _is_permanent(fault: Fault) -> bool:
     return isinstance(fault, Crash) and fault.downtime == float("inf")
 
 
-def _check_repeatable(first_run: Run, second_run: Run) -> None:
+def _check_repeatable(solution: Solution, first_run: Run, second_run: Run) -> None:
     for first_step, second_step in zip(first_run.steps, second_run.steps, strict=False):
         for first_action, second_action in zip_longest(first_step.actions, second_step.actions):
             if repr(first_action) != repr(second_action):
-                raise _not_repeatable((first_action or second_action).line)
+                raise _not_repeatable(solution, (first_action or second_action).line)
     if len(first_run.steps) != len(second_run.steps):
-        raise _not_repeatable(None)
+        raise _not_repeatable(solution)
 
 
-def _not_repeatable(line: int | None) -> FailureError:
+def _not_repeatable(solution: Solution, action_line: int | None = None) -> FailureError:
+    """Blame the line that takes the chance, or else that of the first action that differed."""
+    line = solution.line_of_unseeded_chance() or action_line
     sentence = _(
         "Two runs with the same seed went differently, so a failure could not be repeated. Take chance only from "
-        "functions such as random.uniform(), and not from random.Random(), id() or hash()."
+        "functions such as random.uniform(), and not from random.Random(), id() or hash(). Do not call "
+        "random.seed(): Coreto sets the seed."
     )
     return FailureError(Failure("not-repeatable", sentence, line=line))

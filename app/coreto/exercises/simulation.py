@@ -352,8 +352,8 @@ def _pack(value: object) -> bytes:
         unpack(packed)  # a tuple as the key of a dict can be packed, but not unpacked
     except (TypeError, ValueError, OverflowError) as error:
         sentence = _(
-            "MessagePack cannot pack this value ({reason}). Use None, booleans, numbers, strings, lists and dicts; "
-            "turn a set into a list with sorted().",
+            "A node can send, store and report only None, booleans, numbers, strings, bytes, and lists and dicts of "
+            "these. This value is something else ({reason}). Turn a set into a list with sorted().",
             reason=error,
         )
         raise Misuse("packing", sentence) from None

@@ -22,6 +22,7 @@ from typing import Any, NoReturn
 
 from coreto.exercises.loop_guard import LoopGuard, add_guards
 from coreto.exercises.node import Node
+from coreto.exercises.source_clues import is_never_called, line_of_unseeded_chance
 from coreto.exercises.trace import Failure, FailureError, Misuse, Step
 from coreto.exercises.variables import describe, shared_variables
 from coreto.texts import N_, _
@@ -61,6 +62,15 @@ REPLACEMENTS = {
     "pdb": N_("To stop in the debugger, call breakpoint()."),
 }
 HANDLERS = ("on_start", "on_message", "on_timer", "on_request")
+ACTION_FORMS = {
+    "send": 'self.send(receiver, {"name": value})',
+    "set_timer": 'self.set_timer("name", seconds)',
+    "cancel_timer": 'self.cancel_timer("name")',
+    "store": "self.store(name=value)",
+    "load": 'self.load("name", default)',
+    "now": "self.now()",
+    "report": "self.report(name=value)",
+}
 MODULE_NAME = "__solution__"
 ERROR_CHARACTERS_MAX = 300
 
@@ -93,6 +103,12 @@ class Solution:
         line = lines[-1] if lines else None
         if isinstance(error, Misuse):
             return Failure(error.rule, str(error), line=line)
+        for action, form in ACTION_FORMS.items():
+            if isinstance(error, TypeError) and str(error).startswith(f"Node.{action}() "):
+                sentence = _(
+                    "These arguments do not fit {action}. Write the call as `{form}`.", action=action, form=form
+                )
+                return Failure("exception", sentence, line=line)
         text = excerpt(traceback.format_exception_only(error)[-1].strip(), ERROR_CHARACTERS_MAX)
         return Failure("exception", _("Your code raised {error}", error=text), line=line)
 
@@ -110,6 +126,9 @@ class Solution:
     def line_of(self, name: str) -> int | None:
         """Return the first line that defines a name."""
         return min((node.lineno for node in ast.walk(self._tree) if _defines(node, name)), default=None)  # type: ignore[attr-defined]
+
+    def line_of_unseeded_chance(self) -> int | None:
+        return line_of_unseeded_chance(self._tree)
 
     # Loading
 
@@ -178,6 +197,14 @@ class Solution:
             if not _is_plain_function(handler, parameters):
                 form = f"def {name}({', '.join(parameters)})"
                 sentence = _("Write this handler as `{form}`, without async or yield.", form=form)
+                _fail("handler", sentence, self.line_of(name))
+        for name in own_names:
+            if name.startswith("on_") and is_never_called(self._tree, name):
+                sentence = _(
+                    "Nothing calls {name}. Coreto calls only these handlers: {handlers}.",
+                    name=name,
+                    handlers=", ".join(HANDLERS),
+                )
                 _fail("handler", sentence, self.line_of(name))
 
     def _describe_shared(self) -> list[tuple[str, str]]:

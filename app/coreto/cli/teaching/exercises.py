@@ -15,7 +15,7 @@ import msgspec
 from coreto.cli.printing import CountingLine, columns, say, show_data
 from coreto.cli.statuses import DONE, FAILED, USAGE, CommandError
 from coreto.exercises.catalogue import EXERCISES, Exercise
-from coreto.exercises.counterexample import ToldStep, tell
+from coreto.exercises.counterexample import ToldStep, has_untold_steps, tell
 from coreto.exercises.drawing import draw
 from coreto.exercises.search import FailedRun, Search
 from coreto.exercises.solution import Solution
@@ -29,6 +29,8 @@ DEFAULT_SEEDS = range(200)
 FILE_BYTES_MAX = 200_000
 SOURCE_CHARACTERS_MAX = 200
 """How much of a line of her file is quoted."""
+SHORT_DIAGRAM_LINES = 15
+"""A longer diagram pushes the failure's sentence off a small screen, so the sentence is repeated below it."""
 
 
 def write_starter(name: str, *, as_json: bool) -> int:
@@ -101,6 +103,7 @@ class _Session:
         self._failed_level: int | None = None
         self._failed_seed: int | None = None
         self._steps: list[ToldStep] = []
+        self._has_untold_steps = False
 
     def test(self) -> None:
         search = Search(Solution(self._path, self._source))
@@ -119,6 +122,7 @@ class _Session:
                 self._failed_level = level
                 self._failed_seed = failed_run.schedule.seed
                 self._steps = tell(failed_run.run, failed_run.schedule.node_count)
+                self._has_untold_steps = has_untold_steps(failed_run.run)
                 return
             self._print_progress(f"✓ {heading}")
             self._passed_levels.append(level)
@@ -139,6 +143,8 @@ class _Session:
                 last=self._seeds[-1],
             )
         _print("", *_wrap(tried + " " + _("This is no proof: another order of events may still break your code.")))
+        if self._exercise.blind_spot:
+            _print(*_wrap(_(self._exercise.blind_spot)))
         if not self._is_solved:
             _print(_("To test all levels and seeds: {command}", command=self._command()))
             return
@@ -150,11 +156,17 @@ class _Session:
     def print_failure(self, failure: Failure) -> None:
         if self._exercise is not None:
             _print("")
-        _print(*self._place_of(failure), *_wrap(failure.sentence))
+        verdict = [*self._place_of(failure), *_wrap(failure.sentence)]
+        _print(*verdict)
         if self._failed_seed is None:
             return
-        _print("", *draw(self._steps, columns(sys.stdout)), "")
-        _print(*_wrap(_("! marks where the bug shows. Some steps are left out, such as most heartbeats.")))
+        diagram = list(draw(self._steps, columns(sys.stdout)))
+        legend = _("! marks where the bug shows.")
+        if self._has_untold_steps:
+            legend += " " + _("Steps that do not explain it are left out.")
+        _print("", *diagram, "", *_wrap(legend))
+        if len(diagram) > SHORT_DIAGRAM_LINES:
+            _print("", *verdict, "")
         if not self._is_debugging:
             _print(_("To repeat it, with your print() and breakpoint():"), "  " + self._repeat_command())
         if self._options.page is None:

@@ -8,7 +8,7 @@ const en = {
   step: (/** @type {number} */ number, /** @type {number} */ count) => `Step ${number} of ${count}`,
   previous: "Previous",
   next: "Next",
-  help: "! marks where the bug shows. Some steps are left out, such as most heartbeats. To repeat the run:",
+  help: "! marks where the bug shows. These are the steps that explain it. To repeat the run:",
 };
 
 /** @type {typeof en} */
@@ -20,7 +20,7 @@ const pt = {
   step: (number, count) => `Passo ${number} de ${count}`,
   previous: "Anterior",
   next: "Próximo",
-  help: "! marca onde o erro aparece. Alguns passos foram omitidos, como a maioria dos heartbeats. Para repetir a execução:",
+  help: "! marca onde o erro aparece. Estes são os passos que o explicam. Para repetir a execução:",
 };
 
 export const counterexampleTexts = { en, pt };

@@ -1,0 +1,45 @@
+"""Finds causes in the learner's source text that a run does not show."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterator
+
+LOOKUPS_BY_NAME = ("getattr", "methodcaller", "attrgetter", "vars", "dir", "__dict__", "__getattribute__")
+"""With one of these she may call a method without writing its name, as in `getattr(self, "on_" + kind)`."""
+
+
+def is_never_called(tree: ast.Module, method_name: str) -> bool:
+    """Whether the file defines this method, and certainly does not use it outside the method itself."""
+    functions = [node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)]
+    definitions = [function for function in functions if function.name == method_name]
+    if not definitions or any(definition.decorator_list for definition in definitions):
+        return False  # a decorator may put the method into a table
+    own_nodes = {node for definition in definitions for node in ast.walk(definition)}
+    used_names = {_name_of(node) for node in ast.walk(tree) if node not in own_nodes}
+    return used_names.isdisjoint((method_name, *LOOKUPS_BY_NAME))
+
+
+def line_of_unseeded_chance(tree: ast.Module) -> int | None:
+    """Return the first line that takes chance from elsewhere than the seed of the run."""
+    calls = [node for node in ast.walk(tree) if isinstance(node, ast.Call)]
+    lines = list(_unseeded_generator_lines(calls))
+    if not lines:
+        lines = [call.lineno for call in calls if isinstance(call.func, ast.Name) and call.func.id in ("id", "hash")]
+    return min(lines, default=None)
+
+
+def _unseeded_generator_lines(calls: list[ast.Call]) -> Iterator[int]:
+    for call in calls:
+        name = _name_of(call.func)
+        arguments = [*call.args, *(keyword.value for keyword in call.keywords)]
+        has_no_seed = all(isinstance(argument, ast.Constant) and argument.value is None for argument in arguments)
+        if name == "SystemRandom" or (name in ("Random", "seed") and has_no_seed):
+            yield call.lineno
+
+
+def _name_of(node: ast.AST) -> str | None:
+    """Return `seed` for both `seed` and `random.seed`."""
+    if isinstance(node, ast.Name):
+        return node.id
+    return node.attr if isinstance(node, ast.Attribute) else None
