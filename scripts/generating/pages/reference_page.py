@@ -22,7 +22,7 @@ from coreto.views.picture import draw
 from tests.support.shell_commands import EXAMPLES
 
 PAGES = {language: Path(__file__).parents[3] / f"docs/{language}/reference.md" for language in LANGUAGES}
-SHARED_FROM = 3
+SHARED_FROM = 2
 """A flag that this many commands have is explained once, instead of under each command."""
 
 WORDS = {
