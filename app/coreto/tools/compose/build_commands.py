@@ -1,8 +1,13 @@
-"""Writes the commands that make a project's images.
+"""Writes the `docker build` commands that make the images of a student's compose project.
 
-Theory of operation. `docker compose build` hands its file to Bake, which evaluates templates in every value, and joins
-some values with commas. So Coreto calls `docker build` itself. Each value of the project is one whole argument, a
-secret is a copy under a name of ours, and no argument leaves a value to the environment.
+`docker compose build` is not used. It hands the compose file to Bake, Docker's tool for building several images, which
+evaluates templates in every value and joins some values with commas: an untrusted project could smuggle options in.
+Here each value of the project is one whole argument, a secret is a copy under a name that Coreto chooses, and no
+argument leaves a value to the environment.
+
+An image has two names. Its *original name* is the one that the project uses, such as `chat-base`. Its *tag* is the one
+under which Coreto builds it, such as `coreto-tap:3f9a…` (see `plan`). So a Dockerfile with `FROM chat-base` is
+rewritten to name the tag, and its job waits for the job that builds that tag.
 """
 
 from __future__ import annotations
@@ -32,44 +37,58 @@ def build_options(traits: EngineTraits) -> list[str]:
 
 
 def build_jobs(plan: RunPlan, traits: EngineTraits, folder: Path) -> list[BuildJob]:
-    """Return a job for each image that the project builds; their files are written below `folder`."""
+    """Return a job for each image that the project builds; their files are written below `folder`.
+
+    Raise `ComposeError` if images are built from each other in a circle.
+    """
+    # 1. Read the Dockerfiles. Services that share an image have the same `build`, so the first stands for all.
     first_service = {image: services[0] for image, services in plan.builds.items()}
     dockerfiles = {
-        image: read_dockerfile(name, plan.services[name]["build"], plan.copy) for image, name in first_service.items()
+        image: read_dockerfile(service, plan.services[service]["build"], plan.copy)
+        for image, service in first_service.items()
     }
-    built_images = {}
+    # 2. Find the tag that replaces each original name.
+    built_tag_by_name = {}
     for image, services in plan.builds.items():
         text, _file = dockerfiles[image]
         for service in services:
-            name = plain_name(plan.original_image(service))
+            original_name = plain_name(plan.original_image(service))
             # With `image: python:3.12` beside `FROM python:3.12`, the others still mean the public image.
-            if name not in images_in(text):
-                built_images[name] = image
+            if original_name not in images_in(text):
+                built_tag_by_name[original_name] = image
+    # 3. Write each rewritten Dockerfile, and the command that builds it.
     jobs = []
     for number, (image, service) in enumerate(first_service.items()):
         text, file = dockerfiles[image]
         settings = plan.services[service]
         job_folder = folder / str(number)
         contexts = settings["build"].get("additional_contexts", {})
-        bases = {name: built_images[name] for name in images_in(text) if name in built_images and name not in contexts}
-        bases |= {
+        # The project's own images that this Dockerfile uses: by their original names, or as `service:NAME` contexts.
+        base_tags = {
+            name: built_tag_by_name[name]
+            for name in images_in(text)
+            if name in built_tag_by_name and name not in contexts
+        }
+        base_tags |= {
             plain_name(name): plan.image_of(source.removeprefix("service:"))
             for name, source in contexts.items()
             if source.startswith("service:")
         }
         job_folder.mkdir(parents=True, exist_ok=True)
-        (job_folder / "Dockerfile").write_bytes(rewritten(text, bases, plan.owner).encode(errors="surrogateescape"))
+        (job_folder / "Dockerfile").write_bytes(rewritten(text, base_tags, plan.owner).encode(errors="surrogateescape"))
         if file is not None and os.path.isfile(f"{file}.dockerignore"):  # noqa: PTH113 -- it raises no error
             shutil.copyfile(f"{file}.dockerignore", job_folder / "Dockerfile.dockerignore")
         arguments = [
             *("build", f"--tag={image}", f"--label={IMAGE_LABEL}=image", f"--file={job_folder / 'Dockerfile'}"),
             *build_options(traits),
-            *_common_options(settings, may_pull=not bases),
-            *_newer_options(plan, service, traits, bases, job_folder),
+            *_common_options(settings, may_pull=not base_tags),
+            *_newer_options(plan, service, traits, base_tags, job_folder),
             os.path.realpath(settings["build"]["context"]),
         ]
-        base_images = frozenset(bases.values()) & set(plan.builds)
-        jobs.append(BuildJob(tuple(plan.builds[image]), tuple(arguments), image, base_images, job_folder))
+        # A `service:NAME` context may be an image that is only pulled; no build job makes that one.
+        awaited_tags = frozenset(base_tags.values()) & set(plan.builds)
+        jobs.append(BuildJob(tuple(plan.builds[image]), tuple(arguments), image, awaited_tags, job_folder))
+    # 4. Refuse a circle, in which no job could ever start.
     try:
         TopologicalSorter({job.image: job.base_images for job in jobs}).prepare()
     except CycleError as error:
@@ -79,6 +98,8 @@ def build_jobs(plan: RunPlan, traits: EngineTraits, folder: Path) -> list[BuildJ
 
 
 def _common_options(settings: Model, *, may_pull: bool) -> Iterator[str]:
+    """Yield the options that every builder has. `may_pull` is false if a base image is the project's own, which no
+    registry has."""
     build = settings["build"]
     for name, value in variables_with_values(build.get("args")).items():
         if not name.startswith("BUILDKIT_"):  # these choose the front end and the caches
@@ -99,12 +120,18 @@ def _common_options(settings: Model, *, may_pull: bool) -> Iterator[str]:
 
 
 def _newer_options(
-    plan: RunPlan, service: str, traits: EngineTraits, bases: Mapping[str, str], job_folder: Path
+    plan: RunPlan, service: str, traits: EngineTraits, base_tags: Mapping[str, str], job_folder: Path
 ) -> Iterator[str]:
-    """Yield the options that the classic builder does not have."""
+    """Yield the options that Docker's classic builder does not have: named contexts and secrets.
+
+    `base_tags` has the tag for each of the project's own images that the Dockerfile names. The secrets are copied into
+    `job_folder`, where the command runs.
+    """
     build = plan.services[service]["build"]
     contexts = {
-        name: context for name, context in build.get("additional_contexts", {}).items() if plain_name(name) not in bases
+        name: context
+        for name, context in build.get("additional_contexts", {}).items()
+        if plain_name(name) not in base_tags
     }
     if limitation := traits.builder_limitation():
         if contexts or build.get("secrets"):
@@ -112,7 +139,7 @@ def _newer_options(
         return
     if traits.builder == "buildkit":  # also for a cache mount that `rewritten` does not recognise
         yield f"--build-arg=BUILDKIT_CACHE_MOUNT_NS={plan.owner}"
-    for name, image in bases.items():  # also for `FROM ${BASE}`
+    for name, image in base_tags.items():  # also for `FROM ${BASE}`
         yield f"--build-context={name}=docker-image://{image}"
     for name, source in contexts.items():
         yield f"--build-context={name}={source if source.startswith('docker-image://') else os.path.realpath(source)}"

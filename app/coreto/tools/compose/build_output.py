@@ -14,14 +14,19 @@ STEPS_MAX = 50
 LAST_LINES = 15
 ERROR_LINES = 12
 AFTER_ERROR = 2
+"""The number of lines that are kept after a line that names an error."""
 
 _BUILDKIT = re.compile(r"#(\d+) (\d+\.\d+(?: |$))?(.*)")
+"""A line such as `#7 1.25 text`: the number of the step, the seconds if the step's command printed it, and the text."""
 _CLASSIC = re.compile(r"(\[\d+/\d+\] )?step \d+/\d+ ?: ", re.IGNORECASE)
+"""The line with which a builder that runs one step at a time begins a step, such as `Step 2/5 : RUN make`."""
 _NOISE = re.compile(r" ---> |Removing intermediate container ")
 _ERROR = re.compile(r"\b(error|erro|fatal|undefined|exception)\b|\bERR!|^e: |^\S+\.\w+:\d+:\d+: (?!warn|note)", re.I)
 
 
 class _Step:
+    """The lines that are kept of one step of a Dockerfile, by their numbers in its output."""
+
     def __init__(self, title: list[str]) -> None:
         self._title = title
         self._count = 0
@@ -38,6 +43,7 @@ class _Step:
         self._last_lines.append((self._count, line))
 
     def lines(self) -> list[str]:
+        """Return the title and the kept lines, with `…` wherever some were left out."""
         lines = list(self._title)
         previous_number = 0
         for number, line in sorted((self._errors | dict(self._last_lines)).items()):
@@ -74,6 +80,7 @@ class BuildOutput:
             self._current_step.add(line)
 
     def explanation(self) -> list[str]:
+        """Return the lines of the step that failed; if none is known to have failed, those of the latest one."""
         if self._failed_step is not None:
             return self._failed_step.lines()
         return self._current_step.lines() or next((step.lines() for step in reversed(self._steps.values())), [])

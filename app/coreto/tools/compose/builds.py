@@ -24,7 +24,7 @@ LINE_BYTES_MAX = 2_000
 LINES_WAITING_MAX = 1_000
 """Maximum lines that wait to be reported; then the builds wait."""
 SLICE_SECONDS = 0.5
-"""Windows interrupts no wait for Ctrl-C, so none is longer than this."""
+"""Maximum length of one wait: on Windows, Ctrl-C takes effect only when a wait has ended."""
 
 
 class BuildJob(msgspec.Struct, frozen=True):
@@ -65,7 +65,10 @@ def build(
     stop_reason: Callable[[], str],
 ) -> None:
     """Run all jobs within `seconds`, unless `stop_reason` returns a reason to stop. `report` is called in this thread.
-    The first failure ends the other jobs."""
+
+    A job starts when the images that it is built from are ready. One thread for each job puts its output into a queue,
+    as `(job, line)`, and then `(job, None)` when the output ends. The first failure ends the other jobs.
+    """
     deadline = time.monotonic() + seconds
     waiting = list(jobs)
     done = 0
@@ -99,6 +102,7 @@ def build(
             if line is not None:
                 outputs[job].add(line)
                 report(BuildProgress(job.services, "building", line, done, len(jobs)))
+            # The output has ended. An exit status other than 0 is a failure.
             elif running.pop(job).wait():
                 report(BuildProgress(job.services, "failed", "", done, len(jobs)))
                 sentence = _("The image of {names} could not be built or downloaded.", names=", ".join(job.services))

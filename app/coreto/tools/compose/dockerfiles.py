@@ -1,4 +1,8 @@
-"""Reads a project's Dockerfile, and writes the one that is really built. Every line keeps its number."""
+"""Reads an untrusted project's Dockerfile, and writes the one that is really built.
+
+Two things are rewritten: the project's own images get the tags under which Coreto builds them, and cache mounts get ids
+that no other project has. Every line keeps its number, so the builder's errors fit the original.
+"""
 
 from __future__ import annotations
 
@@ -18,12 +22,16 @@ BYTES_MAX = 1 << 20
 NAMES = ("Dockerfile", "dockerfile", "Containerfile")
 
 _IMAGE = re.compile(r"(^[ \t]*FROM[ \t]+(?:--\S+[ \t]+)*|(?:--|[=,])from=)([^\s,]+)", re.IGNORECASE | re.MULTILINE)
+"""An image after `FROM` or `from=`. Group 1 is the text before the image, and group 2 the image."""
 _STAGE = re.compile(r"^[ \t]*FROM[ \t].*[ \t]AS[ \t]+(\S+)", re.IGNORECASE | re.MULTILINE)
+"""The name of a stage, in `FROM image AS name`."""
 _CACHE = re.compile(r"--mount=\S*\btype=cache\b\S*", re.IGNORECASE)
 _CACHE_ID = re.compile(r"""(?<=[=,"'])id=[^,\s"'\\]*,|,id=[^,\s"'\\]*""", re.IGNORECASE)
 _SYNTAX = re.compile(r"^\s*(?:#|//)\s*syntax\s*=\s*(.*?)\s*$|\A(?:#!.*)?\s*(\{)", re.IGNORECASE | re.MULTILINE)
-"""BuildKit takes the name of its front end from a comment, or from a file that is JSON."""
+"""Finds the choice of a front end, the program that reads the Dockerfile for BuildKit. It is named in a comment `#
+syntax=…`, or in a file that is JSON and so begins with a brace."""
 _OWN_SYNTAX = re.compile(r"(docker\.io/)?docker/dockerfile(-upstream)?(:[\w.-]+)?(@sha256:\w+)?")
+"""Docker's official front ends, the only ones that are allowed."""
 
 
 def read_dockerfile(service: str, build: Mapping[str, Any], folder: Path) -> tuple[str, Path | None]:
@@ -61,7 +69,8 @@ def plain_name(image: str) -> str:
 
 
 def rewritten(text: str, images: Mapping[str, str], owner: str) -> str:
-    """Replace these images, and give each cache mount an id that only `owner` has: caches belong to the engine."""
+    """Replace each image that is a key of `images` by its value, and begin the id of each cache mount with `owner`, a
+    name for the project. Otherwise all projects on one engine would share their caches."""
 
     def with_private_cache(match: re.Match[str]) -> str:
         fields = dict(re.findall(r"""(\w+)=([^,\s"'\\]*)""", match[0].partition("=")[2]))

@@ -1,4 +1,7 @@
-"""The user's Docker or Podman, called through its command line, so that contexts and logins work as usual."""
+"""The user's Docker or Podman, called through its command line, so that contexts and logins work as usual.
+
+"Engine" means either of them. The "client" is its command, `docker` or `podman`.
+"""
 
 from __future__ import annotations
 
@@ -36,6 +39,7 @@ _CLIENT_VARIABLES = re.compile(
 """The only variables that a client gets: they find the engine, the user's settings and logins, and the internet."""
 _PLUGINS = ("~/.docker", "/usr/local/lib/docker", "/usr/local/libexec/docker", "/usr/lib/docker", "/usr/libexec/docker")
 _NO_REASON = re.compile(r"$|(Run|See) '.*--help'")
+"""Lines of an error that explain nothing: empty ones, and the advice to see `--help`."""
 
 
 class ComposeError(ExplainedError):
@@ -61,6 +65,7 @@ class Engine:
         self._program = program
         self.traits = EngineTraits()
         self.is_snap = "snap" in (Path(os.path.realpath(program)).name, *Path(program).parts[1:2])
+        """Whether Docker was installed as a snap, which cannot read the hidden folders in the user's home."""
         self._compose = ""
         """The program of Docker Compose, if the client is Podman's own."""
 
@@ -152,6 +157,7 @@ class Engine:
             raise ComposeError(_("Docker reports: {reason}", reason=answer)) from None
 
     def _probe(self) -> None:
+        """Read the engine's traits and look for Compose; raise `EngineError` if either cannot be used."""
         try:
             wants_buildkit = os.environ.get("DOCKER_BUILDKIT", "").lower() not in ("0", "false")
             self.traits = read_traits(

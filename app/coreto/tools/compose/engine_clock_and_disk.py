@@ -27,6 +27,7 @@ RESERVE_BYTES_MIN = 100 << 20
 STOPPING_SECONDS = 4.0
 """Time to notice and kill, in which the project writes on."""
 _READINGS = "while echo $(date +%s.%N) $(stat -f -c '%a %S' /); do sleep 0.5; done"
+"""A shell loop that prints the Unix time, the number of free blocks, and the size of a block."""
 
 
 class EngineClock:
@@ -39,6 +40,7 @@ class EngineClock:
     def add_reading(self, unix: float, arrived: float) -> None:
         """`arrived`: the monotonic time at which the reading came."""
         self._offsets.append(unix - arrived)
+        # A delay makes an offset too small, so the largest is the most exact.
         self._offset = max(self._offsets)
 
     def unix_time(self) -> float:
@@ -58,6 +60,11 @@ class DiskWatch:
         self._readings: deque[tuple[int, float]] = deque(maxlen=READINGS_KEPT // 2)
 
     def is_nearly_full(self, free: int, now: float) -> bool:
+        """Take a reading of the free bytes; return whether the reserve would be touched before a stop takes effect.
+
+        The first reading sets the reserve. With a reserve of 2 GiB and 100 MiB written a second, a project is stopped
+        at 2 GiB + 4 * 100 MiB.
+        """
         self._reserve = self._reserve or max(RESERVE_BYTES_MIN, min(RESERVE_BYTES, free // 4))
         self._readings.append((free, now))
         oldest_free, oldest_time = self._readings[0]

@@ -1,5 +1,7 @@
-"""Finds the files of a project in an untrusted folder, and copies it. The tap and all checks use this, so they run the
-same compose file."""
+"""Finds the files of a project in an untrusted folder, and copies that folder.
+
+`coreto tap` and all commands of `coreto check` use this, so they choose the same compose file.
+"""
 
 from __future__ import annotations
 
@@ -162,6 +164,8 @@ def copy_tree(folder: Path, copy: Path, handles_entry: Callable[[Path, Path], bo
         if stat.S_ISDIR(status.st_mode):
             target.mkdir(parents=True)
             target.chmod(status.st_mode & 0o777 | 0o700)
+            # The copy may lie inside the folder. It and the three folders around it are skipped, or it would copy
+            # itself.
             waiting += [inner for inner in source.iterdir() if inner not in (copy, *copy.parents[:3])]
         elif stat.S_ISREG(status.st_mode):
             shutil.copyfile(source, target)
@@ -174,6 +178,7 @@ def copy_project(folder: Path, copy: Path) -> None:
     """Copy a Compose project without Git's files, caches and Python environments. Refuse links that lead outside."""
 
     def handles_entry(source: Path, target: Path) -> bool:
+        """Return True if `copy_tree` has nothing left to do: the entry is left out, or is a link that was handled."""
         if _is_left_out(source):
             return True
         return is_link(source) and _copy_link(source, target, folder)

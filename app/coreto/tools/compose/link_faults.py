@@ -18,10 +18,12 @@ from coreto.tools.compose.plan import RunPlan
 AT_ONCE = 4
 """Containers whose rules are changed together."""
 RANDOM_VALUES = 1 << 32
-"""`meta random` is in every kernel with nftables; `numgen` is missing in that of Docker Desktop for macOS."""
+"""The number of values of nftables' `meta random`. That is in every kernel with nftables; `numgen` is missing in that
+of Docker Desktop for macOS."""
 
 
 TCP_HEADER_BYTES = 20, 60
+"""The shortest and the longest header of TCP. The data begin somewhere between these offsets."""
 
 
 class Overwrite(NamedTuple):
@@ -39,6 +41,8 @@ def overwrite_rules(change: Overwrite) -> list[str]:
     """`nft` cannot search, so each position gets a rule. Linux computes the checksum of TCP after the firewall."""
 
     def field(offset: int, value: bytes, verb: str) -> str:
+        """Return a comparison (`==`) or a change (`set`) of bytes. `@th` counts bits from the start of the TCP
+        header."""
         return f" @th,{8 * offset},{8 * len(value)} {verb} 0x{value.hex()}" if value else ""
 
     shortest, longest = TCP_HEADER_BYTES

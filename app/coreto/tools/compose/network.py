@@ -48,7 +48,9 @@ while (1) {
 """Answers "no such name", or "no address" for the name of a container that is down (RFC 1035 §4.1.1). Every Debian
 image has Perl."""
 _HOLD_RULES = '{ echo "$0"; sleep infinity; } | nft --interactive'
+"""A shell command that loads the firewall rules in `$0`, and keeps `nft` running: the rules end with that process."""
 _AWAIT_TABLE = 'for try in $(seq 100); do nft list table inet "$0" | grep -q drop && exit; sleep 0.2; done; exit 1'
+"""A shell command that waits up to 20 s until the table `$0` has its rules."""
 
 
 class Networks:
@@ -70,6 +72,7 @@ class Networks:
         engine_options = () if self._engine.traits.is_podman else ("inhibit_ipv4=true",)
         for number, (network, pools) in enumerate(self._plan.networks().items()):
             name = self._plan.docker_name(network)
+            # Linux allows 15 characters in the name of a network device.
             bridge = f"co{self._run[-8:]}-{number}"
             options = [f"--opt=com.docker.network.bridge.{option}" for option in (*engine_options, f"name={bridge}")]
             options += [f"--{key.replace('_', '-')}={value}" for pool in pools for key, value in pool.items()]
@@ -77,6 +80,7 @@ class Networks:
             self._engine.run("network", "create", "--driver=bridge", "--internal", label, *options, name)
             self.bridges.append(bridge)
             address = [f"--ip={_last_address(pool['subnet'])}" for pool in pools[:1]]
+            # The visitor is started in the first network, and connected to the others.
             if number:
                 self._engine.run("network", "connect", *address, name, self.visitor)
             else:
@@ -155,6 +159,7 @@ class Networks:
                         threading.Thread(target=self._relay, args=ends, name="coreto-forward", daemon=True).start()
 
     def _relay(self, connection: socket.socket, relay: subprocess.Popen[bytes]) -> None:
+        """Copy the container's bytes to the connection, while a second thread copies the other way; then close both."""
         assert relay.stdout is not None
         inwards = threading.Thread(target=_relay_inwards, args=(connection, relay), name="coreto-forward", daemon=True)
         inwards.start()
@@ -179,5 +184,5 @@ def _relay_inwards(connection: socket.socket, relay: subprocess.Popen[bytes]) ->
 
 
 def _last_address(subnet: str) -> str:
-    """Fixed addresses are mostly the first ones of a subnet."""
+    """Return an address for the visitor. The project's fixed addresses are mostly the first ones of a subnet."""
     return str(ipaddress.ip_network(subnet, strict=False).broadcast_address - 1)

@@ -1,8 +1,13 @@
-"""Turns a project that `safety_checks` has accepted into the compose file that really runs.
+"""Turns a student's compose project, which `safety_checks` has accepted, into the compose file that really runs.
 
-Theory of operation. Every replica becomes a service of its own, so that one name means one container. Containers,
-volumes and networks get the name of the run in front, and the names that the programs know live on as network aliases.
-Images get names of ours, or `image: python:3.12` beside `build` would replace the user's own image.
+The project runs from a *copy* of its folder, so that it cannot change the original. A *run* is one such execution, with
+a unique name such as `coreto-1a2b3c4d`. The plan changes three things:
+
+- Every replica becomes a service of its own, so that one name means one container: `server-1`, `server-2`.
+- Containers, volumes and networks get the name of the run in front. The names that the programs know live on as network
+  aliases.
+- Images that are built get tags of Coreto's, or `image: python:3.12` beside `build` would replace the user's own image.
+  These tags begin with `coreto-tap`, after `coreto tap`, the command that watches a project's traffic.
 """
 
 from __future__ import annotations
@@ -28,13 +33,16 @@ CONTAINERS_MAX = 25
 JOINED_MAX = 10
 """Maximum replicas that are added while it runs."""
 RUN_LABEL = "coreto.run"
+"""Labels all that a run creates in Docker with the run's name, so that it can be found and removed."""
 IMAGE_LABEL = "coreto.tap"
+"""Labels the images that Coreto builds. They outlive the run."""
 VISITOR = "coreto"
 """The name of our own container in the project's networks."""
 LOG_SIZE = "20m"
 """Maximum size of the file in which Docker keeps the output of a container."""
 
 Model = dict[str, Any]
+"""A project, or a part of it such as one service, as `docker compose config` prints it in JSON."""
 
 
 class ProjectLimits(msgspec.Struct, frozen=True, kw_only=True):
@@ -184,7 +192,7 @@ class RunPlan:
         """Return the compose file for running. `resolvers`: the address in each network that gets the questions
         for unknown host names. No container waits for those in `held_back`."""
         volumes = self._model.get("volumes", {})
-        return _written(
+        return _as_compose_file(
             {
                 "services": {
                     name: self._service(container, resolvers, held_back) for name, container in self.containers.items()
@@ -197,14 +205,21 @@ class RunPlan:
         )
 
     def _name_images(self, origin: Path) -> dict[str, str]:
+        """Return the image that each service runs, and enter those that must be built into `self.builds`.
+
+        A tag is a hash of the original folder and of the build's settings, so the next run finds the image built.
+        """
         images = {}
         for service, settings in self.services.items():
             if "build" in settings:
                 build = json.dumps([settings["build"], settings.get("platform")], sort_keys=True)
+                # The copy's path differs in each run, so the original's replaces it. It is looked for as JSON has
+                # escaped it; `[1:-1]` drops the quotes.
                 same_in_every_run = build.replace(json.dumps(str(self.copy))[1:-1], str(origin))
                 digest = hashlib.sha256(os.fsencode(f"{origin}{same_in_every_run}")).hexdigest()
                 images[service] = f"coreto-tap:{digest[:16]}"
                 self.builds.setdefault(images[service], []).append(service)
+        # A service without `build` may name an image that another service builds. It then gets that tag too.
         renamed = {self.services[service].get("image"): image for service, image in images.items()}
         pulled_images = {
             name: service_settings["image"] for name, service_settings in self.services.items() if name not in images
@@ -212,11 +227,14 @@ class RunPlan:
         return images | {name: renamed.get(image, image) for name, image in pulled_images.items()}
 
     def _service(self, container: Container, resolvers: Mapping[str, str], held_back: Collection[str]) -> Model:
+        """Return the entry of one container in the compose file that runs. The arguments are those of `run_file`."""
         settings = self.services[container.service]
+        # 1. The memory limit: ours, unless the project asks for less.
         memory = self._limits.memory_mib << 20
         memory_setting = settings.get("mem_limit") or settings.get("deploy", {}).get("resources", {}).get("limits", {})
         requested_memory = int(memory_setting.get("memory", 0) if isinstance(memory_setting, dict) else memory_setting)
         memory = requested_memory if 0 < requested_memory < memory else memory  # to the engine, 0 and -1 mean no limit
+        # 2. The project's harmless settings (`KEPT`), and ours in place of the others.
         service = {key: value for key, value in settings.items() if key in KEPT and value is not None} | {
             "container_name": self.docker_name(container.name),
             "image": container.image,
@@ -238,12 +256,14 @@ class RunPlan:
         }
         if self._traits.can_limit:
             service |= {"mem_limit": memory, "memswap_limit": memory, "pids_limit": self._limits.processes}
+        # 3. A namespace that is shared as `service:NAME` must name a container, since each is now a service.
         for key in ("network_mode", "ipc", "pid"):
             if mode := settings.get(key):
                 kind, _colon, other = mode.partition(":")
                 service[key] = f"{kind}:{self._first_of(other)}" if other else mode
         if settings.get("healthcheck"):
             service["healthcheck"] = _with_long_timeouts(settings["healthcheck"])
+        # 4. The networks, unless the container has none or uses those of another.
         if "network_mode" in service:
             return service
         networks = {
@@ -254,9 +274,11 @@ class RunPlan:
         return service | {"networks": networks, "dns": [resolvers[next(iter(networks))]], "dns_search": ["."]}
 
     def _condition(self, condition: str) -> str:
+        """Return a condition of `depends_on`. If the engine runs no health checks, nobody may wait for one."""
         return "service_started" if condition == "service_healthy" and not self._traits.checks_health else condition
 
     def _aliases(self, container: Container, network: str) -> list[str]:
+        """Return the host names under which Compose itself would have made a container known in a network."""
         service = container.service
         links = [link.partition(":") for other in self.services.values() for link in other.get("links", ())]
         declared_aliases = (self.services[service]["networks"][network] or {}).get("aliases", ())
@@ -266,6 +288,7 @@ class RunPlan:
         )
 
     def _volumes(self, settings: Model) -> list[Model]:
+        """Return the mounts of a service. `selinux: z` lets containers read the copy on a system with SELinux."""
         mounts = [
             {key: mount[key] for key in ("type", "source", "target", "read_only", "volume", "tmpfs") if key in mount}
             | ({"bind": {"selinux": "z"}} if mount["type"] == "bind" else {})
@@ -295,6 +318,7 @@ class RunPlan:
         return list(pins.values())
 
     def _files(self, kind: str) -> Model:
+        """Return the project's `secrets` or `configs`, each with only its file or its content."""
         return {
             name: {"file": item["file"]} if "file" in item else {"content": item.get("content", "")}
             for name, item in self._model.get(kind, {}).items()
@@ -329,6 +353,7 @@ def _replicas(settings: Model) -> int:
 
 
 def _port(port: Model) -> tuple[int, int]:
+    """Return the port of the machine, or 0 if no single one is given, and the port of the container."""
     published = str(port.get("published", ""))
     host_port = int(published) if published.isdecimal() else 0
     return host_port, int(port["target"])
@@ -359,6 +384,6 @@ def _normalised(model: Model) -> Model:
     return model
 
 
-def _written(model: Model) -> str:
+def _as_compose_file(model: Model) -> str:
     """JSON is YAML; with every `$` doubled, Compose fills in no variable."""
     return json.dumps(model, indent=1, ensure_ascii=False).replace("$", "$$")

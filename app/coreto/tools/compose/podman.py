@@ -1,5 +1,9 @@
-"""Makes up for what Podman does differently: its bridges have an address, its own name server answers there, and its
-logs have a timestamp on each piece of a line and end too early."""
+"""Makes up for what Podman does differently from Docker.
+
+- Its logs have a timestamp on each piece of a long line (`without_inner_stamps`), and end too early (`FollowedLines`).
+- Its bridges have an address, through which a project could reach this machine (`host_firewall_rules`).
+- Its own name server answers on the bridges, where the lookups are captured (`OwnNamesFilter`).
+"""
 
 from __future__ import annotations
 
@@ -34,9 +38,10 @@ class FollowedLines:
 
     def __init__(self) -> None:
         self._counts: dict[str, int] = {}
+        """How many lines with each timestamp were followed, oldest first."""
 
     def note(self, stamp: str) -> bool:
-        """Note a line that was followed; it is always new."""
+        """Count a line of the first reading. Return True, as `is_new` does for a new line: either can filter a log."""
         if _STAMP.fullmatch(f" {stamp} ", 1):  # else it is a remark of the client
             self._counts[stamp] = self._counts.get(stamp, 0) + 1
             if len(self._counts) > STAMPS_KEPT:
@@ -84,10 +89,12 @@ class OwnNamesFilter:
         offset = 0
         kept_packets = []
         if self._order is None and len(data) >= _FILE_HEADER:
+            # A pcap file begins with a1 b2 in the byte order of its numbers.
             self._order = "big" if data[0] == 0xA1 else "little"
             offset = _FILE_HEADER
             kept_packets.append(data[:offset])
         while self._order and offset + _PACKET_HEADER <= len(data):
+            # Bytes 8 to 11 of a packet's header are its captured length.
             end = offset + _PACKET_HEADER + int.from_bytes(data[offset + 8 : offset + 12], self._order)
             if end > len(data):
                 break
@@ -98,6 +105,7 @@ class OwnNamesFilter:
         return b"".join(kept_packets)
 
     def _is_own_lookup(self, frame: bytes) -> bool:
+        # Bytes 12 and 13 of an Ethernet frame are its type; byte 9 of an IP header is its protocol.
         if len(frame) < _ETHERNET + _IP_MIN or frame[12:14] != _IPV4 or frame[_ETHERNET + 9] != _UDP:
             return False
         ip_header_bytes = 4 * (frame[_ETHERNET] & 15)

@@ -1,4 +1,8 @@
-"""Lets Compose read the copy of a project."""
+"""Reads a student's compose project by calling `docker compose config`, which merges its files and fills in variables.
+
+`copy` is the folder into which the project was copied. The files that it names are checked before Compose opens them
+(`references`), and its settings afterwards (`safety_checks`).
+"""
 
 from __future__ import annotations
 
@@ -64,6 +68,7 @@ def read_project(engine: Engine, copy: Path, file: Path, profiles: Sequence[str]
 
 
 def _config(engine: Engine, options: Sequence[str], folder: Path, copy: Path) -> Model:
+    """Run `docker compose config`, and return its output. Compose prints every `$` doubled."""
     try:
         output = engine.compose_without_environment(*options, "config", "--format=json", folder=folder)
     except ComposeError as error:

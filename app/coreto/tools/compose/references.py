@@ -34,6 +34,7 @@ _NOT_LOCAL = re.compile(r"^~|^[\w@.+-]{2,}:|^[\w-]+\.com/")
 _ANCHOR_AND_TAG = re.compile(r"([&!]\S*\s+)*")
 _INNER_QUESTION_MARK = re.compile(r"(?<=[^\s\[{,])\?")
 _STAND_IN = "\ue000"
+"""A private-use character that replaces `?` while PyYAML reads. It has the same length, so positions stay valid."""
 _PLAIN_TAG = re.compile(r"!reset|!override|tag:yaml\.org,2002:(?!binary)\w+")
 _INDENTATION = re.compile("^[ \u00a0]+(-[ \u00a0]+)?|(?<=:)\u00a0", re.MULTILINE)
 
@@ -45,6 +46,7 @@ def checked_references(files: Sequence[Path], folder: Path, fill: Callable[[str]
     waiting = list(files)
     seen = set(files)
     sentences = []
+    # For each file: its own text, and the text with the checked paths.
     texts: dict[Path, tuple[str, str]] = {}
     while waiting:
         file = waiting.pop()
@@ -93,6 +95,8 @@ def clean_text(file: Path, folder: Path) -> str:
 
 
 def _with_paths(text: str, paths: dict[yaml.Node, Path]) -> str:
+    """Return the text with each node replaced by its path. The last comes first, so that earlier positions stay
+    valid."""
     for node in sorted(paths, key=lambda path_node: -path_node.start_mark.index):
         start = node.start_mark.index
         end = node.end_mark.index
@@ -152,6 +156,7 @@ def _mapping_entries(node: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
 
 
 def _check_plain(document: yaml.Node) -> None:
+    """Raise `ValueError` if a document has an unusual YAML tag, or too many values."""
     waiting = [document]
     for _count in range(VALUES_MAX):
         if not waiting:
@@ -167,6 +172,7 @@ def _check_plain(document: yaml.Node) -> None:
 
 
 def _paths(key: str, node: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
+    """Yield each path in the value of a setting, which is a text, a list or a mapping, with the setting's name."""
     if isinstance(node, yaml.SequenceNode):
         for item in node.value:
             yield from _paths(key, item)
@@ -177,6 +183,7 @@ def _paths(key: str, node: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
                 raise RefusedError([_("An include with project_directory or several paths is not supported.")])
             if name not in _NAMING_NO_FILE:
                 yield from _paths(name if name == "env_file" else key, value)
+    # YAML's spellings of null name no file, unless they are in quotes.
     elif node.value not in ("", "~", "null") or (node.value and getattr(node, "style", None)):
         yield key, node
 

@@ -1,4 +1,15 @@
-"""One run of a project: `with Run(…) as run`, then `build`, `start`, and faults."""
+"""One run of a student's compose project in the user's Docker or Podman (the "engine").
+
+    with ProjectRun(engine, folder, observer) as run:   # copies the project, and checks that it is safe
+        run.build()
+        run.start()                                     # the observer gets packets, log lines and exits
+        run.kill("server-1")                            # a fault
+
+Leaving the block removes all containers, networks and files. The "visitor" is Coreto's own container in the project's
+networks, through which this machine reaches the project's ports.
+
+Several methods call `self.state(name)` and ignore the result: it raises `ComposeError` for an unknown name.
+"""
 
 from __future__ import annotations
 
@@ -69,6 +80,7 @@ class ProjectRun:
         self._fault_lock = threading.RLock()
         """One fault at a time."""
         self._links: dict[tuple[str, str, str], AnyLinkFault] = {}
+        """The faults in force between containers, by source, target and kind of fault."""
         self._started_watch: ProjectWatch | None = None
         self._exits = ExitStack()
 
@@ -129,6 +141,7 @@ class ProjectRun:
             helper_job = BuildJob(
                 (VISITOR,), ("build", *build_options(traits), f"--tag={helper.IMAGE}", context), helper.IMAGE
             )
+            # `str()` is the empty string: nothing gives this build a reason to stop.
             build(self._engine, [helper_job], seconds, report, str)
         self._networks.create()
         self._gauges.begin(self._networks.visitor)
@@ -230,10 +243,10 @@ class ProjectRun:
         if not self._engine.traits.can_pause:
             engine = self._engine.traits.name
             raise ComposeError(_("{engine} cannot pause containers, so /pause does not work.", engine=engine))
-        self._switch(name, "pause", Pause(name).event(), "paused")
+        self._pause_or_resume(name, "pause", Pause(name).event(), "paused")
 
     def resume(self, name: str) -> None:
-        self._switch(name, "unpause", Resume(name).event(), "running")
+        self._pause_or_resume(name, "unpause", Resume(name).event(), "running")
 
     def restart(self, name: str) -> None:
         """Start a container with the files that it had; if it is running, kill it first."""
@@ -297,6 +310,7 @@ class ProjectRun:
             raise ComposeError(self.end_reason)
 
     def _pull_jobs(self) -> list[BuildJob]:
+        # By image and platform. The inner dict is a set that keeps its order.
         services_by_image: dict[tuple[str, str], dict[str, None]] = {}
         for container in self.containers.values():
             if container.image not in self._plan.builds:
@@ -369,6 +383,8 @@ class ProjectRun:
             raise ComposeError(_("{name} is down: type /restart {name} to start it.", name=name))
 
     def _end_containers(self, names: Sequence[str], *command: str, is_noted: bool = True) -> None:
+        """Run a command such as `kill` on containers, and wait until their exits have been seen. `is_noted`: whether a
+        `Kill` event is recorded; a restart has an event of its own."""
         with self._fault_lock:
             with self.lock:
                 for name in names:
@@ -389,7 +405,8 @@ class ProjectRun:
         """Ask the engine: a container may have exited by itself a moment ago."""
         return bool(self._engine.inspect(self._plan.docker_name(name))[0]["State"]["Running"])
 
-    def _switch(self, name: str, command: str, event: Event, state: State) -> None:
+    def _pause_or_resume(self, name: str, command: str, event: Event, state: State) -> None:
+        """Pause or resume a container with `command` and record `event`, unless it is in `state` already."""
         with self._fault_lock:
             self._require_running(name)
             if self.state(name) != state:
@@ -400,11 +417,13 @@ class ProjectRun:
                     self._record_event(event)
 
     def _apply_link_faults(self, links: dict[tuple[str, str, str], AnyLinkFault]) -> None:
+        """Make these the faults in force, and record an event for each that begins or ends."""
         with self.lock:
             addresses = dict(self._watch.addresses)
         try:
             self._firewalls.apply(list(links.values()), addresses)
         except ComposeError:
+            # A container may have exited a moment ago: try again without those that are gone.
             alive = {
                 name: container_addresses for name, container_addresses in addresses.items() if self._is_alive(name)
             }

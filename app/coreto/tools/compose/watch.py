@@ -43,7 +43,10 @@ State = Literal["created", "running", "paused", "killed", "down"]
 
 
 class Observer(Protocol):
-    """Receives what happens, always under the watch's lock. Times are Unix seconds on the engine's clock."""
+    """Receives what happens, always under the watch's lock. Times are Unix seconds on the engine's clock.
+
+    `name` tells which container has an IP address. `tick` says that all events that have arrived were delivered.
+    """
 
     def feed(self, data: bytes, source: int = 0) -> None:
         """Take the next piece of the pcap stream of network number `source`."""
@@ -169,6 +172,7 @@ class ProjectWatch:
             self._on_lost(str(error) if isinstance(error, ComposeError) else repr(error))
 
     def _deliver_waiting(self) -> None:
+        """Deliver the queued events, after asking the engine for new addresses if any container may have started."""
         batch = []
         with suppress(queue.Empty):
             batch.append(self._events.get(timeout=SLICE_SECONDS))
@@ -192,7 +196,9 @@ class ProjectWatch:
             self._lock.notify_all()
 
     def _on_start(self, name: str, details: dict[str, Any]) -> None:
+        """Take what `docker inspect` says of a container. If it has started anew, report that and follow its log."""
         started_at = details["State"]["StartedAt"]
+        # A container that never ran has a start in the year 1.
         if started_at.startswith("0001") or started_at == self._start_stamps.get(name):
             return
         since = f"--since={self._end_stamps.get(name, 1)}"
@@ -254,6 +260,7 @@ class ProjectWatch:
         return None
 
     def _capture(self, process: subprocess.Popen[bytes], source: int, start_result: queue.Queue[str]) -> None:
+        """Queue the packets of one `tcpdump`. First `start_result` gets "" if it listens, or else its error."""
         assert process.stdout is not None
         assert process.stderr is not None
         last_line = "tcpdump"
@@ -267,7 +274,7 @@ class ProjectWatch:
         raise ComposeError(_("The capture has ended, probably because Docker was stopped."))
 
     def _follow(self, process: subprocess.Popen[bytes], name: str, since_option: str) -> None:
-        """`since_option` leaves out the container's earlier runs."""
+        """Queue the lines of a container's log, and then its exit. `since_option` leaves out its earlier runs."""
         assert process.stdout is not None
         followed_lines = FollowedLines()
         self._read_log(process.stdout, name, followed_lines.note)

@@ -51,6 +51,7 @@ class Workspace:
         try:
             make_folder(workspace.path)
             workspace._lock.take()
+            # Other runs look only at folders with this file, so none removes a folder that is not yet locked.
             (workspace.path / "locked").touch()
             others = [cls(engine, mark.parent) for mark in home.glob(f"{PREFIX}*/locked")]
         except OSError as error:

@@ -1,11 +1,31 @@
-"""The steps for checking a client.
+"""The steps for checking a student's chat client.
 
-Theory of operation. The client is connected to a real cluster through taps, which record each message (see `relays`).
-An `Operator` types into it. Each step ends as soon as the expected messages are in the record. The rules judge the
-client afterwards.
+The client is connected to a real cluster through *taps*: relays that record each message, and disturb it as the fields
+of `Interference` say. An `Operator` types into the client. Each step ends as soon as the expected messages are in the
+record. The rules judge that record afterwards; C2 to C17 are their numbers in `rules/client_rules.py` and
+`rules/screen_rules.py`. A client that sends messages which nobody typed is a *bot*, and gets other steps.
 
-If a client gets stuck, the cause may be the dialect of our replies or publications. The checker then starts it again
-with another dialect. If that helps, the cause is proven, and the check goes on in the client's dialect.
+A *dialect* is a program's own choice of names, status words and formats. If a client gets stuck, the cause may be the
+dialect of our replies or publications. The checker then starts it again with another. If that helps, the cause is
+proven, and the check goes on in the client's dialect.
+
+Each test message has a *token*, a unique word such as `banana101`, by which it is found on the wire and on the screen.
+The steps also record *actions*, by which the rules know what the checker did and saw:
+
+    started, working       the client was started; it has passed the first step
+    joined                 it was told to join a channel
+    bot, bot watched       it is a bot; its rounds of messages have been watched
+    exited on reply        it exited after a reply
+    other replies          it needs replies in another dialect
+    joins by creating      it needs success when it creates a channel that exists
+    said                   another user sent it a message
+    tried, understood      a publication in another dialect was sent; the client showed it
+    lead, lead shown       a publication had a Lamport value far ahead; the client showed it, and then wrote
+    said aside             a direct message went to `anabela`, which the client of `ana` must not show
+    repeated, dropped      a publication was delivered twice; or not at all
+    garbage, garbage over  bytes that are no message were published; that step has ended
+    after …                an ordinary message followed one of these, to see that the client still listens
+    refused, silence       its message was answered with an error; or not at all
 """
 
 from __future__ import annotations
@@ -139,15 +159,19 @@ class ClientSteps:
         self._other_users = RequestSender(socket, "broker", "", recorder)
         self._token_count = 0
         self._may_retry = operator.is_automatic and interference.translates
+        """Whether other dialects may be tried: the checker does the typing, and the taps may translate."""
         self._publishes = "publish" in job.edition.demands
         self._is_bot = False
         self._has_subscribed = False
+        """Whether the client has subscribed to all that it needs in any of its starts."""
 
     def close(self) -> None:
         """Close the connection over which the checker sends messages as other users."""
         self._other_users.socket.close()
 
     def steps(self) -> Iterator[CheckStep]:
+        """Yield the steps, each with the rules that need it. The first must have run before the next is asked for,
+        because it finds out whether the client is a bot."""
         yield CheckStep(self._begin)
         if self._is_bot:
             yield CheckStep(self._watch_bot, {"C16"}, tries=1)
@@ -168,7 +192,11 @@ class ClientSteps:
     # The start.
 
     def _begin(self) -> None:
-        """Make the client log in, join a channel if it can, and send a message."""
+        """Make the client log in, join a channel if it can, and send a message.
+
+        If it got replies, but does not write or does not subscribe, it is started again with replies in other dialects.
+        Raise `StuckError` if it cannot be made to write.
+        """
         has_logged_in = self._other_users.ask("login", user=self._names.other, jump=CLOCK_JUMP) is not None
         if not has_logged_in or not all(self._other_users.ask("channel", channel=channel) for channel in CHANNELS):
             raise StuckError(_("The server does not answer the requests of the assignment."))
@@ -178,11 +206,13 @@ class ClientSteps:
             and self._may_retry
             and (answered_calls := self._answered_calls())
         ):
+            # A client that still runs is probably stuck on its first reply; one that exited, on its last.
             suspect_call = answered_calls[0] if self._operator.is_alive else answered_calls[-1]
             evidence = suspect_call.evidence
             reason = self._operator.failure_reason()
             if not is_working and not self._operator.is_alive:
                 self._recorder.record_action("exited on reply", evidence, why=reason)
+            # If no dialect helps, a client that wrote and only failed to subscribe goes on in the original one.
             is_working = self._try_other_replies(evidence) or (is_working and self._start_and_write())
             if not is_working:
                 raise StuckError(reason)
@@ -235,10 +265,11 @@ class ClientSteps:
         return bool(self._answered_calls("login", *WRITES))
 
     def _repeats_login(self) -> bool:
+        """Whether the client logs in again and again without writing, so that waiting longer is useless."""
         return len(self._answered_calls("login")) >= LOGINS_MAX and not self._answered_calls(*WRITES)
 
     def _is_subscribed(self) -> bool:
-        """Wait until the client has subscribed to all that it needs."""
+        """Wait until the client has subscribed to its user and to the channel it joined; return whether it has."""
         if self._is_bot or "subscribe" not in self._job.edition.demands:
             return True
         record = self._recorder.snapshot()
@@ -263,14 +294,18 @@ class ClientSteps:
         return any(self._start_and_write() and self._is_subscribed() for _try in range(tries))
 
     def _try_other_replies(self, evidence: tuple[ProgramMessage, ...]) -> bool:
-        """Start the client with replies in other words until it works; return whether it does."""
+        """Start the client with replies in other words until it works; return whether it does.
+
+        Two causes are tried. If its `channel` was refused, it may join channels by creating them. If it exited, never
+        wrote, or printed an error, it may expect other words in the replies.
+        """
         original_dialect = self._interference.dialect
         channel_calls = self._answered_calls("channel")
         is_refused = any(call.reply and outcome_of(body_of(call.reply)) is False for call in channel_calls)
         has_complained = (
             not self._operator.is_alive
             or not self._answered_calls(*WRITES)
-            or self._complains(self._answered_calls()[0])
+            or self._has_complained_since(self._answered_calls()[0])
         )
         candidates = [JOINING_DIALECT] if is_refused else []
         if has_complained:
@@ -288,7 +323,8 @@ class ClientSteps:
         current_values = msgspec.json.decode(msgspec.json.encode(self._interference.dialect))
         self._interference.dialect = read_dialect([current_values, *values])
 
-    def _complains(self, call: RequestAndReply) -> bool:
+    def _has_complained_since(self, call: RequestAndReply) -> bool:
+        """Whether the client has printed something like an error since this request."""
         output = self._recorder.snapshot().output(call.request.time)
         return COMPLAINT.search(output) is not None
 
@@ -309,7 +345,7 @@ class ClientSteps:
         for goal, services in goals.items():
             self._restart_if_exited()
             if goal == "write" or self._operator.offers(goal):
-                text = self._token() if goal == "create" else self._text()
+                text = self._take_token() if goal == "create" else self._text()
                 self._operator.operate_until(goal, text, self._writes_after(self._recorder.now, services), GOAL_SECONDS)
                 self._operator.wait_until_quiet()
                 if not self._operator.is_alive and goal in ("users", "channels", "create"):
@@ -319,20 +355,27 @@ class ClientSteps:
     def _try_other_statuses(self) -> None:
         """Find out whether the client reports a message as refused because it expects another word than `OK`."""
 
-        def complains() -> bool:
+        def write_and_see_complaint() -> bool:
+            """Make the client publish a message; return whether it then prints an error, or has never published."""
             self._write()
             self._operator.wait_until_quiet()
-            return all(map(self._complains, self._answered_calls("publish")[-1:]))
+            return all(map(self._has_complained_since, self._answered_calls("publish")[-1:]))
 
-        if not self._may_retry or not self._publishes or not complains() or not self._answered_calls("publish"):
+        if (
+            not self._may_retry
+            or not self._publishes
+            or not write_and_see_complaint()
+            or not self._answered_calls("publish")
+        ):
             return
         original_dialect = self._interference.dialect
         evidence = self._answered_calls("publish")[-1].evidence
+        # A dialect is the cause only if the complaint ends with it, and returns without it.
         for values in REPLY_DIALECTS:
             self._extend_dialect(values)
-            is_satisfied = not complains()
+            is_satisfied = not write_and_see_complaint()
             self._interference.dialect = original_dialect
-            if is_satisfied and complains():
+            if is_satisfied and write_and_see_complaint():
                 status = values["replies"].get("status")
                 needed_values = {"replies": {"status": {"OK": status["OK"]}}} if status else values
                 self._extend_dialect(needed_values)
@@ -340,6 +383,7 @@ class ClientSteps:
                 return
 
     def _write(self) -> bool:
+        """Make the client send a message; return whether it does."""
         self._restart_if_exited()
         return self._operator.operate_until("write", self._text(), self._writes_after(self._recorder.now), GOAL_SECONDS)
 
@@ -348,6 +392,8 @@ class ClientSteps:
         messages_max = ROUNDS_TO_ONE_MAX * (self._job.edition.numbers.burst or 1)
         while self._await_bot():
             rounds = bot_rounds(self._recorder.snapshot())
+            # Enough rounds were seen, or more will not come: the bot does not publish, or keeps to one channel, or has
+            # sent far more than its rounds need.
             if (
                 len(rounds) > BOT_ROUNDS
                 or not rounds
@@ -402,6 +448,8 @@ class ClientSteps:
             self._interference.pass_only = b""
 
     def _try_other_publications(self, action: CheckerAction) -> None:
+        """Publish a sample in each known dialect, and adopt the first that the client shows. `action` is the last
+        message that it did not show. Meanwhile the tap lets only the sample through."""
         for number in range(len(list(other_publications(self._sample_publication())))):
             self._interference.pass_only = (
                 b"nothing yet"  # the client's own first message would come back in our format
@@ -426,7 +474,7 @@ class ClientSteps:
     def _sample_publication(self) -> Publication:
         topic = self._topic()
         return Publication(
-            topic, topic == self._user(), self._names.other, self._token(), 1, 1, "", time.time(), CLOCK_JUMP
+            topic, topic == self._user(), self._names.other, self._take_token(), 1, 1, "", time.time(), CLOCK_JUMP
         )
 
     def _topic(self) -> str:
@@ -441,9 +489,10 @@ class ClientSteps:
         return self._operator.shows_message(self._publish(name), SHOWN_SECONDS)
 
     def _publish(self, name: str) -> CheckerAction:
+        """Send the client a message as another user, and record that as an action with this name."""
         self._restart_if_exited()
         other = self._names.other
-        token = self._token()
+        token = self._take_token()
         topic = self._topic()
         text = f"{self._random.choice(GREETINGS)}, {token} 🎉\n{self._random.choice(QUESTIONS)}"
         action = self._recorder.record_action(name, user=other, token=token, text=text)
@@ -468,7 +517,7 @@ class ClientSteps:
             is_listening = self._has_shown_a_message()
         if not is_listening:
             return
-        self._interference.lead = self._next_token().encode()
+        self._interference.lead = self._peek_token().encode()
         action = self._publish("lead")
         if self._operator.shows_message(action, SHOWN_SECONDS):
             self._recorder.pause(SHOWN_SECONDS / 5)  # a client may print first, and set its clock afterwards
@@ -487,7 +536,7 @@ class ClientSteps:
         if not self._has_shown_a_message():
             return
         user = self._user()
-        token = self._token()
+        token = self._take_token()
         namesake = self._names.namesake if self._names.namesake.startswith(user) else f"{user}bela"
         self._other_users.ask("login", user=namesake)
         self._recorder.record_action("said aside", token=token, other=namesake, topic=user)
@@ -499,16 +548,17 @@ class ClientSteps:
         in the sequence numbers."""
         if not self._has_shown_a_message():
             return
-        self._interference.repeat = self._next_token().encode()
+        self._interference.repeat = self._peek_token().encode()
         repeated = self._publish("repeated")
         self._publish_and_wait_until_shown("after repeat")
         self._operator.shows_message(repeated, SHOWN_SECONDS / 2)
-        self._interference.drop = self._next_token().encode()
+        self._interference.drop = self._peek_token().encode()
         dropped = self._publish("dropped")
         self._publish_and_wait_until_shown("after drop")
         self._operator.shows_message(dropped, SHOWN_SECONDS / 2)
 
     def _publish_garbage(self) -> None:
+        """Publish bytes that are no message, and then a message that the client must still show."""
         if not self._has_shown_a_message():
             return
         self._restart_if_exited()
@@ -526,6 +576,7 @@ class ClientSteps:
     # Requests that fail.
 
     def _refuse_a_message(self) -> None:
+        """Answer the client's next message with an error, and give it time to tell its user."""
         self._restart_if_exited()
         self._operator.wait_until_quiet()
         reason = _("The channel is closed for today.")
@@ -541,6 +592,7 @@ class ClientSteps:
             self._recorder.record_action("refused", evidence, text=text, reason=reason, ended=self._exit_reason())
 
     def _withhold_reply(self) -> None:
+        """Leave the client's next message unanswered, and wait whether it sends anything again."""
         if self._is_bot and not self._operator.is_alive:
             return
         self._restart_if_exited()
@@ -582,19 +634,21 @@ class ClientSteps:
         return reached
 
     def _user(self) -> str:
+        """Return the name with which the client last logged in, or else the one that the checker types."""
         names = [meaning_of(call.request).data.get("user") for call in self._answered_calls("login")]
         return names[-1] if names and isinstance(names[-1], str) else self._names.user
 
     def _text(self) -> str:
-        return f"oi {self._token()}"
+        return f"oi {self._take_token()}"
 
-    def _token(self) -> str:
-        token = self._next_token()
+    def _take_token(self) -> str:
+        """Return a new token."""
+        token = self._peek_token()
         self._token_count += 1
         return token
 
-    def _next_token(self) -> str:
-        """Return the unique word that the next test message will contain."""
+    def _peek_token(self) -> str:
+        """Return the token that the next test message will contain, without using it up."""
         return f"{TOKEN_WORDS[self._token_count % len(TOKEN_WORDS)]}{self._token_count + 100}"
 
 
@@ -609,6 +663,7 @@ def _is_typed(call: RequestAndReply, record: ProgramRecord) -> bool:
 
 
 def _sends_again(record: ProgramRecord) -> bool:
+    """Whether the client has sent a request after the one whose reply was withheld."""
     requests = record.messages("broker", sent=True)
     withheld_at = next((message.time for message in requests if message.withheld), float("inf"))
     return requests[-1].time > withheld_at

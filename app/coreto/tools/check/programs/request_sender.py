@@ -1,4 +1,13 @@
-"""Sends the checker's own requests, in a style that the program under test understands."""
+"""Sends the checker's own requests to a student's program, in a style that the program understands.
+
+The checker plays a client or the broker towards a server, and a server towards a reference. A request has one of two
+forms on the wire:
+
+    ["", body]                  as from a client
+    ["checker-7", "", body]     as from a broker, if `RequestSender.forward` is set; 7 numbers the request
+
+With the routing frame, a late reply to an earlier request is recognised and dropped.
+"""
 
 from __future__ import annotations
 
@@ -53,13 +62,14 @@ class RequestSender:
         self.is_alive: Callable[[], bool] = lambda: True
         """Returns whether the program is still running."""
         self.forward: Callable[[Frames], object] | None = None
-        """If it is set, requests have a routing frame, as they have behind a broker. It is called with the replies to
-        other programs' requests."""
+        """Set this to act as a broker. Requests then have a routing frame, and the function is called with each reply
+        that belongs to another program's request."""
         self.is_waiting = False
+        """Whether `ask_raw` is waiting for a reply. Replies at other times are dropped."""
         self.is_fresh = True
         """Whether the program has just started. It then has twice the time for its reply."""
         self.last_exchange: tuple[ProgramMessage, ...] = ()
-        """The latest request, and its reply if there was one."""
+        """`(request,)` while the latest request has no reply, and then `(request, reply)`."""
         self._hop: Hop = hop
         self._program = program
         self._recorder = recorder
@@ -74,6 +84,7 @@ class RequestSender:
         return self.ask_raw(self.encode_request(service, data, self.clock), self._recorder.extended_timeout(seconds))
 
     def encode_request(self, service: str, data: Mapping[str, object], clock: int) -> bytes:
+        """Return the body of a request, in the current style and with the program's own names."""
         fields = with_synonyms(data) if self.style.synonyms else dict(data)
         fields |= {
             program_name: data[our_name]
@@ -98,6 +109,7 @@ class RequestSender:
         send(self.socket, (*route, DELIMITER, raw))
         self.is_waiting = True
         deadline = self._recorder.deadline(seconds)
+        # Until the reply is there. One more poll follows the decision to give up, so a last reply is not missed.
         while len(self.last_exchange) == 1:
             is_over = deadline.is_over or not self.is_alive() or is_hopeless()
             self.socket.poll(int(POLL_SECONDS * 1000))
@@ -111,12 +123,13 @@ class RequestSender:
         self.is_fresh = False
         reply = content_of(self.last_exchange[1].frames[-1])
         clock = number_at(reply)
+        # A huge value is not adopted: later requests would overflow a program that counts in 32 bits.
         if clock is not None and clock < 2**31:
             self.clock = max(self.clock, clock)
         return reply
 
     def collect(self) -> None:
-        """Take the replies that have arrived."""
+        """Take the replies that have arrived: keep the one that is awaited, and pass on those for other programs."""
         for frames in receive_all(self.socket, DRAIN_MAX):
             number = frames[0].removeprefix(ROUTE_PREFIX)
             if self.forward and not (frames[0].startswith(ROUTE_PREFIX) and number.isdigit()):
@@ -125,6 +138,7 @@ class RequestSender:
                 self.last_exchange += (self._record(frames[-1], self._number, sent=True),)
 
     def _record(self, raw: bytes, number: int, *, sent: bool) -> ProgramMessage:
+        """Record a message. `sent` is seen from the program under test: false for our request, true for its reply."""
         message = ProgramMessage(
             time=self._recorder.now,
             program=self._program,

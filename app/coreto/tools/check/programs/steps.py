@@ -1,7 +1,8 @@
-"""The steps of a check.
+"""Runs the steps of the check of one program.
 
-If a rule fails while the computer is busy, the step is repeated, and only the last attempt counts. If the check
-ends early through no fault of the program, no rule with a step left to take is called ok.
+A step does something to the program, such as withholding a reply, and leaves a record. Rules judge that record. If a
+rule fails while the computer is busy, the step is repeated, and only the last attempt counts. If the check ends early
+through no fault of the program, no rule with a step left to take is called ok.
 """
 
 from __future__ import annotations
@@ -50,6 +51,7 @@ def take_steps(job: CheckJob, steps: Iterable[CheckStep], recorder: CheckRecorde
 
 
 def _run_until_certain(job: CheckJob, step: CheckStep, recorder: CheckRecorder) -> None:
+    """Run a step if a wanted rule needs it. Repeat it if one of its rules did not pass while the computer was busy."""
     concerned = tuple(needed_rules(job).intersection(step.rules))
     if step.rules and not concerned:
         return
