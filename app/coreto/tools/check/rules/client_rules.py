@@ -1,4 +1,12 @@
-"""The rules for the requests of clients and bots: their form, their clocks and their order."""
+"""The rules for the requests of a student's client: their form, their Lamport clocks and their order.
+
+Each rule is a function, followed by the `Rule` with its number and texts. The function yields a `Violation` for each
+fault, or raises `NotSeenError` if the situation never arose. `record.actions(name)` are the checker's notes of what it
+did and saw; `programs/client_steps.py` lists their names. `body_of` is a message as it was sent, and `meaning_of` is
+the same with the assignment's names for services and fields. A *bot* is a client that sends by itself.
+
+A request's `connection` begins with the number of the client's start and a colon, so that prefix names one process.
+"""
 
 from __future__ import annotations
 
@@ -39,6 +47,7 @@ def _requests(record: ProgramRecord) -> list[ProgramMessage]:
 
 
 def _is_one_map(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that each request is one frame: a MessagePack map with `service` and `data`."""
     for message in _requests(record):
         content = body_of(message)
         if len(message.frames) != 1:
@@ -64,6 +73,7 @@ C1 = Rule(
 
 
 def _names_fields(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that services and fields have the assignment's names, and that the fields are text."""
     requests = _requests(record)
     used_services = {body_of(message).service for message in requests}
     for message in requests:
@@ -122,6 +132,7 @@ C2 = Rule(
 
 
 def _has_timestamp_and_clock(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that each request has `timestamp` and `clock`. If any has a clock, the rules about clocks can go on."""
     for message in _requests(record):
         content = body_of(message)
         for field, demand in (("timestamp", "timestamp"), ("clock", "clock-field")):
@@ -147,6 +158,7 @@ C3 = Rule(
 
 
 def _has_whole_clock(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that `clock` is a whole number from 0 to `CLOCK_MAX`."""
     for message in _requests(record):
         value = body_of(message).data.get("clock")
         number = number_at(body_of(message))
@@ -174,6 +186,7 @@ C4 = Rule(
 
 
 def _increments_clock(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that each request has a higher clock value than the one before, and does not just repeat a reply's."""
     calls = record.calls("broker")
     pairs = [pair for pair in pairwise(calls) if _is_in_order(*pair)] or list(_next_on_connection(calls))
     if not pairs:
@@ -219,6 +232,7 @@ C5 = Rule(
 
 
 def _follows_replies(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that a request's clock value is above that of the reply before it, where that reply was ahead."""
     calls = record.calls("broker")
     has_compared = False
     for before, after in _next_on_connection(calls):
@@ -277,6 +291,7 @@ C6 = Rule(
 
 
 def _follows_publications(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that the client adopts the clock of a publication that the checker set far ahead ("lead shown")."""
     if record.actions("bot") and not record.actions("lead shown"):
         raise NotApplicableError  # a bot need not read publications
     for action in record.actions("lead shown"):
@@ -318,6 +333,7 @@ C7 = Rule(
 
 
 def _logs_in(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that the client logs in before it writes, and writes under that name."""
     names: set[str] = set()
     for message in _requests(record):
         content = meaning_of(message)
@@ -328,6 +344,7 @@ def _logs_in(record: ProgramRecord) -> Iterator[Violation]:
         elif content.service in WRITES and not names:
             sentence = _("The client sent '{service}' before 'login'.", service=content.service)
             yield Violation(sentence, (message,), "service")
+        # "None" stands for a login without `user`; the client's name is then unknown.
         elif content.service in WRITES and isinstance(name, str) and "None" not in names:
             if name.casefold() in {known_name.casefold() for known_name in (*names, *record.typed_lines(), "")}:
                 continue  # the checker may have typed another name than the program asked for
@@ -357,6 +374,7 @@ C8 = Rule(
 
 
 def _subscribes(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that the client subscribes to its user's name, and to the channel that it joins."""
     logins = [
         request
         for request in _requests(record)
@@ -422,6 +440,7 @@ def bot_rounds(record: ProgramRecord) -> list[list[ProgramMessage]]:
 
 
 def _sends_in_cycles(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that a bot keeps running, and sends whole bursts of messages to existing channels that it picks anew."""
     rounds = bot_rounds(record)
     bot = record.actions("bot")[0]
     observation = record.actions("bot watched")[0]
@@ -468,6 +487,7 @@ C16 = Rule(
 
 
 def _reads_replies(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that the client neither exits on a correct reply, nor needs other words in it."""
     for action in record.actions("other replies"):
         sentence = _(
             "The client does not understand the reply to '{service}'. It works with replies in other words.",
@@ -499,3 +519,4 @@ C17 = Rule(
 )
 
 CLIENT_RULES = (C1, C17, C2, C3, C4, C5, C6, C8, C9, C10, C7, C11, C12, C13, C14, C15, C16)
+"""Each rule comes after those that it needs."""

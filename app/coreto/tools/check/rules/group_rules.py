@@ -1,4 +1,10 @@
-"""The rules for what servers do together: reference, clocks, election and replication."""
+"""The rules for what several copies of a student's server do together: heartbeats, clocks, election and replication.
+
+A *copy* is one running instance of the server. The *reference* is the program that gives ranks and receives heartbeats.
+Each rule is a function, followed by the `Rule` with its number and texts. The function yields a `Violation` for each
+fault, or raises `NotSeenError` if the situation never arose. `record.actions(name)` are the checker's notes of what it
+did and saw, which `programs/server_group_steps.py` writes.
+"""
 
 from __future__ import annotations
 
@@ -33,6 +39,7 @@ def _actions_with_several_copies(record: ProgramRecord, name: str) -> list[Check
 
 
 def _reports_to_reference(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that the server asks the reference for its rank, and sends repeated heartbeats with `user` and `clock`."""
     action = record.actions("listened")[0]
     requests = record.messages("reference", sent=True)
     heartbeat_names = [
@@ -44,6 +51,7 @@ def _reports_to_reference(record: ProgramRecord) -> Iterator[Violation]:
         yield Violation(_("The server never sent anything to the reference."))
     elif not rank_requests:
         yield Violation(_("The server never asked the reference for its 'rank'."), tuple(requests[:1]), "service")
+    # No name occurs twice, so no copy has sent a second heartbeat.
     elif len(set(heartbeat_names)) == len(heartbeat_names):
         sentence = _("No copy of the server sent two heartbeats in {seconds} s.", **action.details)
         yield Violation(sentence, tuple(requests[-1:]), "service", demand="heartbeat", blocks=False)
@@ -77,6 +85,7 @@ S7 = Rule(
 
 
 def _corrects_clock(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that a wrong clock gets corrected; if none was measured, that the copies ask each other for the time."""
     for action in record.actions("clock"):
         if abs(float(action.details["after"])) > CLOCK_TOLERANCE_SECONDS:
             yield Violation(
@@ -122,6 +131,7 @@ S8 = Rule(
 
 
 def _elects(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that the copies announce one new coordinator after the checker has killed the old one."""
     action = _actions_with_several_copies(record, "election")[0]
     names = [coordinator_in(message) for message in action.evidence]
     if not names:
@@ -165,9 +175,11 @@ S9 = Rule(
 
 
 def _replicates(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that each copy has the data of the others in its own files, also after it was down."""
     action = _actions_with_several_copies(record, "spread")[0]
     if record.actions("shares files"):
         sentence = _("The copies have the same data only if they share one folder. If that disk fails, all is lost.")
+        # Two results are offered: wrong if the assignment has this demand, and else fragile.
         yield Violation(sentence, demand="own-files")
         yield Violation(sentence, result="fragile")
     elif action.details["missing"]:

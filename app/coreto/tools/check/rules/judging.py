@@ -1,7 +1,10 @@
-"""How the rules judge the record of one program.
+"""How the rules judge the record of one student's program.
 
-A rule's function reads an `ProgramRecord`. It yields a `Violation` for each way in which the program breaks the rule,
-the clearest first. It raises `NotSeenError` if the check never reached the situation that the rule is about.
+A rule's function reads a `ProgramRecord`: the program's messages and output, and the checker's *actions*, named notes
+of what it did and saw. The function yields a `Violation` for each way in which the program breaks the rule, the
+clearest first. It raises `NotSeenError` if the check never reached the situation that the rule is about.
+
+A violation is wrong only if it breaks a *demand*, a requirement of the *edition*, which is one year's assignment.
 """
 
 from __future__ import annotations
@@ -53,6 +56,7 @@ def judge(
 ) -> tuple[ProgramVerdict, ...]:
     """Return the verdict of every rule that applies to this program. If `only_rules` is not empty, return only the
     verdicts of the rules with these numbers. A rule must come after the rules that it needs."""
+    # The values of `Rule.only_for` that fit this program; "" is that of a rule for all.
     kinds = {"", "bot" if record.actions("bot") else "person", "copies" if record.actions("several") else ""}
     verdicts: list[ProgramVerdict] = []
     failed_rules: set[str] = set()
@@ -118,6 +122,7 @@ def _worst_violation(rule: ProgramRule, record: ProgramRecord, edition: Edition)
 
 
 def _why_not_seen(record: ProgramRecord) -> str:
+    """Return why the check ended early, or an empty string if the record does not say."""
     for stuck in record.actions("stuck"):
         return stuck.details["why"]
     for ended in record.unexpected_exits(record.client_start_time):

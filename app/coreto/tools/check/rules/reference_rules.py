@@ -1,4 +1,8 @@
-"""The rules for references, R1 to R4."""
+"""The rules for a student's reference: the program that gives each server a rank, and lists those that are alive.
+
+Each rule's function yields a `Violation` for each fault. `record.actions(name)` are the checker's notes of what it did
+and saw, which `programs/reference_steps.py` writes. R3 and R4 are the server's rules about replies and their clocks.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +19,7 @@ from coreto.wire.names import printable
 
 
 def _gives_unique_ranks(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that each name gets a whole number as its rank, keeps it, and shares it with no other name."""
     yield from dialect_violations(record)
     ranks: dict[str, tuple[int, ProgramMessage]] = {}
     for action in record.actions("ranked"):
@@ -70,6 +75,7 @@ def _values(row: object) -> list[object]:
 
 
 def _lists_live_servers(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that `list` has each live server once, with name and rank, and drops a server that stays silent."""
     for action in record.actions("list"):
         reply = body_of(action.evidence[0])
         rows = rows_of(reply)

@@ -1,4 +1,10 @@
-"""The rules for what a client shows its user, and for how it copes with faults of the network."""
+"""The rules for what a client shows its user, and for how it copes with faults of the network.
+
+Each rule is a function, followed by the `Rule` with its number and texts. The function yields a `Violation` for each
+fault, or raises `NotSeenError` if the situation never arose. `record.actions(name)` are the checker's notes of what it
+did and saw; `programs/client_steps.py` lists their names. Each test message has a *token*, a unique word that is looked
+for in the client's output. The detail "ended" is why the client exited, or empty if it still runs.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +25,7 @@ _RAW_BYTES = re.compile(r"\ufffd|\\x[89a-f][0-9a-f]|<Buffer |\[B@")
 
 
 def is_raw(output: str) -> bool:
+    """Whether the output has the undecoded bytes of a message."""
     return _RAW_BYTES.search(output) is not None and ("timestamp" in output or "<Buffer " in output or "[B@" in output)
 
 
@@ -31,6 +38,7 @@ def is_shown(output: str, action: CheckerAction) -> bool:
 
 
 def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that the client shows the sender and the whole text of another user's message ("said")."""
     test_messages = record.actions("said")
     first = test_messages[0]
     last = test_messages[-1]
@@ -41,6 +49,7 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
             sentence = _("The message appeared without '{missing}'.", missing=missing_words[0])
             yield Violation(sentence, _publication_of(record, shown_messages[0]), result="fragile")
         return
+    # No test message was shown. The rest finds out why.
     output = _printed_after(record, first)
     evidence = _publication_of(record, first)
     for action in record.actions("understood"):
@@ -110,6 +119,7 @@ C10 = Rule(
 
 
 def _compares_topics(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that the client of `ana` does not show a message for `anabela` ("said aside")."""
     action = record.actions("said aside")[-1]
     if action.details["token"] in record.output(action.time):
         sentence = _(
@@ -143,6 +153,7 @@ C11 = Rule(
 
 
 def _reports_errors(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that the client tells its user of a refused message, and keeps running."""
     action = record.actions("refused")[-1]
     output = record.output(action.evidence[0].time, action.time).replace(action.details["text"], "")
     if not COMPLAINT.search(output) and not any(
@@ -173,6 +184,7 @@ C12 = Rule(
 
 
 def _survives_missing_reply(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that the client sends again after the checker has withheld a reply ("silence")."""
     silence = record.actions("silence")[0]
     withheld = tuple(message for message in record.messages("broker", sent=True) if message.withheld)[:1]
     if _after_unanswered(record):
@@ -209,6 +221,7 @@ C13 = Rule(
 
 
 def _does_things_once(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that a resent request keeps its `id`, a duplicate is shown once, and a lost publication is fetched."""
     later_requests = _after_unanswered(record)
     withheld_request = next((message for message in record.messages("broker", sent=True) if message.withheld), None)
     if later_requests and withheld_request is not None:
@@ -253,6 +266,7 @@ C14 = Rule(
 
 
 def _survives_garbage(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that the client still runs and shows messages after a publication that cannot be decoded."""
     garbage = record.actions("garbage")[0]
     if exit_reason := record.actions("garbage over")[0].details["ended"]:
         yield Violation(_("The program received bytes that are not a message. {reason}", reason=exit_reason))

@@ -1,4 +1,10 @@
-"""The rules for servers, S1 to S13."""
+"""The rules for a student's server; those for several servers together are in `group_rules`.
+
+Each rule is a function, followed by the `Rule` with its number and texts. The function yields a `Violation` for each
+fault, or raises `NotSeenError` if the situation never arose. `record.actions(name)` are the checker's notes of what it
+did and saw, which the steps in `programs` write. A *token* is the unique word in a test message. A violation's `demand`
+is the key of the requirement that it breaks; with `blocks=False`, the rules that need this one go on.
+"""
 
 from __future__ import annotations
 
@@ -31,6 +37,7 @@ BURST = 50
 
 
 def _answered_calls(record: ProgramRecord) -> list[tuple[RequestAndReply, DecodedFrame]]:
+    """Return the checker's answered requests, each with its decoded reply; raise `NotSeenError` if there are none."""
     calls = [call for hop in REQUESTING_HOPS for call in record.calls(hop, asked_by_program=False)]
     replies = [(call, body_of(call.reply)) for call in calls if call.reply is not None]
     if not replies:
@@ -39,6 +46,7 @@ def _answered_calls(record: ProgramRecord) -> list[tuple[RequestAndReply, Decode
 
 
 def _answers_everything(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that every valid request gets a reply. No reply to an invalid one is only fragile."""
     for action in record.actions("unanswered"):
         sentence = _("There was no reply to the request '{service}'.", service=action.details["service"])
         demand = action.details["service"] if action.details["service"] in ("rank", "list", "heartbeat") else ""
@@ -55,6 +63,7 @@ def _answers_everything(record: ProgramRecord) -> Iterator[Violation]:
             sentence = _("There was no reply to bytes that are not a request.")
         yield Violation(_with_exit_reason(sentence, action), action.evidence, result="fragile")
     if not record.actions("disturbed") and not record.actions("rejected"):
+        # Called only to raise `NotSeenError` if nothing was answered.
         _answered_calls(record)
 
 
@@ -103,6 +112,7 @@ def dialect_violations(record: ProgramRecord) -> Iterator[Violation]:
 
 
 def _uses_statuses(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that the server accepts valid requests, lists what it accepted, and uses the assignment's status words."""
     yield from dialect_violations(record)
     for action in record.actions("listed"):
         service = action.details["service"]
@@ -152,6 +162,7 @@ S2 = Rule(
 
 
 def _stamps_replies(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that each reply has a timestamp and a clock value above its request's, and each publication a clock."""
     for call, reply in _answered_calls(record):
         request_clock = number_at(body_of(call.request))
         reply_clock = number_at(reply)
@@ -191,6 +202,7 @@ S3 = Rule(
 
 
 def _refuses_impossible_requests(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that the server refuses unknown channels and users. Creating a channel twice only differs."""
     for action in record.actions("impossible"):
         if outcome_of(body_of(action.evidence[-1])):
             sentence = _("{what}: the reply reported success.", what=action.details["what"])
@@ -227,6 +239,7 @@ def _delivered_publications(record: ProgramRecord, action: CheckerAction, token:
 
 
 def _publishes(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that accepted messages are published on their topic, in MessagePack, with their sender."""
     for action in record.actions("published"):
         topic = action.details["topic"]
         user = action.details["user"]
@@ -270,6 +283,7 @@ S5 = Rule(
 
 
 def _publishes_all(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that no message of a burst is left unpublished."""
     action = record.actions("published")[0]
     tokens = action.details["tokens"].split(",")
     lost_numbers = [
@@ -305,6 +319,7 @@ S6 = Rule(
 
 
 def _keeps_data_after_restart(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that users, channels and messages survive a restart."""
     action = record.actions("restarted")[0]
     lost_kind = action.details["lost"]
     if lost_kind and action.details["doubt"]:
@@ -343,6 +358,7 @@ S10 = Rule(
 
 
 def _keeps_private(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that a direct message is published on no topic but its recipient's."""
     actions = [action for action in record.actions("published") if action.details["service"] == "message"]
     if not actions:
         raise NotApplicableError
@@ -372,6 +388,7 @@ S12 = Rule(
 
 
 def _resists_harmful_requests(record: ProgramRecord) -> Iterator[Violation]:
+    """Judge that the server refuses a channel called `servers`, and does not adopt a huge clock value."""
     for action in record.actions("reserved name"):
         yield Violation(_("The server accepted a channel called 'servers'."), action.evidence, "status")
     for action in record.actions("huge clock"):

@@ -1,4 +1,10 @@
-"""The rule about service while a server is down, and what the check's faults cost."""
+"""The rule that a group's system goes on serving while one server is down, and what the check's faults cost.
+
+An *outage* lasts from the kill of a server (`since`) to its restart (`until`); the other servers are its *survivors*. A
+*bot* is a client that sends by itself. A request in the last second before the kill may be hit by it, hence
+`outage.since - 1`. A `question` gives no verdict; `needs` names the rules (see `catalogue`) whose failure would explain
+it. A helper that returns `None` has found nothing.
+"""
 
 from __future__ import annotations
 
@@ -25,6 +31,7 @@ from coreto.tools.check.system.timeline import Outage
 
 
 def stays_available(facts: Facts) -> Conclusion:
+    """Judge that bots keep getting replies during the first outage, and that the restarted server serves again."""
     if not facts.kill_outages or not facts.survivors_of(outage := facts.kill_outages[0]):
         return too_few_servers()
     if all(_was_always_mute(facts, name, outage) for name in facts.survivors_of(outage)):
@@ -53,7 +60,10 @@ def _was_always_mute(facts: Facts, server: str, outage: Outage) -> bool:
 
 
 def _stands_still(facts: Facts, outage: Outage) -> Conclusion | None:
-    """The check goes on sending during an outage, and opens a new connection after each request without a reply."""
+    """Conclude if no request succeeded for long: fragile if service returned before the restart, else wrong.
+
+    The check goes on sending during an outage, and opens a new connection after each request without a reply.
+    """
     seconds, first_call = facts.longest_standstill(outage)
     if first_call is None or seconds < SETTLE_SECONDS - REPLY_SECONDS:
         return None
@@ -82,6 +92,7 @@ def _stands_still(facts: Facts, outage: Outage) -> Conclusion | None:
 
 
 def _bots_stop(facts: Facts, outage: Outage) -> Conclusion | None:
+    """Conclude if bots exited or waited for ever during an outage: wrong if all did, fragile if some did."""
     bots = {bot for bot in _active_bots(facts, outage) if not _lost_request_with_server(facts, bot, outage)}
     exited = {entry.name for entry in facts.exits if outage.since < entry.time < outage.until}
     # A bot that got all its replies, and sends no more, has not stopped because of the fault.
@@ -106,11 +117,9 @@ def _active_bots(facts: Facts, outage: Outage) -> Iterator[str]:
     exited = {entry.name for entry in facts.exits if entry.time < outage.since or not entry.number}
     for bot, calls in facts.bots.items():
         earlier_calls = [call for call in calls if call.time < outage.since - 1]
-        if (
-            bot not in exited
-            and calls[-1].time > outage.since - QUIET_SECONDS
-            and (not earlier_calls or earlier_calls[-1].reply)
-        ):
+        was_sending = calls[-1].time > outage.since - QUIET_SECONDS
+        was_answered = not earlier_calls or earlier_calls[-1].reply
+        if bot not in exited and was_sending and was_answered:
             yield bot
 
 
@@ -135,6 +144,7 @@ def _lost_request_with_server(facts: Facts, bot: str, outage: Outage) -> bool:
 
 
 def _never_rejoins(facts: Facts, outage: Outage) -> Conclusion:
+    """Judge a restarted server that answered nobody. It is only fragile if the kill tore its file, or it exited."""
     span = outage.until, outage.next_fault_time
     served_by_survivors = [
         served_call for server in facts.survivors_of(outage) for served_call in facts.answered_calls(server, *span)

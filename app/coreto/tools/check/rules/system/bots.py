@@ -1,4 +1,13 @@
-"""Rules about publications, and about what bots do."""
+"""Rules about the publications in a group's system, and about what its bots do.
+
+A *bot* is a client that sends by itself, in *cycles*: it picks a channel, and sends a *burst* of messages to it. A
+server publishes each accepted message through the proxy; that publication is a *post*. The check adds requests of its
+own, from the container `VISITOR`, as the users `PERSON` and `FRIEND`. Each has a *mark*, a unique word such as
+`qz0042`; so a call without a mark is a bot's.
+
+Each public function is one rule. A `question` gives no verdict; `needs` names the rules (see `catalogue`) whose failure
+would explain it. A helper that returns `None` has found nothing, so `a() or b()` gives the first finding.
+"""
 
 from __future__ import annotations
 
@@ -32,6 +41,7 @@ PAUSE_SHARE_MIN = 0.5
 PAUSE_SHARE_MAX = 1.8
 """A bot's pause is wrong if it is outside these multiples of the demanded pause."""
 LOST_SHARE = 0.25
+"""A server that leaves at least this share of its accepted messages unpublished does so systematically."""
 CHANCE_MAX = 0.01
 """What a bot that draws its channel does less often than this is no coincidence."""
 QUIET_SECONDS = 4.0
@@ -39,6 +49,7 @@ QUIET_SECONDS = 4.0
 
 
 def has_proxy(facts: Facts) -> Conclusion:
+    """Judge that a proxy in its own container has XSUB and XPUB on the demanded ports."""
     numbers = facts.edition.numbers
     proxies = facts.hosts_with_role("proxy")
     is_plain = bool(proxies) and not (facts.endpoint_of("XSUB") or facts.endpoint_of("XPUB"))
@@ -78,6 +89,7 @@ def _without_proxy(facts: Facts) -> Conclusion:
 
 
 def publishes(facts: Facts) -> Conclusion:
+    """Judge that each server publishes the messages that it accepts, on the topic of their channel."""
     calls = [call for call in facts.calls_for("publish", facts.first_fault_time) if call.reply and call.channel]
     accepted = [call for call in calls if call.is_accepted]
     if not accepted:
@@ -95,6 +107,7 @@ def publishes(facts: Facts) -> Conclusion:
 
 
 def _accepts_nothing(facts: Facts, calls: list[ClientCall]) -> Conclusion:
+    """Judge servers that accepted no message: wrong only if they refused many of the bots' for listed channels."""
     refused = [call for call in calls if call.is_refused and not call.mark and call.channel in facts.listed_channels]
     if facts.posts or len(refused) < 2 * CASES_MIN:
         return question(_("No accepted request to publish was recognised."), needs="P4 P8 P19")
@@ -122,9 +135,9 @@ def _fails_to_publish(facts: Facts, server: str, purpose: str) -> Conclusion | N
     lost_calls = [call for call in calls if facts.post_of(call) is None]
     bot_calls = [call for call in calls if not call.mark and lost_calls and call.time > lost_calls[0].time]
     cases_min = 2 if purpose == "direct" else CASES_MIN
-    is_systematic = len(lost_calls) >= max(cases_min, LOST_SHARE * len(calls)) and (
-        not bot_calls or set(bot_calls) & set(lost_calls)
-    )
+    loses_many = len(lost_calls) >= max(cases_min, LOST_SHARE * len(calls))
+    spares_the_bots = bool(bot_calls) and set(bot_calls).isdisjoint(lost_calls)
+    is_systematic = loses_many and not spares_the_bots
     if not is_systematic and not any(_is_in_another_channel(facts, call) for call in lost_calls):
         return None
     if misrouted := [
@@ -150,6 +163,7 @@ def _is_in_another_channel(facts: Facts, call: ClientCall) -> bool:
 
 
 def delivers_directly(facts: Facts) -> Conclusion:
+    """Judge that a direct message is published on its recipient's topic, and one to an unknown user is refused."""
     to_known_user = _direct_messages(facts, PERSON)
     to_unknown_user = _direct_messages(facts, NOBODY)
     failure = _refuses_direct(facts, to_known_user) or worst(
@@ -182,6 +196,7 @@ def _direct_messages(facts: Facts, recipient: str) -> list[ClientCall]:
 
 
 def _refuses_direct(facts: Facts, messages: list[ClientCall]) -> Conclusion | None:
+    """Conclude if all these direct messages were refused, also by a server at which both users had logged in."""
     if not all(call.is_refused for call in messages):
         return None
     for server in facts.servers:
@@ -200,6 +215,7 @@ def _posts_before_first_fault(facts: Facts, name: str) -> list[ClientCall]:
 
 
 def subscribes(facts: Facts) -> Conclusion:
+    """Judge that each bot subscribes: to its own name if the assignment has direct messages, else to a channel."""
     judge = _subscribes_to_itself if "direct" in facts.edition.demands else _subscribes_to_a_channel
     return worst(judge(facts, name) for name in facts.bots) or ok_if_enough([], needs="P3")
 
@@ -246,6 +262,7 @@ def _subscribes_to_a_channel(facts: Facts, name: str) -> Conclusion:
 
 
 def creates_channels(facts: Facts) -> Conclusion:
+    """Judge that bots create a channel when their list has fewer than the assignment demands."""
     channels_min = facts.edition.numbers.channels or 1
     if failure := worst(_creates_nothing(facts, name, channels_min) for name in facts.bots):
         return failure
@@ -316,6 +333,8 @@ def _possible_creations(facts: Facts, name: str) -> list[Message]:
 
 
 def sends_in_cycles(facts: Facts) -> Conclusion:
+    """Judge that each bot keeps sending bursts of the demanded length and pace, each to a channel that it picks
+    anew."""
     return worst(_judge_cycles(facts, name) for name in facts.bots) or ok_if_enough([], needs="P3")
 
 
@@ -361,6 +380,7 @@ def _keeps_its_channel(facts: Facts, name: str, burst: int) -> Conclusion | None
 
 
 def _sends_too_few(facts: Facts, name: str, burst: int) -> Conclusion | None:
+    """Conclude if a bot sent no more than one burst: wrong if it sent nothing although it had long known channels."""
     count = len(_posts_before_first_fault(facts, name))
     if count > burst:
         return None
@@ -375,6 +395,7 @@ def _sends_too_few(facts: Facts, name: str, burst: int) -> Conclusion | None:
 
 
 def _is_always_refused(facts: Facts, name: str, calls: list[ClientCall]) -> Conclusion | None:
+    """Conclude if no message of a bot was accepted: wrong if it wrote only to channels that are in no list."""
     if any(call.is_accepted for call in facts.calls_of_bot(name, "publish")):
         return None
     sentence = _("None of the {count} messages of {name} was accepted.", name=name, count=len(calls))
@@ -387,7 +408,10 @@ def _is_always_refused(facts: Facts, name: str, calls: list[ClientCall]) -> Conc
 
 
 def _has_unclear_cycles(facts: Facts, name: str, burst: int) -> Conclusion | None:
-    """A bot may ask for the list before every message. Then only a change of the channel shows where a cycle ends."""
+    """Ask a question if a bot's cycles do not look like bursts, but nothing proves them wrong.
+
+    A bot may ask for the list before every message. Then only a change of the channel shows where a cycle ends.
+    """
     calls = _posts_before_first_fault(facts, name)
     turns = facts.calls_of_bot(name, "list", "publish", until=facts.first_fault_time)
     series = [len(list(run)) for purpose, run in groupby(turns, lambda call: call.purpose) if purpose == "publish"][:-1]
@@ -403,7 +427,7 @@ def _has_unclear_cycles(facts: Facts, name: str, burst: int) -> Conclusion | Non
 
 
 def _has_stopped(facts: Facts, name: str) -> Conclusion | None:
-    """A bot is to blame only if it had got its replies."""
+    """Conclude if a bot has exited or fallen silent. It is to blame only if it had got its replies."""
     calls = facts.bots[name]
     if all(call.reply for call in calls[-CASES_MIN:]):
         return _has_exited(facts, name) if name in facts.exited_containers else _fell_silent(facts, name)
@@ -414,6 +438,7 @@ def _has_stopped(facts: Facts, name: str) -> Conclusion | None:
 
 
 def _has_exited(facts: Facts, name: str) -> Conclusion | None:
+    """Judge a bot's exit: nothing if a fault may explain it, a question after an error, and else wrong."""
     last_call = facts.bots[name][-1]
     count = len(facts.calls_of_bot(name, "publish"))
     entry = next(entry for entry in reversed(facts.exits) if entry.name == name)
@@ -429,6 +454,7 @@ def _has_exited(facts: Facts, name: str) -> Conclusion | None:
 
 
 def _fell_silent(facts: Facts, name: str) -> Conclusion | None:
+    """Conclude if a running bot sent nothing for long, although the check's publications did not keep it busy."""
     calls = facts.bots[name]
     end = min(facts.now, facts.end)
     last_call = calls[-1]
@@ -457,7 +483,11 @@ def _fell_silent(facts: Facts, name: str) -> Conclusion | None:
 
 
 def _has_wrong_bursts(name: str, calls: list[ClientCall], burst: int) -> Conclusion | None:
-    """A bot may pick the same channel again, and may give up a channel after a refusal."""
+    """Conclude if most runs of messages to one channel are no multiple of the burst.
+
+    A bot may pick the same channel again, so with a burst of 10 a run of 20 is right. A run with a refusal does not
+    count, nor does the last one, which may be unfinished.
+    """
     runs = [list(run) for _channel, run in groupby(calls, lambda call: call.channel)][:-1]
     accepted_runs = [run for run in runs if all(call.is_accepted and call.channel for call in run)]
     odd_runs = [run for run in accepted_runs if len(run) % burst]
@@ -469,7 +499,11 @@ def _has_wrong_bursts(name: str, calls: list[ClientCall], burst: int) -> Conclus
 
 
 def _has_wrong_pauses(name: str, calls: list[ClientCall], pause: float | None) -> Conclusion | None:
-    """A busy computer lengthens some pauses, but not the shortest, and it shortens none."""
+    """Conclude if a bot's pauses within a burst are far from the demanded one.
+
+    A busy computer lengthens some pauses, and shortens none. So the median shows "too short", and the shortest pause
+    shows "too long".
+    """
     pairs = [
         (call, next_call) for call, next_call in pairwise(calls) if call.reply and call.channel == next_call.channel
     ]

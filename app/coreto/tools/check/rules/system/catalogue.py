@@ -1,4 +1,9 @@
-"""The list of rules about a whole system."""
+"""The list of rules about a group's whole system, P1 to P35.
+
+Each entry joins a function that judges with the texts for the report; `Rule` explains the fields. `demands` are keys in
+the file of an edition, which is one year's assignment. `findings` and `contradicted_by` are codes of what the tap,
+which captures the traffic, finds by itself.
+"""
 
 from __future__ import annotations
 
@@ -475,7 +480,8 @@ SYSTEM_RULES = {rule.number: rule for rule in RULES}
 
 
 def rules_of(edition: Edition) -> list[SystemRule]:
-    """The rule about the size of the group applies only if the teacher has given that size."""
+    """Return the rules of an edition. That about the size of the group applies only if the teacher has given the
+    size."""
     return [
         rule for rule in applicable_rules(RULES, edition) if rule.demands != ("members",) or edition.numbers.members
     ]

@@ -1,5 +1,13 @@
-"""Rules about logical clocks. Arrival is not processing, and threads race, so a rule counts as broken only where one
-message certainly follows another, and only if it is broken systematically."""
+"""Rules about the Lamport clocks in a group's system.
+
+The check sees only the wire. Arrival is not processing, and threads race. So it compares *pairs* of messages of which
+the later certainly follows the earlier (see `causality`), and a rule counts as broken only if many pairs of one program
+break it. A *post* is the publication of a chat message, and a *copy* is what servers send each other to replicate. The
+check's own requests, known by their *mark*, have clock values far ahead, which shows who adopts them.
+
+Each public function is one rule. A `question` gives no verdict; `needs` names the rules whose failure would explain it:
+P9 is the format of messages, and P21 is `has_clock`.
+"""
 
 from __future__ import annotations
 
@@ -46,6 +54,8 @@ ORDER_SHARE = 0.75
 
 
 def has_clock(facts: Facts) -> Conclusion:
+    """Judge that every message has a logical clock."""
+
     def lacks_clock(message: Message) -> bool:
         return facts.clock_of(message) is None and not may_have_clock(facts, message)
 
@@ -75,9 +85,12 @@ def has_clock(facts: Facts) -> Conclusion:
 
 
 def increments_clock(facts: Facts) -> Conclusion:
+    # 1. A reply repeats the value of its request.
+    """Judge that each program adds to its clock before every message that it sends."""
     if echo := echoed_clock(facts):
         sentence = _("{name} sends back the clock value of each request, and never adds 1.", name=echo.later.sender)
         return wrong(sentence, *echo)
+    # 2. A post repeats the value of the client's request.
     posts = [pair for pair in requests_with_posts(facts) if have_clocks(facts, pair)]
     if violations := _systematic_violations(
         facts, posts, [pair for pair in posts if _repeats_request_clock(facts, pair)]
@@ -88,6 +101,7 @@ def increments_clock(facts: Facts) -> Conclusion:
             count=_count_of_first_sender(violations),
         )
         return _wrong_with_examples(sentence, violations)
+    # 3. Of two messages that one program sent in a certain order, the second has no higher value.
     pairs = [
         pair
         for pair in (*consecutive_on_connection(facts), *consecutive_replies(facts), *consecutive_posts(facts))
@@ -97,6 +111,7 @@ def increments_clock(facts: Facts) -> Conclusion:
         facts, pairs, [pair for pair in pairs if not clock_rises(facts, pair)]
     ) or _repeated_setbacks(facts):
         return _wrong_with_examples(_fall_sentence(facts, violations), violations)
+    # 4. A post and the reply to the same request share one value.
     post_reply_pairs = [pair for pair in posts_with_replies(facts) if have_clocks(facts, pair)]
     with_same_clock = [pair for pair in post_reply_pairs if facts.clock_of(pair.earlier) == facts.clock_of(pair.later)]
     if violations := _systematic_violations(facts, post_reply_pairs, with_same_clock):
@@ -165,7 +180,10 @@ def _fall_sentence(facts: Facts, violations: list[MessagePair]) -> str:
 
 
 def _repeated_setbacks(facts: Facts) -> list[MessagePair]:
-    """A race between threads repeats a value. It does not keep setting a clock back, so any share counts."""
+    """Return the pairs of each program that set its clock back several times, however small their share.
+
+    A race between threads repeats a value. It does not keep setting a clock back.
+    """
     falls = clock_setbacks(facts)
     counts = Counter(later.sender for _earlier, later in falls)
     return [pair for pair in falls if counts[pair.later.sender] >= CASES_MIN]
@@ -180,6 +198,7 @@ def _repeats_request_clock(facts: Facts, pair: MessagePair) -> bool:
 
 
 def takes_maximum(facts: Facts) -> Conclusion:
+    """Judge that a program that has received a higher clock value sends a still higher one afterwards."""
     cases = clock_jumps(facts)
     violations = _systematic_violations(facts, cases, [pair for pair in cases if not clock_rises(facts, pair)])
     # Only the edition with fixed names demands a logical clock of the reference.
@@ -206,13 +225,15 @@ def takes_maximum(facts: Facts) -> Conclusion:
 
 
 def _busy_programs(facts: Facts) -> set[str]:
-    """A bot that only the broker answers receives no clock."""
+    """Return the programs that received enough clock values to be judged. A bot that only the broker answers gets
+    none."""
     servers = {name for name, served_calls in facts.served_calls.items() if len(served_calls) > CASES_MIN}
     answered = {call.request.sender for call in facts.calls if call.reply and call.reply.author in facts.servers}
     return servers | {name for name, calls in facts.bots.items() if len(calls) > CASES_MIN and name in answered}
 
 
 def _untested_subscribers(facts: Facts) -> set[str]:
+    """Return the bots that received the check's publications, and were never seen to adopt the clock of one."""
     reached_bots = {
         delivery.receiver
         for delivery in facts.deliveries

@@ -1,5 +1,15 @@
-"""Rules about what servers keep in their files. A file may be caught half written, so a mark counts as missing only if
-no scan found it."""
+"""Rules about what a group's servers keep in their files: storage, separate files, and replication.
+
+The check cannot parse the group's files. So it sends logins, channels and messages that each contain a *mark*, a unique
+word such as `qz0042`, and searches the files for these. A *scan* is one such search of one server. A file may be caught
+half written (*torn*), so a mark counts as missing only if no scan found it. A typical run:
+
+    marks are sent, scan, one server is killed and restarted (an *outage*), scan, all are stopped, scan,
+    all are started again (for each server, a *rerun*)
+
+Each public function is one rule. A `question` gives no verdict; `needs` names the rules (see `catalogue`) whose failure
+would explain it. A helper that returns `None` has found nothing.
+"""
 
 from __future__ import annotations
 
@@ -114,6 +124,7 @@ def _calls_by_server(facts: Facts, calls: Iterable[ClientCall]) -> dict[str, lis
 
 
 def stores_names(facts: Facts) -> Conclusion:
+    """Judge that logins and channels are written to a file in a volume, and are still there after a restart."""
     forgotten = worst([_forgets_on_restart(facts, "login"), _forgets_on_restart(facts, "create")])
     reloads = [conclusion for rerun in facts.reruns if (conclusion := _reloads_channels(facts, rerun))]
     results = [_files_with_names(facts, "login"), _files_with_channels(facts, reloads)]
@@ -131,7 +142,8 @@ def stores_names(facts: Facts) -> Conclusion:
 
 
 def _files_with_channels(facts: Facts, reloads: list[Conclusion]) -> Conclusion | list[StoredFile]:
-    """If every server lists its channels after the restart of all, what the files leave open is no question."""
+    """Return the files that have the channels, or why there are none. If every server lists its channels after its
+    rerun, what the files leave open is no question."""
     result = _files_with_names(facts, "create")
     is_open = isinstance(result, Conclusion) and result.result == "no verdict"
     return [] if is_open and sum(reload.result == "ok" for reload in reloads) == len(facts.servers) else result
@@ -252,6 +264,7 @@ def _only_in_messages(facts: Facts, call: ClientCall) -> Conclusion:
 
 
 def stores_messages(facts: Facts) -> Conclusion:
+    """Judge that accepted messages are written to a file in a volume, and are neither overwritten nor forgotten."""
     first_scan_time = min((scan.time for scan in facts.record.disk_scans), default=0.0)
     sent_calls = facts.marked_posts(until=first_scan_time)
     bot_texts = [
@@ -281,7 +294,8 @@ def stores_messages(facts: Facts) -> Conclusion:
 
 
 def _loses_messages(facts: Facts, server: str, sent_calls: Sequence[ClientCall]) -> Conclusion | None:
-    """A server that lacks only its oldest messages may keep a fixed number of them."""
+    """Conclude if many messages that a server took are in no file. If only the oldest are missing, it may keep a fixed
+    number of them, which is only fragile."""
     stored_texts = texts_found_in(disk_scans(facts))
     lost = [call for call in sent_calls if call.mark not in stored_texts]
     if len(lost) < max(CASES_MIN, LOST_SHARE * len(sent_calls)) or facts.first_action("stop") is None:
@@ -318,6 +332,7 @@ def _overwrite_each_other(facts: Facts, sent_calls: Sequence[ClientCall]) -> Con
 
 
 def _judge_volume(files: Sequence[StoredFile], cases: int = 0) -> Conclusion:
+    """Judge files that have the data: ok if one is in a volume, else fragile."""
     paths = name_list(file.path for file in files)
     if not any(file.is_mounted for file in files):
         return fragile(
@@ -346,6 +361,7 @@ def _forgets_on_restart(facts: Facts, purpose: Purpose) -> Conclusion | None:
 def _forgot_after_outage(
     facts: Facts, outage: Outage, texts_before: frozenset[str], purpose: Purpose
 ) -> Conclusion | None:
+    """Conclude if, after an outage, a server's files have none of `texts_before`."""
     scans_after = disk_scans(facts, outage.name, outage.until)
     was_read_twice = len(scans_after) >= 2 and all(scan.is_complete for scan in scans_after)
     has_kept_some = texts_before & stored_by(facts, outage.name, outage.until)
@@ -371,6 +387,7 @@ def _forgot_after_outage(
 
 
 def has_own_files(facts: Facts) -> Conclusion:
+    """Judge that no two servers write their data to the same file."""
     if len(facts.servers) < 2:
         return too_few_servers()
     if shared := shared_files(facts):
@@ -400,12 +417,13 @@ def _calls_to_replicate(facts: Facts, server: str) -> list[ClientCall]:
 
 
 def _needs_of_marks(facts: Facts) -> str:
-    """The check makes its messages from one that a bot has sent, however the bot goes on."""
+    """Return the rules to blame for missing marks: those about publishing and bots, if no message was ever accepted.
+    The check makes its messages from one that a bot has sent."""
     return "" if any(call.is_accepted for call in facts.calls_for("publish")) else "P14 P19"
 
 
 def _judge_shared_files(facts: Facts) -> Conclusion | None:
-    """Servers that lose each other's messages in a shared file do not all have all data."""
+    """Conclude if the servers share files instead of replicating: wrong if that loses messages, else it differs."""
     if not (shared := shared_files(facts) or standby_files(facts)):
         return None
     sentence = _(
@@ -418,13 +436,14 @@ def _judge_shared_files(facts: Facts) -> Conclusion | None:
 
 
 def replicates(facts: Facts) -> Conclusion:
+    """Judge that what one server has stored reaches the files of every other."""
     if len(facts.servers) < 2:
         return too_few_servers()
     return _judge_shared_files(facts) or worst(_has_copies(facts, server) for server in facts.servers) or question("")
 
 
 def _has_copies(facts: Facts, server: str) -> Conclusion:
-    """What a server fetches only after its restart was not replicated."""
+    """Judge whether one server has what the others stored. What it fetches only after its restart does not count."""
     expected = _calls_to_replicate(facts, server)
     messages = [call for call in expected if call.purpose == "publish"]
     if len(messages) < CASES_MIN or not _mark_count(stored_by(facts, server)):
@@ -434,9 +453,8 @@ def _has_copies(facts: Facts, server: str) -> Conclusion:
     has_waited = any(
         scan.time - expected[-1].time > SETTLE_SECONDS for scan in disk_scans(facts, server, until=restart)
     )
-    is_buffered = not _mark_count(
-        stored_by(facts, server, until=facts.first_fault_time)
-    )  # its files had no mark while it ran
+    # Its files had no mark while it ran.
+    is_buffered = not _mark_count(stored_by(facts, server, until=facts.first_fault_time))
     missing = unstored_calls(facts, server, expected, until=restart if has_waited and not is_buffered else NEVER)
     if lost := [call for call in missing if call.purpose == "publish"]:
         return _lacks_messages(facts, server, lost, messages)
@@ -447,6 +465,7 @@ def _has_copies(facts: Facts, server: str) -> Conclusion:
 
 
 def _lacks_names(facts: Facts, server: str, missing: list[ClientCall], expected: list[ClientCall]) -> Conclusion | None:
+    """Conclude if a server has none of the channels, or none of the logins, that other servers took."""
     own_calls = {served_call.call for served_call in facts.served_calls[server]}
     for purpose, label in (("create", _("channels")), ("login", _("logins"))):
         calls_to_others = [call for call in expected if call.purpose == purpose and call not in own_calls]
@@ -463,6 +482,7 @@ def _lacks_names(facts: Facts, server: str, missing: list[ClientCall], expected:
 
 
 def _lacks_messages(facts: Facts, server: str, missing: list[ClientCall], expected: list[ClientCall]) -> Conclusion:
+    """Judge a server that lacks replicated messages: wrong if many, fragile if few, a question if it is not certain."""
     sentence = _(
         "{name} lacks {count} of {total} messages that other servers stored.",
         name=server,
@@ -490,6 +510,7 @@ def _lacks_messages(facts: Facts, server: str, missing: list[ClientCall], expect
 
 
 def catches_up(facts: Facts) -> Conclusion:
+    """Judge that a restarted server gets the messages that were sent while it was down. If not, it is only fragile."""
     if not facts.kill_outages or not facts.survivors_of(facts.kill_outages[0]):
         return too_few_servers()
     if sharing := _judge_shared_files(facts):

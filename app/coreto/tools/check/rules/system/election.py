@@ -1,4 +1,15 @@
-"""Rules about the election of the coordinator, and its announcement."""
+"""Rules about the election of the coordinator in a group's system, and its announcement.
+
+The check kills the server that seems to coordinate, and restarts it later. That time is an *outage*, from `since` to
+`until`, and the other servers are its *survivors*. Who coordinates shows in two ways: in *claims*, messages that name a
+coordinator, of which *announcements* are the published ones; and in whom the servers ask for the time. A server must
+ask once every `sync_messages` client messages, so the work that it has done tells whether it had the occasion. The
+*reference* is the program that keeps the list of live servers.
+
+Each public function is one rule. A `question` gives no verdict; `needs` names the rules (see `catalogue`) whose failure
+would explain it. `unless` holds messages that were not understood, which turn a `wrong` into a question. A helper that
+returns `None` has found nothing.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +42,7 @@ CHANGES_MAX = 10
 
 
 def _cannot_announce() -> Conclusion:
-    """Then it is left to chance whether the servers agree."""
+    """Return the question for servers that cannot publish. Whether they agree is then left to chance."""
     return question(_("No server can announce a coordinator: no publishing socket ever connected."), needs="P13 P14")
 
 
@@ -53,12 +64,8 @@ def _survivors_had_time(facts: Facts, outage: Outage, seconds: float) -> bool:
     has_worked = all(
         len(facts.answered_calls(server, outage.since, outage.until)) >= request_count for server in survivors
     )
-    return (
-        bool(survivors)
-        and outage.seconds >= seconds - 1
-        and has_worked
-        and not (_is_listed_as_alive(facts, outage) and outage.seconds < OUTAGE_SECONDS + SETTLE_SECONDS)
-    )
+    may_await_removal = _is_listed_as_alive(facts, outage) and outage.seconds < OUTAGE_SECONDS + SETTLE_SECONDS
+    return bool(survivors) and outage.seconds >= seconds - 1 and has_worked and not may_await_removal
 
 
 def _nobody_coordinates(facts: Facts) -> list[Outage]:
@@ -83,6 +90,7 @@ def _no_coordinator_killed(facts: Facts) -> Conclusion:
 
 
 def elects(facts: Facts) -> Conclusion:
+    """Judge that, when the coordinator dies, the survivors choose one new coordinator among themselves."""
     if outages := _nobody_coordinates(facts):
         sentence = _(
             "The check killed {names} in turn. No server called an election, named a coordinator, or asked "
@@ -114,6 +122,7 @@ def elects(facts: Facts) -> Conclusion:
 
 
 def _judge_successor(facts: Facts, outage: Outage, winner: CoordinatorClaim) -> Conclusion:
+    """Judge an outage in which a new coordinator was named: wrong if several survivors each took the role."""
     survivors = facts.survivors_of(outage)
     sentence = _(
         "{seconds} s after {name} died, {chosen} was the coordinator.",
@@ -123,11 +132,8 @@ def _judge_successor(facts: Facts, outage: Outage, winner: CoordinatorClaim) -> 
     )
     request_count = 2 * (facts.edition.numbers.sync_messages or 1)
     claimants = facts.competing_claims(outage.until).keys() & set(survivors)
-    if (
-        len(claimants) > 1
-        and not facts.time_exchanges(winner.message.time, outage.until)
-        and facts.is_coordinated(outage.since)
-    ):
+    nobody_follows = not facts.time_exchanges(winner.message.time, outage.until)
+    if len(claimants) > 1 and nobody_follows and facts.is_coordinated(outage.since):
         if all(
             len(facts.answered_calls(server, winner.message.time, outage.until)) >= request_count
             for server in survivors
@@ -145,6 +151,7 @@ def _judge_successor(facts: Facts, outage: Outage, winner: CoordinatorClaim) -> 
 
 
 def _no_successor(facts: Facts, outage: Outage, survivor_messages: list[Message]) -> Conclusion:
+    """Judge an outage in which no new coordinator was named: wrong only if the survivors had time and work enough."""
     sentence = _(
         "{name} was the coordinator and died. In {seconds} s, no other server was named.",
         name=outage.name,
@@ -162,8 +169,10 @@ def _no_successor(facts: Facts, outage: Outage, survivor_messages: list[Message]
 
 
 def _may_have_won_silently(facts: Facts, outage: Outage) -> bool:
-    """A lone survivor has nobody to ask. It has not taken over if it still names the dead server, or asks it for the
-    time as soon as it is back."""
+    """Whether a lone survivor may have become the coordinator without a message, since it has nobody to ask.
+
+    It has not if it still names the dead server, or asks it for the time as soon as it is back.
+    """
     if len(facts.survivors_of(outage)) != 1:
         return False
     later_messages = [
@@ -184,6 +193,7 @@ def _may_have_won_silently(facts: Facts, outage: Outage) -> bool:
 
 
 def announces(facts: Facts) -> Conclusion:
+    """Judge that a server publishes the new coordinator on the topic `servers`."""
     if not facts.has_publisher:
         return _cannot_announce()
     if _was_topic_subscribed(facts) and (outages := _nobody_coordinates(facts)):
@@ -233,6 +243,7 @@ def _was_topic_subscribed(facts: Facts) -> bool:
 
 
 def _no_announcement(facts: Facts, outage: Outage) -> Conclusion:
+    """Judge an outage without a new announcement: wrong only if one was due, and the check would have heard it."""
     unread = [
         message
         for message in facts.servers_topic_messages
@@ -270,6 +281,7 @@ def _election_without_announcement(facts: Facts) -> Conclusion:
 
 
 def keeps_one_coordinator(facts: Facts) -> Conclusion:
+    """Judge that all servers agree on one coordinator after the killed one has returned."""
     if not facts.has_publisher:
         return _cannot_announce()
     if (outage := facts.election_outage) is None:
@@ -278,6 +290,7 @@ def keeps_one_coordinator(facts: Facts) -> Conclusion:
     served_after_restart = facts.answered_calls(outage.name, outage.until, outage.next_fault_time)
     if len(served_after_restart) <= request_count:
         return question(_("{name} did too little after its restart.", name=outage.name))
+    # The first third of the returned server's work is left to the servers for agreeing.
     settled_at = served_after_restart[len(served_after_restart) // 3].request.time
     # An announcement that is sent right after a start is lost only sometimes, so every return counts.
     relevant_outages = [
@@ -298,6 +311,7 @@ def keeps_one_coordinator(facts: Facts) -> Conclusion:
 
 
 def _keeps_changing(facts: Facts) -> Conclusion | None:
+    """Ask a question if the announced coordinator changes again and again while no server is down."""
     for span in facts.fault_free_spans:
         changes = [new.message for old, new in pairwise(facts.announcements_between(*span)) if old.server != new.server]
         if len(changes) > CHANGES_MAX + len(facts.servers):
@@ -312,6 +326,7 @@ def _self_announcements(facts: Facts, since: float, until: float) -> list[Coordi
 
 
 def _has_competing_coordinators(facts: Facts, since: float, until: float) -> Conclusion | None:
+    """Conclude if servers announce themselves in turn, as in A, B, A. One change alone is an ordinary takeover."""
     claims = _self_announcements(facts, since, until)
     if sum(claim.server != next_claim.server for claim, next_claim in pairwise(claims)) < 2:
         return None
@@ -344,6 +359,7 @@ def _asks_a_follower(facts: Facts, outage: Outage) -> Conclusion | None:
 
 
 def _all_ask_one(facts: Facts, outage: Outage, settled_at: float) -> Conclusion | None:
+    """Conclude if every running server exchanges the time with one and the same coordinator after the return."""
     until = outage.next_fault_time
     since = max([settled_at, *(claim.message.time for claim in facts.announcements_between(settled_at, until))])
     exchanges = facts.time_exchanges(since, until) or facts.time_exchanges(settled_at, until)
@@ -394,6 +410,7 @@ def _leaves_servers_out(facts: Facts, outage: Outage) -> Conclusion | None:
         return None
     since = served_after_restart[len(served_after_restart) // 3].request.time
     until = outage.next_fault_time
+    # Silence proves something only if the servers otherwise ask at the demanded interval.
     gaps = []
     for server in facts.servers:
         time_requests = [request for request in facts.time_requests if request.author == server]
@@ -412,6 +429,7 @@ def _leaves_servers_out(facts: Facts, outage: Outage) -> Conclusion | None:
         for server in facts.servers
         if server not in involved and len(facts.answered_calls(server, since, until)) > request_count + 1
     ]
+    # Without any exchange, one of the silent servers may be the coordinator.
     if len(left_out_servers) >= (1 if exchanges else 2):
         sentence = _(
             "After the restart, these servers ask nobody for the time, as only the coordinator should: {names}.",

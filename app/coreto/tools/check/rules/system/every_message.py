@@ -1,4 +1,8 @@
-"""What the rules share that demand a field in every message."""
+"""What the rules share that demand something of every message of a system: a format, a timestamp, a logical clock.
+
+A `MessageScope` sorts the messages. Those that are `demanded` are wrong without the field. For `ambiguous` ones the
+assignment is unclear, so they only differ. `signals`, such as a worker's READY, have no room for a field.
+"""
 
 from __future__ import annotations
 
@@ -56,7 +60,10 @@ def signals_left_out(scope: MessageScope) -> list[str]:
 
 
 def has_field(facts: Facts, scope: MessageScope, lacks_field: Callable[[Message], bool], template: str) -> Conclusion:
-    """`template` is the sentence about the messages without the field; it has `count`, `total` and `name_list`."""
+    """Judge that every fully decoded message has a field.
+
+    `template` is the sentence about the messages without it, with the placeholders `count`, `total` and `names`.
+    """
     messages = [*scope.demanded, *scope.ambiguous]
     examined = fully_decoded(messages)
     without_field = [message for message in examined if lacks_field(message)]

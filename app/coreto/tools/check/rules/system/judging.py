@@ -1,4 +1,8 @@
-"""Applies the rules to the facts, and the principles that hold for all rules.
+"""Applies every rule to the facts of a group's system, and then the principles that hold for all rules.
+
+The *tap* captures the traffic, and reports *findings* of its own, such as an unanswered request. The *reading* is the
+table of what each kind of message means; a row may be guessed, and the group may correct it. A *question* is the result
+"no verdict", which the teacher answers. P1 is the rule that no container crashes.
 
 - A guess neither accuses nor approves: a verdict stands only if it is the same without the guessed rows of the reading.
 - What the check itself did is never charged to the group.
@@ -65,7 +69,7 @@ def conclusions(
 
 
 def _overturned_by_the_group(uncorrected: Conclusion, corrected: Conclusion) -> Conclusion:
-    """A `wrong` rests on no guess, so the teacher decides whether the correction or the check is right."""
+    """Turn a `wrong` that the group's correction would make pass into a question: the teacher decides who is right."""
     reason = _(
         "The group has corrected the reading. If that correction is right, the result is: {result}.",
         result=_(RESULTS[corrected.result]),
@@ -91,6 +95,7 @@ def _after_crash(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> Conc
 
 
 def _with_coverage(rule: SystemRule, conclusion: Conclusion) -> Conclusion:
+    """Add to an `ok` how many cases were examined, and what was not."""
     if conclusion.result != "ok":
         return conclusion
     sentences = [conclusion.sentence, _("Cases examined: {count}.", count=conclusion.cases)]
@@ -109,6 +114,7 @@ def _may_be_what_is_missing(rule: SystemRule, reading: Sequence[MeaningRow]) -> 
 
 
 def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
+    """Apply one rule, and weaken its result where the evidence does not carry it."""
     if rule.demands and rule.demands[0] not in (*facts.record.edition.demands, *DEMANDS_WITHOUT_STEPS):
         return question(_("The record was made without this demand. Run the check again."))
     conclusion = rule.judge(facts)
@@ -133,6 +139,7 @@ def _as_question(conclusion: Conclusion, reason: str, *messages: Message) -> Con
 
 
 def _resting_on_guess(rows: Sequence[MeaningRow], conclusion: Conclusion) -> Conclusion:
+    """Turn a conclusion into a question that points to the guessed rows on which it depends."""
     if conclusion.result != "no verdict":
         reason = _(
             "This rests on a guess about what a message means. If the guess is right, the result is: {result}.",
@@ -143,7 +150,7 @@ def _resting_on_guess(rows: Sequence[MeaningRow], conclusion: Conclusion) -> Con
 
 
 def _unless_excused(conclusion: Conclusion, facts: Facts) -> Conclusion:
-    """Missing messages prove nothing if the capture has gaps, or after the check's request has stopped a program."""
+    """Turn a `wrong` into a question if the capture has gaps, or the check's own request had stopped a program."""
     if facts.record.is_cut_short or any(facts.summary.unread.get(code) for code in CAPTURE_GAPS):
         return _as_question(conclusion, _("But a part of the traffic could not be read."))
     moment = max([conclusion.time or 0.0, *(message.time for message in conclusion.messages if message)])
@@ -155,7 +162,8 @@ def _unless_excused(conclusion: Conclusion, facts: Facts) -> Conclusion:
 
 
 def _unless_contradicted(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> Conclusion:
-    """A finding that the tap has only inferred may be a race, unless it is frequent."""
+    """Turn an `ok` into a question if a finding of the tap contradicts it. A finding that is only inferred may be a
+    race, so it counts only if it is frequent."""
     for finding in findings_about_group(facts):
         if (
             finding.code in rule.contradicted_by
@@ -214,8 +222,10 @@ def _relevant_log_lines(rule: SystemRule, conclusion: Conclusion, facts: Facts) 
 
 
 def _with_first_causes(conclusion_by_rule: dict[SystemRule, Conclusion]) -> dict[SystemRule, Conclusion]:
-    """A rule is not reached only if it says itself what it lacked, and the rule that demands this is broken or
-    shows a failure."""
+    """Turn each question that another rule's failure explains into "not reached", and name that rule.
+
+    A question's `needs` are followed through other questions, until a rule is wrong or shows a failure.
+    """
     by_number = {rule.number: conclusion for rule, conclusion in conclusion_by_rule.items()}
 
     def causes(conclusion: Conclusion, visited: frozenset[str]) -> list[str]:
@@ -269,6 +279,7 @@ def explanations(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> list
 
 
 def _is_about(rule: SystemRule, finding: FindingSummary, facts: Facts) -> bool:
+    """Whether a finding names the kind of program that a rule is about (see `Rule.about_roles`)."""
     roles = {facts.hosts[name].role for name in finding.names if name in facts.hosts}
     if rule.about_roles == ("server",) and not roles.isdisjoint(("client", "broker", "reference")):
         return False

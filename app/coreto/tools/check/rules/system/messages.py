@@ -1,4 +1,14 @@
-"""Rules about the containers, and about the form of messages."""
+"""Rules about a student group's containers, and about the form of their messages.
+
+Each public function is one rule; `catalogue` has its number. A `question` gives no verdict, and its `needs` names the
+rules whose failure would explain it: P1 is that no container crashes, P5 the login, P14 and P15 the publication of
+channel and direct messages. A helper that returns `None` has found nothing.
+
+- The check sends requests of its own, from the container `VISITOR`. Each has a *mark*, a unique word such as `qz0042`.
+- A message is *transparent* if all of it was decoded, so that a field that was not found is really absent.
+- A *bot* is a client that sends by itself. The *reference* is the program that keeps the list of servers.
+- An *edition* is one year's assignment. One with *fixed names* prescribes the names of services and fields.
+"""
 
 from __future__ import annotations
 
@@ -43,11 +53,14 @@ REPLY_FIELDS = dict.fromkeys(("login", "channel", "publish", "message"), ("statu
 }
 """A reply needs one of these fields."""
 CRASH_LINES = 6
-FROZEN_SECONDS = 10.0
-"""A timestamp with seconds that stays the same for this long is not the time of sending."""
+UNKNOWN_FORMAT_ONE_IN = 10
+"""One message in so many may be of an uncertain format, since short bodies are easily misread."""
+MOMENT_SECONDS = 2.0
+"""Time is cut into moments of this length. A timestamp with seconds cannot rightly stay the same over several."""
 
 
 def starts(facts: Facts) -> Conclusion:
+    """Judge that no container crashes before the first fault, and that some client gets a reply."""
     if facts.crashes:
         return _describe_crashes(facts)
     if not any(call.reply for call in facts.calls):
@@ -77,6 +90,7 @@ def _describe_crashes(facts: Facts) -> Conclusion:
 
 
 def speaks_zeromq(facts: Facts) -> Conclusion:
+    """Judge that the group's programs send each other ZeroMQ messages."""
     group_messages = [message for message in facts.messages if VISITOR not in (message.author, message.receiver)]
     return (
         ok_if_enough(group_messages)
@@ -86,11 +100,13 @@ def speaks_zeromq(facts: Facts) -> Conclusion:
 
 
 def has_replicas(facts: Facts) -> Conclusion:
+    """Judge that as many servers and bots run as the assignment demands."""
     numbers = facts.edition.numbers
     return _has_enough(facts, numbers.servers or 1, numbers.bots or 1, "")
 
 
 def has_replicas_for_members(facts: Facts) -> Conclusion:
+    """Judge that the demanded servers and bots run for each member of the group."""
     numbers = facts.edition.numbers
     members = numbers.members or 1
     servers = members * (numbers.servers or 1)
@@ -102,7 +118,11 @@ def has_replicas_for_members(facts: Facts) -> Conclusion:
 
 
 def _has_enough(facts: Facts, servers: int, bots: int, reason: str) -> Conclusion:
-    """A container that crashed does not count. It may be a missing program, though, so it makes nothing wrong."""
+    """Compare the live servers and bots with these minimums; `reason` is added to the sentence.
+
+    Too few is wrong only if the idle or crashed containers could not make up the number, since each may be a missing
+    program. Otherwise it is a question.
+    """
     live_servers = set(facts.servers) - facts.crashed_containers
     live_bots = facts.bots.keys() - facts.crashed_containers
     sentence = _("Servers: {servers}. Bots: {bots}.", servers=len(live_servers), bots=len(live_bots)) + reason
@@ -126,6 +146,7 @@ def _has_enough(facts: Facts, servers: int, bots: int, reason: str) -> Conclusio
 
 
 def has_envelope(facts: Facts) -> Conclusion:
+    """Judge that requests and replies are `{service, data}`, with the assignment's names for services and fields."""
     examined = []
     for message, service, fields, is_request in _expected_envelopes(facts):
         data = message.value_of("data")
@@ -141,7 +162,9 @@ def has_envelope(facts: Facts) -> Conclusion:
             )
             return wrong(sentence, message)
         missing = [field for field in fields if field not in data]
-        if missing and (is_request or (len(missing) == len(fields) and not facts.meaning.is_refusal(message.wire))):
+        # A request needs all its fields. A reply needs one of its fields, unless it is a refusal.
+        lacks_all = len(missing) == len(fields)
+        if missing and (is_request or (lacks_all and not facts.meaning.is_refusal(message.wire))):
             sentence = _(
                 "{name} sent '{service}' without '{field}'.", name=message.author, service=service, field=missing[0]
             )
@@ -152,8 +175,11 @@ def has_envelope(facts: Facts) -> Conclusion:
 
 
 def _refuses_well_formed(facts: Facts) -> Conclusion | None:
-    """The check's requests have the assignment's names. A server that refuses all of one service may read its fields
-    under other names, which no message shows. A name that is taken, or an unknown recipient, is a fair reason."""
+    """Ask a question if the servers refused every request for one service, also the check's correct ones.
+
+    They may read its fields under other names, which no message shows. A channel that exists already, or an unknown
+    recipient, is a fair reason to refuse.
+    """
     for service, rule in (("login", "P5"), ("channel", ""), ("publish", "P14"), ("message", "P15")):
         calls = [call for call in facts.calls if call.reply and call.request.value_of("service") == service]
         checker_calls = [call for call in calls if call.request.sender == VISITOR and call.channel != NOBODY]
@@ -176,9 +202,10 @@ def _expected_envelopes(facts: Facts) -> Iterator[tuple[Message, str, tuple[str,
     requests = [*(call.request for calls in facts.bots.values() for call in calls), *facts.reference_requests]
     used_services = {(request.sender, str(request.value_of("service"))) for request in requests}
     for request in requests:
-        if request.is_transparent and (
-            (service := _expected_service(facts, request, used_services)) or request.sender in facts.bots
-        ):
+        if not request.is_transparent:
+            continue
+        service = _expected_service(facts, request, used_services)
+        if service or request.sender in facts.bots:
             yield request, service, REQUEST_FIELDS.get(service, ()), True
     pairs = [
         (served_call.request, served_call.reply)
@@ -192,8 +219,11 @@ def _expected_envelopes(facts: Facts) -> Iterator[tuple[Message, str, tuple[str,
 
 
 def _expected_service(facts: Facts, request: Message, used_services: set[tuple[str, str]]) -> str:
-    """A request with a name of its own is an addition if its sender also uses the assignment's name for that purpose.
-    Servers may also ask the reference for more than the assignment names."""
+    """Return the name that the assignment gives to a request's service, or "" if the request is the group's addition.
+
+    A request with a name of its own is an addition if its sender also uses the assignment's name for that purpose.
+    Servers may also ask the reference for more than the assignment names.
+    """
     sent_service = str(request.value_of("service"))
     expected_service = SERVICES.get(facts.purpose(request), "")
     if sent_service in SERVICES.values():
@@ -204,6 +234,11 @@ def _expected_service(facts: Facts, request: Message, used_services: set[tuple[s
 
 
 def has_format(facts: Facts) -> Conclusion:
+    """Judge that messages are encoded in a format that the assignment allows, such as MessagePack.
+
+    First come the messages that the demand clearly covers, where another format is wrong. Then come also those that it
+    may cover, where another format only differs.
+    """
     allowed_formats: set[str] = {*facts.edition.formats}
     if "binary" in allowed_formats:
         allowed_formats |= {name for name, payload_format in FORMATS.items() if payload_format.is_binary}
@@ -212,7 +247,7 @@ def has_format(facts: Facts) -> Conclusion:
     in_other_formats = [message for message in messages if message.wire.format not in allowed_formats]
     if offending := _of_certain_format(in_other_formats, len(messages)):
         return wrong(_format_sentence(offending), *examples(facts, offending))
-    if len(in_other_formats) > len(messages) / 10:
+    if len(in_other_formats) > len(messages) / UNKNOWN_FORMAT_ONE_IN:
         sentence = _("Coreto does not know the format of {count} messages.", count=len(in_other_formats))
         return question(sentence, *examples(facts, in_other_formats))
     if not messages:
@@ -236,7 +271,11 @@ def _format_sentence(messages: list[Message]) -> str:
 
 
 def _of_certain_format(messages: list[Message], total: int) -> list[Message]:
-    """A short Protobuf message can consist of letters and line breaks, and look like text. Anything can be Protobuf."""
+    """Return those messages whose format is beyond doubt; `total` counts all that were examined.
+
+    A decoded map or list is certain. A short Protobuf message can look like text, so text counts only without control
+    characters, and if it recurs. Almost any bytes can be read as Protobuf, so that counts only if most messages are.
+    """
     decoded = [message for message in messages if message.wire.format not in ("text", "bytes", "protobuf")]
     if structured := [message for message in decoded if isinstance(message.wire.value, dict | list)]:
         return structured
@@ -248,6 +287,7 @@ def _of_certain_format(messages: list[Message], total: int) -> list[Message]:
 
 
 def has_timestamps(facts: Facts) -> Conclusion:
+    """Judge that every message has a timestamp, which is neither copied from the request nor always the same."""
     # The edition with fixed names leaves the shape of a channel's publication open.
     exempt_messages = set(facts.posts) if facts.has_fixed_names else set()
     demanded = [message for message in facts.specified_messages if message not in exempt_messages]
@@ -260,6 +300,8 @@ def has_timestamps(facts: Facts) -> Conclusion:
             for served_call in facts.answered_calls(server)
             if served_call.call.mark and served_call.call.purpose == "publish"
         ]
+        # The check repeats old requests of bots, so an echo is plainly stale. Twice the usual number of cases keeps a
+        # coincidence from accusing a server.
         if len(checker_posts) > 2 * CASES_MIN and all(
             served_call.reply and _echoes_time(served_call.request, served_call.reply) for served_call in checker_posts
         ):
@@ -295,8 +337,11 @@ def _echoes_time(request: Message, reply: Message) -> bool:
 
 
 def _has_frozen_timestamp(messages: list[Message]) -> Conclusion | None:
-    """Conclude if a program keeps one timestamp for long, in messages at several moments. A single message may have
-    waited before it left, and a float of 32 bits has steps of two minutes."""
+    """Conclude if a program keeps one timestamp for long, in different messages at several moments.
+
+    A single message may have waited before it left, so one moment proves nothing. Publications, and replies that repeat
+    their request's time, are left out: their time may be somebody else's.
+    """
     messages_by_timestamp: dict[tuple[str, frozenset[object]], list[Message]] = defaultdict(list)
     for message in messages:
         times = _precise_times(message)
@@ -304,11 +349,13 @@ def _has_frozen_timestamp(messages: list[Message]) -> Conclusion | None:
         if times and message.pattern != "publication" and not (request and times <= _precise_times(Message(request))):
             messages_by_timestamp[message.author, times].append(message)
     for (name, times), alike_messages in messages_by_timestamp.items():
+        # A Unix time in a float of 32 bits has steps of 128 s, so it rightly stays the same.
         is_coarse = any(isinstance(value, float) and value % 128 == 0 for value in times)
         distinct_messages = {message.body: message for message in alike_messages}.values()
-        moments = {message.time // (FROZEN_SECONDS / 5) for message in distinct_messages}
-        is_only = all(other_times == times for author, other_times in messages_by_timestamp if author == name)
-        if not is_coarse and len(moments) >= (CASES_MIN if is_only else CASES_MIN + 2):
+        moments = {message.time // MOMENT_SECONDS for message in distinct_messages}
+        has_one_timestamp = all(other_times == times for author, other_times in messages_by_timestamp if author == name)
+        # A program whose timestamp changes at other times gets the benefit of two more moments.
+        if not is_coarse and len(moments) >= (CASES_MIN if has_one_timestamp else CASES_MIN + 2):
             seconds = round(alike_messages[-1].time - alike_messages[0].time)
             return wrong(
                 _("{name} sent the same timestamp for {seconds} s.", name=name, seconds=seconds),

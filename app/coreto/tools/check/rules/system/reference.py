@@ -1,4 +1,10 @@
-"""Rules about the reference: ranks, its list, and heartbeats."""
+"""Rules about the *reference* of a group's system: the program that gives each server a rank, receives its heartbeats,
+and lists the servers that are alive.
+
+An *outage* is the time from the check's kill of a server to its restart. A *leaf* is one value in a decoded message,
+and a message is *transparent* if all of it was decoded. A `question` gives no verdict; `needs` names the rules (see
+`catalogue`) whose failure would explain it. A helper that returns `None` has found nothing.
+"""
 
 from __future__ import annotations
 
@@ -38,6 +44,7 @@ def _without_reference(facts: Facts) -> Conclusion:
 
 
 def has_ranks(facts: Facts) -> Conclusion:
+    """Judge that each server gets a rank from the reference, and no two get the same."""
     if not facts.servers or not facts.reference:
         return _without_reference(facts)
     replies = {server: facts.replies_to(requests) for server, requests in facts.requests_to_reference.items()}
@@ -56,6 +63,7 @@ def has_ranks(facts: Facts) -> Conclusion:
 
 
 def _without_rank(facts: Facts, server: str, replies: list[Message]) -> Conclusion | None:
+    """Judge a server for which no rank was recognised."""
     requests = facts.requests_to_reference[server]
     if (
         not requests
@@ -95,6 +103,7 @@ def _possible_ranks(facts: Facts, reply: Message) -> list[Leaf]:
 
 
 def keeps_list(facts: Facts) -> Conclusion:
+    """Judge that the reference lists each server once, with its rank, and removes one that has died."""
     if not facts.reference:
         return _without_reference(facts)
     if not (lists := [reply for _request, reply in facts.server_listings]):
@@ -110,6 +119,7 @@ def keeps_list(facts: Facts) -> Conclusion:
 
 
 def _lists_twice(facts: Facts, reply: Message) -> Conclusion | None:
+    """Conclude if a list after the first fault has a server twice, as when a restart adds a second entry."""
     if reply.time <= facts.first_fault_time:
         return None
     entries = Counter(leaf for leaf in reply.leaves if leaf.is_listed and isinstance(leaf.value, str))
@@ -129,6 +139,7 @@ def _lists_no_ranks(facts: Facts, lists: list[Message]) -> Conclusion | None:
 
 
 def _list_after_death(facts: Facts, outage: Outage) -> Conclusion | None:
+    """Judge the lists during one outage; return None if they do not show whether the dead server is removed."""
     if (removal := facts.first_list_without(outage)) is not None:
         seconds = round(removal.time - outage.since)
         return ok(_("{name} left the list {seconds} s after its death.", name=outage.name, seconds=seconds), removal)
@@ -148,7 +159,11 @@ def judge_interval(
     facts: Facts, server: str, messages: Sequence[Message], demanded_interval: int, span: tuple[float, float]
 ) -> Conclusion | None:
     """Conclude if a server does not send something every `demanded_interval` messages. Groups disagree on which
-    messages count, and on whether the last one does, so this counts the fewest."""
+    messages count, and on whether the last one does, so this counts the fewest.
+
+    Each interval between two of `messages` is counted in all client `requests`, and in `publications` alone. Three
+    faults are looked for: a timer instead of a count, a usual interval that is too long, and one very long gap.
+    """
     intervals = intervals_of(facts, server, messages, span)
     longest = max((gap.publications for gap in intervals), default=0)
     fix = _("count the clients' messages, and send one every {count}", count=demanded_interval)
@@ -179,6 +194,7 @@ def judge_interval(
 
 
 def sends_heartbeats(facts: Facts) -> Conclusion:
+    """Judge that each server keeps sending heartbeats to the reference, at the demanded interval if there is one."""
     if not facts.servers or not facts.reference:
         return _without_reference(facts)
     return worst(_judge_heartbeats(facts, server) for server in facts.servers) or ok_if_enough([])
@@ -187,6 +203,7 @@ def sends_heartbeats(facts: Facts) -> Conclusion:
 def _judge_heartbeats(facts: Facts, server: str) -> Conclusion:
     demanded_interval = facts.edition.numbers.heartbeat_messages
     heartbeats = facts.heartbeats(server)
+    # Silence is judged only until the server is killed or the network is cut, or the reference exits.
     end = min((outage.since for outage in facts.outages if outage.name == server), default=facts.time_of_first("cut"))
     end = min([end, *(entry.time for entry in facts.exits if entry.name == facts.reference)])
     earlier = [heartbeat for heartbeat in heartbeats if heartbeat.time < end]

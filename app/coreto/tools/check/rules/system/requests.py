@@ -1,4 +1,12 @@
-"""Rules about what clients ask for: replies, logins, and the lists of channels and users."""
+"""Rules about what the clients of a group's system ask for: replies, logins, and the lists of channels and users.
+
+A *bot* is a client of the group that sends by itself. The check sends requests too, from the container `VISITOR` and as
+the user `PERSON`; those with a *mark*, a unique word, are its own. A *call* is a request with its reply as the client
+saw them, and a *served call* is the same as a server saw them.
+
+Each public function is one rule. A `question` gives no verdict; `needs` names the rules (see `catalogue`) whose failure
+would explain it. A helper that returns `None` has found nothing.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +29,7 @@ from coreto.tools.compose.plan import VISITOR
 
 
 def answers(facts: Facts) -> Conclusion:
+    """Judge that the servers answer the bots' requests, and that the replies reach the bots."""
     if failure := worst(_leaves_unanswered(facts, server) for server in facts.servers) or _reply_never_arrives(facts):
         return failure
     counts = {server: len(facts.answered_calls(server)) for server in facts.servers}
@@ -33,7 +42,10 @@ def answers(facts: Facts) -> Conclusion:
 
 
 def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
-    """Only a bot's request counts, only if nobody else answered it, and only if the server had time and was alive."""
+    """Conclude if a server left requests unanswered: wrong if it does so systematically, fragile if now and then.
+
+    Only a bot's request counts, only if nobody else answered it, and only if the server had time and was alive.
+    """
     end = min([facts.first_fault_time, facts.now, *(entry.time for entry in facts.exits if entry.name == server)])
     ignored = [
         served_call
@@ -81,6 +93,7 @@ def _reply_never_arrives(facts: Facts) -> Conclusion | None:
 
 
 def logs_in(facts: Facts) -> Conclusion:
+    """Judge that each bot logs in before it writes, and tries again if its login is refused."""
     logins = [call.request for call in facts.calls_for("login") if call.is_accepted and not call.mark]
     return worst(_judge_login(facts, bot) for bot in facts.bots) or ok_if_enough(logins, needs="P4")
 
@@ -116,7 +129,7 @@ def _judge_login(facts: Facts, bot: str) -> Conclusion | None:
 
 
 def lists_channels(facts: Facts) -> Conclusion:
-    """P6: a channel that a server has accepted is in its later lists."""
+    """Judge that a channel that a server has accepted is in its later lists."""
     for server, call, later_list, is_listed in facts.creations:
         if not is_listed:
             sentence = _(
@@ -153,11 +166,13 @@ def _refuses_channels(facts: Facts) -> Conclusion | None:
 
 
 def lists_users(facts: Facts) -> Conclusion:
+    """Judge that the check's user, once logged in, is in a reply to `users`."""
     logins = [call for call in facts.calls_for("login") if call.user == PERSON and call.is_accepted]
     users_calls = [call for call in facts.calls_for("users") if call.request.sender == VISITOR and call.reply]
     for call in users_calls:
         if call.reply and call.reply.contains(PERSON):
             return ok(_("A user who logged in is then listed."), call.reply)
+    # Only one server may know the user, so there must have been enough requests to reach each of them.
     if logins and len(users_calls) >= 2 * len(facts.servers):
         sentence = _("{name} logged in, but no reply to 'users' lists that name.", name=PERSON)
         return wrong(sentence, logins[0].reply, users_calls[-1].reply)

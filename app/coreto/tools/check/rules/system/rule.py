@@ -1,4 +1,16 @@
-"""What a rule about a whole system is, and what it can conclude."""
+"""What a rule about a group's whole system is, and what it can conclude.
+
+The check runs a student group's compose project, captures its traffic, kills servers and reads their files. A rule is a
+function from the `Facts` of that run to a `Conclusion`. `catalogue` gives each a number, such as P1. The results are:
+
+    ok          the rule was seen to hold
+    wrong       the assignment is broken
+    fragile     it works until something fails
+    differs     the assignment leaves this open, and other programs do it differently
+    no verdict  a *question* for the teacher: the check could not be sure
+
+The *reading* is the check's table of what each kind of the group's messages means; some of its rows are guesses.
+"""
 
 from __future__ import annotations
 
@@ -70,6 +82,7 @@ def differs(sentence: str, *messages: Message | None, fix: str = "") -> Conclusi
 
 
 def question(sentence: str, *messages: Message | None, lines: Sequence[str] = (), needs: str = "") -> Conclusion:
+    """Conclude nothing. `needs`: the numbers of the rules whose failure would explain that, such as "P4 P8"."""
     return Conclusion("no verdict", sentence, messages, lines, needs=needs.split())
 
 
@@ -101,10 +114,12 @@ def name_list(items: Iterable[str]) -> str:
 
 
 def last_lines(facts: Facts, name: str, until: float, count: int = 6) -> list[str]:
+    """Return the last lines that a container printed until a time, each with its name in front."""
     return [f"{name} | {line}" for line in facts.last_output(name, until, count)]
 
 
 def lines_around(facts: Facts, name: str, time: float, count: int = 3) -> list[str]:
+    """Return the `count` lines of a container's log before a time, and as many after it."""
     index = len(facts.log(name, time))
     return [f"{name} | {entry.text}" for entry in facts.log(name)[max(index - count, 0) : index + count]]
 

@@ -1,4 +1,9 @@
-"""Rules about what programs print. They read the containers' logs, as `docker compose up` shows them."""
+"""Rules about what a group's programs print. They read the containers' logs, as `docker compose up` shows them.
+
+The check's own messages contain a *mark*, a unique word such as `qz0042`, which is easy to find in a log. A `Printout`
+sorts the messages of one program into those that are `in_log` and those that are `missing`. A `question` gives no
+verdict; `needs` names the rules (see `catalogue`) whose failure would explain it.
+"""
 
 from __future__ import annotations
 
@@ -22,13 +27,17 @@ from coreto.tools.check.system.printed_messages import Printout
 from coreto.tools.check.system.traffic import MARK, marks_in
 
 MISSING_SHARE = 0.25
+"""A bot may leave less than this share of publications unprinted. For other messages the limit is twice as high."""
 NEAR_LINES = 6
 """A publication that is printed on several lines has its fields within so many lines of its text."""
 
 _TIME = re.compile(r"\d{1,2}[:h]\d\d[:m]\d\d|(?<![\d:+-])\d{1,2}:\d\d|\d{9,}|\d\.\d+[eE]\+?\d+")
+"""A time as programs print it: `12:30:05`, `12h30m05`, `12:30`, a Unix time, or `1.7e9`."""
 
 
 def displays(facts: Facts) -> Conclusion:
+    """Judge that each bot prints the publications that it receives, with channel and times of sending and of
+    receipt."""
     conclusions = (_judge_publications(facts, printed_messages.printed_publications(facts, bot)) for bot in facts.bots)
     return worst(conclusions) or ok_if_enough([], needs="P3")
 
@@ -56,6 +65,7 @@ def _judge_publications(facts: Facts, printout: Printout) -> Conclusion:
 
 
 def _not_printed(facts: Facts, printout: Printout, sentence: str) -> Conclusion:
+    """Judge messages that are missing from a log: wrong, unless the check itself has left out lines of it."""
     lines = lines_around(facts, printout.name, printout.missing[0].time)
     if not printed_messages.has_complete_log(facts, printout.name):
         return question(sentence + " " + _("But it printed so much that lines were left out."), printout.missing[0])
@@ -113,6 +123,7 @@ def _prints_on_one_line(lines: list[str], marks_by_line: list[set[str]]) -> bool
 
 
 def prints_messages(facts: Facts) -> Conclusion:
+    """Judge that clients and servers print the content of the messages that they exchange."""
     printouts = list(printed_messages.printed_exchanges(facts))
     if failure := worst(_judge_exchange(facts, printout) for printout in printouts):
         return failure
@@ -140,7 +151,8 @@ def _is_mostly_missing(printout: Printout) -> bool:
 
 
 def _lacks_clock_values(facts: Facts, printout: Printout) -> Conclusion | None:
-    """Groups disagree on whether a clock is content, and on whether the demand covers more than the chat."""
+    """Conclude if a program mostly prints messages without their logical clock. That only differs: groups disagree on
+    whether a clock is content, and on whether the demand covers more than the chat."""
     name, in_log, missing, _waiting = printout
     if not _is_mostly_missing(printout):
         return None
@@ -157,6 +169,7 @@ def _lacks_clock_values(facts: Facts, printout: Printout) -> Conclusion | None:
 
 
 def _judge_exchange(facts: Facts, printout: Printout) -> Conclusion | None:
+    """Conclude if a program's log lacks all or most of these messages."""
     name, in_log, missing, _waiting = printout
     if not missing or (in_log and not _is_mostly_missing(printout)):
         return None

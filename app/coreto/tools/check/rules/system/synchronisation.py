@@ -1,4 +1,12 @@
-"""The rule about physical clocks."""
+"""The rule that a group's servers synchronise their physical clocks with the coordinator.
+
+A server must ask for the time once every `sync_messages` client messages. The rule looks at the *synchronised span*:
+the time without faults in which the most servers did so. To see whether the answer is used, the check changes the
+coordinator's replies on the wire to a later time.
+
+A `question` gives no verdict, and `unless` holds messages that were not understood, which turn a `wrong` into a
+question. A helper that returns `None` has found nothing, so `a() or b()` gives the first finding.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +31,7 @@ from coreto.tools.check.system.time_shift import reactions
 
 
 def asks_for_time(facts: Facts) -> Conclusion:
-    """P27: each follower asks the coordinator for the time at the demanded interval, gets it, and uses it."""
+    """Judge that each follower asks the coordinator for the time at the demanded interval, gets it, and uses it."""
     if len(facts.servers) < 2:
         return too_few_servers()
     since, until = facts.synchronised_span
@@ -51,7 +59,7 @@ def _gets_no_time(facts: Facts, requests: list[Message]) -> Conclusion | None:
 
 
 def _gets_an_unknown_status(facts: Facts, requests: list[Message]) -> Conclusion | None:
-    """A refusal in unknown words has a timestamp too."""
+    """Ask a question if every reply may be a refusal in unknown words, whose only time is its timestamp."""
     replies = facts.replies_to(requests)
     if all(len(reply.content.times) < 2 and facts.has_other_status(reply) for reply in replies):
         return question(_("It is not certain that this reply has the coordinator's time."), requests[-1], replies[-1])
@@ -108,6 +116,7 @@ def _keeps_its_coordinator(facts: Facts, request: Message) -> bool:
 
 
 def _works_without_asking(facts: Facts, server: str, since: float, *, is_certain: bool) -> Conclusion | None:
+    """Conclude if a server did three intervals' work without asking for the time; wrong only if `is_certain`."""
     served_calls = facts.answered_calls(server, since, facts.synchronised_span[1])
     count = sum(served_call.call.purpose in ("publish", "list") for served_call in served_calls)
     if count < 3 * (facts.edition.numbers.sync_messages or 1):
@@ -125,7 +134,10 @@ def _works_without_asking(facts: Facts, server: str, since: float, *, is_certain
 
 
 def _corrects_its_clock(facts: Facts, requests: list[Message]) -> Conclusion:
-    """A server may keep its corrected clock out of its timestamps, so one that stays behind is only a question."""
+    """Judge whether the followers' timestamps moved when the check put the coordinator's time forward.
+
+    A server may keep its corrected clock out of its timestamps, so one that stays behind is only a question.
+    """
     sentence = _("Requests for the time: {count}.", count=len(requests)) + " "
     if not (follower_reactions := reactions(facts)):
         sentence += _("Whether the servers correct their clocks was not tested.")
@@ -145,6 +157,7 @@ def _corrects_its_clock(facts: Facts, requests: list[Message]) -> Conclusion:
 
 
 def _never_asks(facts: Facts) -> Conclusion:
+    """Judge a system in which no server asked for the time in the synchronised span."""
     if facts.time_requests:
         return question(
             _("The servers asked for the time only after the check had killed one."), facts.time_requests[0]
@@ -152,6 +165,7 @@ def _never_asks(facts: Facts) -> Conclusion:
     if published := [message for message in facts.peer_messages if facts.purpose(message) == "time"]:
         return differs(_("The servers send messages about the time as publications."), *published[:2])
     counts = sorted(len(facts.answered_calls(server, until=facts.first_fault_time)) for server in facts.servers)
+    # The busiest server may be the coordinator, so the second busiest must have had the occasion to ask.
     if counts[-2] < 3 * (facts.edition.numbers.sync_messages or 1):
         return question(_("No request for the time was recognised."), needs="P4")
     unread = _recurring_unread(facts)
@@ -175,7 +189,10 @@ def _never_asks(facts: Facts) -> Conclusion:
 
 
 def _recurring_unread(facts: Facts) -> list[Message]:
-    """What is sent only when a server starts or dies is no request that recurs every few messages."""
+    """Return the messages between servers that were not understood, if they could be the requests for the time.
+
+    What is sent only when a server starts or dies is no request that recurs every few messages.
+    """
     since = facts.start_time + QUIET_SECONDS / 3
     unread = [message for message in facts.unrecognised_peer_messages if since < message.time < facts.first_fault_time]
     return unread if len(unread) > len(facts.servers) else []
