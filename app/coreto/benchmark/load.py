@@ -13,6 +13,10 @@ For fan-out, there is one publisher. It pauses while a full window of its messag
 a subscriber. All subscribers must receive the same messages in the same order.
 
 Times come from `time.perf_counter`: on Windows before Python 3.13, `time.monotonic` moves in steps of 15.6 ms.
+
+`run_job` is the entry point. `LoadGenerator` sends the requests of publishing and reading, and `FanOut` those of
+fan-out. A *window* is the number of requests that one client may have outstanding. A run is *void* if its result must
+not be used: each `void` holds the reason as a sentence, and is empty for a valid run.
 """
 
 from __future__ import annotations
@@ -68,6 +72,7 @@ class SuccessfulRequest(NamedTuple):
 
 class _Data(msgspec.Struct):
     status: str = ""
+    """"OK" or "sucesso" on success; the protocol has both."""
     code: str = ""
     id: str = ""
     index: int = 0
@@ -114,6 +119,8 @@ class LoadGenerator:
         self._rate = rate
         self._next_due = 0.0
         """The time of the next request, if there is a `rate`."""
+        """When each outstanding request was sent or due, by its token: the request's number, which the reply
+        repeats."""
         self._stop_requested = threading.Event()
         self._sent_at: dict[bytes, float] = {}
         self._numbers: Iterator[int] = count(1)
@@ -149,11 +156,13 @@ class LoadGenerator:
         return socket
 
     def _loop(self, poller: zmq.Poller, turns: Iterator[Socket]) -> None:
+        """Receive replies, and send the scheduled requests from each socket of `turns` in turn, until none is left."""
         deadline = time.perf_counter() + STALLED_SECONDS
         while (self._sent_at or self._has_next) and time.perf_counter() < deadline:
             for socket, _event in poller.poll(self._wait_ms()):
                 self._drain(socket)
                 deadline = time.perf_counter() + (CLOSED_SECONDS if self._stop_requested.is_set() else STALLED_SECONDS)
+            # Catch up with the schedule. The latency counts from the time at which a request was due.
             while (
                 self._has_next and self._next_due <= time.perf_counter() and len(self._sent_at) < self._outstanding_max
             ):
@@ -205,6 +214,7 @@ class LoadGenerator:
         send(socket, (token, DELIMITER, body))
 
     def _judge(self, token: bytes, raw: bytes) -> None:
+        """Count a reply as successful, refused, or unasked."""
         sent = self._sent_at.pop(token, None)
         if sent is None:
             self.unasked += 1
@@ -236,6 +246,7 @@ def publications(user: str, channel: str, size: int) -> RequestMaker:
     """Return a function that creates requests to publish unique messages of `size` bytes."""
     mark = "x" * size
     data = {"user": user, "channel": channel, "message": mark, "timestamp": 0.0, "clock": 0}
+    # Encode the request once, and split it around the text, so that each request costs only a concatenation.
     before, _, behind = _packed("publish", data).rpartition(mark.encode())
     return lambda number: before + text_of(number, size).encode() + behind
 
@@ -354,6 +365,7 @@ class FanOut:
     def __init__(self, context: Context, broker: str, proxy: str, channel: str, subscribers: int) -> None:
         self.answered: list[SuccessfulRequest] = []
         self.void = ""
+        """Why the run is invalid, or an empty string."""
         self._channel = channel
         self._topic = channel.encode()
         self._probes = f"{channel}-probe"
@@ -364,6 +376,7 @@ class FanOut:
         self._stream: list[bytes] = []
         """The messages in order, as the first subscriber received them."""
         self._receiver_counts: list[int] = []
+        """For each message of `_stream`, how many subscribers have received it."""
         self._sent_at: dict[int, float] = {}
         self._deliveries: list[tuple[float, float]] = []
         """For each message, when the last subscriber received it, and its latency."""
@@ -376,8 +389,10 @@ class FanOut:
             socket.close()
 
     def tune_in(self, client: Client, user: str) -> None:
-        """Subscribe, and publish messages until every subscriber has received one. Set `void` if a subscriber receives
-        nothing."""
+        """Subscribe, and publish probes until every subscriber has received one. Set `void` if one receives nothing.
+
+        A subscription takes some time to reach the proxy. The probes have their own channel, so they are not measured.
+        """
         client.create_channel(self._probes)
         for listener in self._listeners:
             for topic in (self._channel, self._probes):  # subscriptions take effect in this order
@@ -402,6 +417,7 @@ class FanOut:
         poller = self._poller()
         while not self.void:
             now = time.perf_counter()
+            # A message is done when it is both acknowledged and delivered to all subscribers.
             waiting = number - min(len(self.answered), len(self._deliveries))
             if now > deadline:
                 self.void = _("{count} messages did not reach all subscribers", count=waiting)
@@ -478,6 +494,7 @@ class Job(msgspec.Struct, frozen=True):
     """One run of one workload."""
 
     work: str
+    """The workload: publish, fanout or history."""
     broker: str
     proxy: str = ""
     clients: int = 1
@@ -487,7 +504,8 @@ class Job(msgspec.Struct, frozen=True):
     size: int = 100
     subscribers: int = 0
     messages: int = 0
-    """Number of messages in the channel before it is read."""
+    """For `history`, the messages in the channel before it is read. For `publish`, the messages to send, or 0 to send
+    for `seconds`."""
     seconds: float = 3.0
     warmup: float = 1.0
     checked: bool = True
@@ -564,6 +582,7 @@ class _Run:
         return why_invalid(client, self._channel, self._job.size, answered) if self._job.checked else ""
 
     def _timed(self, load: LoadGenerator) -> dict[str, float]:
+        """Run the load for the warm-up and the measured seconds; return the figures of the latter."""
         start_time = time.perf_counter() + self._job.warmup
         end_time = start_time + self._job.seconds
         with ThreadGroup() as timer:
@@ -572,6 +591,7 @@ class _Run:
         return load.figures(start_time, end_time)
 
     def _judge(self, load: LoadGenerator) -> str:
+        """Return why the replies make the run invalid, or an empty string if they do not."""
         if load.refused:
             refusals = ", ".join(f"{count} {code}" for code, count in load.refused.items())
             return _("the cluster refused requests: {said}", said=refusals)
@@ -585,6 +605,7 @@ class _Run:
 
 
 def _counted(load: LoadGenerator) -> dict[str, float]:
+    """Run a load with a fixed number of requests; return the figures from the first reply to the last."""
     load.run()
     if len(load.answered) < 2:
         return {}

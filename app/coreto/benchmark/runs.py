@@ -1,4 +1,13 @@
-"""Runs every case of a benchmark several times, in random order."""
+"""Runs every case of a benchmark several times, in random order.
+
+`measure` is the entry point. A benchmark measures one kind of *work*, such as publishing. A *case* is one combination
+of its parameters, such as 8 clients with a *window* of 64 outstanding requests each. A `Run` is one measurement of a
+case, and a `Figure` holds all its runs. The order is random so that a slow minute of the computer does not spoil just
+one case. A run is *void* if its result must not be used: `void` holds the reason, or is empty.
+
+The file goes on with starting a cluster to measure, watching the computer, the measurements of startup, memory and
+failover, and the output as JSON, CSV and SVG.
+"""
 
 from __future__ import annotations
 
@@ -160,6 +169,7 @@ def _cases(benchmark: Benchmark) -> Iterator[Case]:
 
 @contextlib.contextmanager
 def _target(benchmark: Benchmark) -> Iterator[Target | None]:
+    """Yield the cluster that all runs share, or None if each run starts its own."""
     if benchmark.running is not None:
         yield benchmark.running
     elif benchmark.work in ("startup", "memory"):
@@ -276,6 +286,7 @@ def _start_cluster(options: ClusterOptions, folder: Path) -> ChildProcess:
 
 
 def _wait_ready(process: ChildProcess, folder: Path) -> dict[str, Any]:
+    """Return the addresses that the cluster prints when it is ready. The file `said` has its error output."""
     line = process.receive(READY_SECONDS)
     if not line:
         error_text = (folder / "said").read_text("utf-8", "replace").strip()
@@ -443,6 +454,7 @@ def _running(load: LoadGenerator) -> Iterator[None]:
 
 
 def _coordinator(client: Client) -> tuple[str, int]:
+    """Wait until the cluster has a coordinator (its elected leader); return its name and its epoch (its term)."""
     deadline = time.perf_counter() + FAILOVER_SECONDS
     while time.perf_counter() < deadline:
         status = client.status()
@@ -470,6 +482,7 @@ def _seconds_until_newer_epoch(load: LoadGenerator, epoch: int, start_time: floa
 
 
 def _memory(name: str, target: Target) -> dict[str, float]:
+    """Return `{name: MiB}` for all processes of the cluster together, or nothing if the system does not report it."""
     assert target.control is not None, "only our own cluster has processes that we know"
     pids = [target.pid, *ControlClient(target.control).info().get("processes", {}).values()]
     sizes = [mib for mib in map(resident_mib, pids) if mib is not None]

@@ -1,4 +1,8 @@
-"""Sentences for the codes in events. They are marked with `N_`, and translated when a journal is displayed."""
+"""Sentences for the codes in events. They are marked with `N_`, and translated when a journal is displayed.
+
+A journal stores codes, so that it can be read in any language. Each table gives the end of a sentence whose subject is
+a server, as in "s1 starts a pre-vote: it has not heard from a coordinator".
+"""
 
 from __future__ import annotations
 
@@ -11,6 +15,7 @@ PRE_VOTE_REASONS = {
     "lower_rank": N_("it received an election request from a server with a lower rank"),
     "asked": N_("somebody asked for an election"),
 }
+"""For `PreVoteStarted.reason`."""
 ROLE_REASONS = {
     "handover": N_("the coordinator hands over"),
     "unopposed": N_("it won the pre-vote"),
@@ -25,26 +30,31 @@ ROLE_REASONS = {
     "stream_stalled": N_("NATS has not stored its entries"),
     "not_counted": N_("the committed configuration does not include this server"),
 }
+"""For `RoleChanged.reason`."""
 REFUSAL_REASONS = {
     "older_epoch": N_("it had already accepted a newer epoch"),
     "hears_coordinator": N_("it still hears from a coordinator"),
     "not_believable": N_("the epoch is too high to be real"),
 }
+"""For `PromiseRefused.reason`."""
 DISCARD_REASONS = {
     "damaged": N_("one of them is damaged"),
     "disputed": N_("they came from a snapshot, and another server has a different state"),
 }
+"""For `TablesDiscarded.reason`."""
 SNAPSHOT_REASONS = {
     "silence": N_("nothing more arrived"),
     "refused": N_("the sender cannot go on with it"),
     "damaged": N_("it failed its check"),
     "candidate": N_("it runs for coordinator"),
 }
+"""For `SnapshotChanged.reason`: why a snapshot was abandoned."""
 LOSS_REASONS = {
     "reconnected": N_("it came back on another connection"),
     "link_broken": N_("its connection was lost"),
     "silence": N_("its heartbeats stopped"),
 }
+"""For `ServerLost.reason`: why the broker stopped using a server."""
 END_REASONS = {
     "killed": N_("it was killed on purpose"),
     "crashed": N_("it crashed"),
@@ -52,6 +62,7 @@ END_REASONS = {
     "removed": N_("it no longer votes, and its machine has another server"),
     "stays_down": N_("it stopped by itself; type /restart to start it again"),
 }
+"""For `RoleEnded.reason`."""
 LEFT_OUT_REASONS = {
     "no_answer": N_("it did not answer"),
     "no_time": N_("its reply does not include the time"),
@@ -59,10 +70,12 @@ LEFT_OUT_REASONS = {
     "disagrees": N_("its clock disagrees with the majority"),
     "foreign": N_("not a Coreto server: its clock is corrected, but left out of the average"),
 }
+"""For `ClockReading.left_out`: why the average of the Berkeley algorithm ignores a clock."""
 CORRECTIONS = {
     "step": N_("in one step"),
     "slew": N_("gradually"),
 }
+"""For `ClockCorrected.how`."""
 
 SIMULATED = "simulated"
 """The rule of a `Violated` event from the simulator; its first name is the invariant."""

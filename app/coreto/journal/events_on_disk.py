@@ -3,6 +3,12 @@
 Theory of operation. The file holds the journal's lines in blocks, which are decoded whenever they are needed. State
 events stay in memory, because most questions need only them. The functions below take any sequence of events; for a
 stored one they give the same answer without decoding all of it.
+
+- A *state event* is any event that is not `Traffic` (messages, applied entries and snapshots). There are few of them.
+- A *snapshot* reports a part of a server's state, its *subject*, and replaces the previous report of that subject.
+- A *late receipt* is a `Received` whose `Sent` is neither in its block nor in the one before. It stays in memory, so
+  that a diagram of the send does not show the message as lost.
+- A *lane* is the name of the program that recorded an event.
 """
 
 from __future__ import annotations
@@ -49,15 +55,19 @@ class StoredEvents(Sequence[Event]):
         self._decode = decode_lines
         self._file = tempfile.TemporaryFile(prefix="journal-")  # noqa: SIM115 -- closed with the last view of it
         self._lock = threading.Lock()
+        # The views that `between` makes share the lock, so the file is closed when the last of them is gone.
         weakref.finalize(self._lock, self._file.close)
         self._blocks: list[_Block] = []
         self._since = -math.inf
         self._until = math.inf
+        """`_since` and `_until` limit a view to a period; see `between`."""
         self._last_receipts: dict[str, tuple[int, Received]] = {}
         """The last message that each lane received, with the offset of its block."""
         self._ids_sent_in_block: set[str] = set()
+        """The ids of the messages that were sent in the latest block."""
         self._late_receipt_count = 0
         self._subjects: dict[frozenset[object], frozenset[object]] = {}
+        """Each different set of subjects once, so that blocks share it."""
 
     def add(self, lines: bytes, events: list[Event]) -> None:
         """Append some lines, which hold these events. Raise `OSError` if the disk is full."""
@@ -119,6 +129,7 @@ class StoredEvents(Sequence[Event]):
         return next(islice(self, range(len(self))[index], None))
 
     def between(self, since: float, until: float) -> StoredEvents:
+        """Return a view of the events in a period. It shares the file with this sequence."""
         view = copy(self)
         view._since = max(since, self._since)
         view._until = min(until, self._until)
@@ -191,6 +202,7 @@ class StoredEvents(Sequence[Event]):
         return list(by_subject.values())
 
     def around(self, since: float, until: float) -> list[Event]:
+        """Return all events of the blocks in and near a period, and of the other blocks what is in memory."""
         blocks = self._blocks
         indexes = [index for index, block in enumerate(blocks) if block.last >= since and block.first <= until]
         nearby_indexes = {index + step for index in indexes for step in range(-NEIGHBOURS, NEIGHBOURS + 1)}
@@ -212,6 +224,7 @@ class StoredEvents(Sequence[Event]):
         return events
 
     def _covers(self, block: _Block) -> bool:
+        """Whether the whole block lies within the period of this view."""
         return self._since <= block.first and block.last <= self._until
 
     def _within_period(self, events: list[Event]) -> list[Event]:

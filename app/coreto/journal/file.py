@@ -1,6 +1,12 @@
 """Writes and reads journal files: a header, then JSON Lines (docs/design/journal.md).
 
 A write error never stops a role. It is reported once, and the journal ends there.
+
+The journal is the record of what the programs (*roles*) of a cluster did. Each line is one event, or a `Routine`: many
+heartbeats and clock messages, packed together. Readers unpack it, so their callers see only events.
+
+`JournalFile` writes. `read_journal` reads all events into memory, and `open_journal` leaves those of a large journal in
+a temporary file. The private readers pass `events` along so that a `JournalError` can carry what was read so far.
 """
 
 from __future__ import annotations
@@ -166,6 +172,7 @@ def read_beginning(path: Path) -> list[Event]:
             with open_as_utf8(path) as file:
                 _read_header(file.readline(LINE_BYTES_MAX), path)
                 lines = file.read(BLOCK_BYTES) + file.readline(LINE_BYTES_MAX)
+                # The events begin in line 2, after the header.
                 _read_lines(lines, path, 2, events, lambda _lines, new_events: events.extend(new_events))
     return events
 
@@ -230,6 +237,7 @@ def _read_lines(
 ) -> int:
     """Read lines, the first of which has this number; return their count."""
     count = lines.count(b"\n")
+    # Usually each line is valid, and the whole block is decoded at once.
     with contextlib.suppress(*MALFORMED):
         if len(lines) < LINE_BYTES_MAX and len(new_events := _decoder().decode_lines(lines)) == count:
             add(lines, _events_of(new_events))
@@ -242,6 +250,7 @@ def _read_lines(
                 raise _line_error(path, line_number, _("the line is too long"), events)
             if not raw.isspace():
                 valid_lines.append((raw, _read_line(raw, path, line_number, events)))
+    # Also after an error: the lines before it are kept.
     finally:
         add(
             b"".join(raw for raw, _events in valid_lines),

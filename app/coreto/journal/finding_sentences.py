@@ -1,4 +1,10 @@
-"""For each finding of the tap: what happened, and what to do."""
+"""For each finding of the tap: what happened, and what to do.
+
+The *tap* (`coreto tap`) captures the ZeroMQ traffic of somebody else's system. A *finding* is something that stands out
+there, usually a mistake. It has a code, and values for the placeholders; `{host}` and `{peer}` are the programs
+involved. `describe_finding` takes its sentence from `FINDINGS` or `_CAUSES`, and adds one from `_LOCATIONS`.
+`describe_fix` takes the advice from `_FIXES`.
+"""
 
 from __future__ import annotations
 
@@ -145,6 +151,7 @@ _CAUSES = {
         "{host} subscribed to “{topic}” at {peer} and receives nothing on that topic; the requests say “{word}”."
     ),
 }  # fmt: skip
+"""More exact sentences, which replace that of `FINDINGS`: by the finding's code and its field `cause`."""
 _LOCATIONS = {
     "no_subscription": (N_("The {socket} socket of {peer} drops every publication for it."),),
     "wrong_topic": (
@@ -260,6 +267,7 @@ def describe_fix(finding: Found) -> str:
 
 
 def _first_complete(texts: tuple[str, ...], fields: dict[str, str]) -> str:
+    """Return the first text whose placeholders all have a value, translated and filled in; or an empty string."""
     for text in texts:
         values = {name: fields.get(name, "") for name in _placeholders(text)}
         if all(values.values()):

@@ -61,6 +61,7 @@ def _ahead_of_first(journals: Sequence[Sequence[Event]]) -> dict[int, float]:
 
 
 def _pairwise_offsets(journals: Sequence[Sequence[Event]]) -> _ClockOffsets:
+    """Estimate the offset of each pair of journals: from their common events, or else from their messages."""
     times = [{event.id: event.time for event in events if event.id} for events in journals]
     sent = [_times_of(events, Sent) for events in journals]
     received = [_times_of(events, Received) for events in journals]
@@ -72,6 +73,7 @@ def _pairwise_offsets(journals: Sequence[Sequence[Event]]) -> _ClockOffsets:
                 for event_id in times[first].keys() & times[second].keys()
             ]
             if not estimates:
+                # The upper and the lower bound. The median of two values is their midpoint.
                 estimates = [
                     *_fastest(sent[first], received[second]),
                     *(-back for back in _fastest(sent[second], received[first])),
@@ -91,5 +93,7 @@ def _times_of(events: Sequence[Event], kind: type[Message]) -> dict[str, float]:
 
 
 def _fastest(sent: Mapping[str, float], received: Mapping[str, float]) -> list[float]:
+    """Return the smallest difference between a message's receipt and its send, as a list of one; empty if none
+    matches."""
     times = [received[name] - sent[name] for name in sent.keys() & received.keys()]
     return [min(times)] if times else []

@@ -1,4 +1,8 @@
-"""Adds a unique id, the time, and the role's name and clocks to every event of one run."""
+"""Adds a unique id, the time, and the role's name and clocks to every event of one run.
+
+A *role* is a program of the cluster, and its name is its *lane* in the journal. A *run*, or *incarnation*, lasts from
+one start of the role to its end. The *sink* is the function that receives the completed events.
+"""
 
 from __future__ import annotations
 
@@ -59,6 +63,7 @@ class Recorder:
         self._sink = sink
         self._clock = clock
         self._lamport = lamport
+        """Returns the role's Lamport clock. The default, `int`, returns 0: the role has none."""
         self._now = now or MachineTime().now
         self._incarnation = incarnation or secrets.token_hex(INCARNATION_ID_BYTES)
         self._number = 0

@@ -5,6 +5,10 @@ Two of the same kind between the same roles differ only in five numbers. So a li
 *shape*, and a column for each number with its differences, which are small and compress well.
 
 A line needs no other line, and stands where its events would stand. So a reader gets exactly the recorded events.
+
+The five numbers are `time`, `app` (the server's corrected clock), `clock` (its Lamport clock), `stamp` (the Lamport
+value in the message) and the end of `id`. An id such as `s1:9f3a1c:42` names a program (*role*), one *run* of it from
+start to end, and the event's number in that run. The clocks 100, 102, 103 are stored as 100, 2, 1.
 """
 
 from __future__ import annotations
@@ -37,6 +41,7 @@ LINKS_MAX = 1_000
 """Maximum pairs of roles whose latest ack is remembered."""
 
 _NUMBERED = re.compile(r"(.*:)([1-9][0-9]{0,14})")
+"""Splits an id into its run, such as `s1:9f3a1c:`, and its number."""
 _COUNTER_MAX = 1 << 60
 
 
@@ -73,6 +78,7 @@ class Packer:
     def __init__(self) -> None:
         self._waiting: list[Sent | Received] = []
         self._acknowledged: dict[tuple[type[Event], str, str], tuple[int, int]] = {}
+        """The epoch and the log index of the latest ack, by direction (`Sent` or `Received`), role and peer."""
 
     def lines(self, event: Event) -> Sequence[Event | Routine]:
         """Return the lines that are due after this event."""
@@ -89,6 +95,7 @@ class Packer:
         return events if line is None else (line,)
 
     def _is_routine(self, event: Sent | Received) -> bool:
+        """Whether a message of a routine kind carries nothing new. Remember each ack, to compare it with the next."""
         if event.kind == "ack":
             link = (type(event), event.lane, event.peer)
             position = (event.epoch, event.last)
@@ -97,6 +104,7 @@ class Packer:
                     self._acknowledged.clear()
                 self._acknowledged[link] = position
                 return False
+        # `first`: it has log entries. `pattern`: it was captured from another system. `items`: it has requests.
         return not (event.first or event.pattern or event.items)
 
 
@@ -141,11 +149,14 @@ def _packed(events: Sequence[Sent | Received]) -> Routine | None:
     )
     raw = msgspec.msgpack.encode(columns)
     packed = zlib.compress(raw)
+    # Never write a line that `unpacked` would refuse.
     fits = len(raw) < UNPACKED_BYTES_MAX // 2 and len(packed) >= BYTES_OF_EVENT_MIN * len(events)
     return Routine(len(events), packed) if fits and _are_small(columns.shapes) else None
 
 
 def _has_packable_counters(event: Sent | Received) -> bool:
+    """Whether unpacking would restore this event exactly. An `app` of 0 would not survive: `_packed` takes it for
+    none."""
     id_ends_with_stamp = not event.message or event.message.endswith(f".{event.stamp}")
     are_in_range = 0 <= event.clock <= _COUNTER_MAX and 0 <= event.stamp <= _COUNTER_MAX
     return id_ends_with_stamp and are_in_range and event.app != 0
@@ -204,6 +215,7 @@ def _differences(numbers: Sequence[int]) -> list[int]:
 
 
 def _bits(times: list[float]) -> Sequence[int]:
+    """Reinterpret floats as 64-bit integers, whose differences have no rounding error."""
     return array("q", array("d", times).tobytes())
 
 

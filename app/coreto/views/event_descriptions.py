@@ -1,4 +1,12 @@
-"""Describes events: in a sentence, and in a short label for pictures."""
+"""Describes events: in a sentence, and in a short label for pictures.
+
+The events are those of the journal, the record of what each program (*role*) of a cluster did. An event's *lane* is the
+name of the role that recorded it, such as `s1`. A *tapped* system is somebody else's, whose traffic `coreto tap`
+captured. Only its messages have a `pattern`, such as "request" or "publication".
+
+Most events are described in three steps: `_variant` computes a key, `SENTENCES` or `LABELS` has the template for that
+key, and `_placeholder_values` fills it. `N_` marks a template for translation, and `_` translates and fills it.
+"""
 
 from __future__ import annotations
 
@@ -269,6 +277,7 @@ def _tapped_message_label(message: Message) -> str:
 
 
 def _tag_in_words(event: Event) -> str:
+    """Return the text for an event without a template: "journal full" for the tag `journal_full`."""
     return str(event.__struct_config__.tag).replace("_", " ")
 
 
@@ -299,6 +308,7 @@ def _variant(event: Event) -> Variant:
         ):
             code = "more" if detail else ""
         case ev.ClockSet(by=by):
+            # `by` is a network address only if it has a dot or a colon.
             code = "more" if "." in by or ":" in by else ""
         case ev.PublicationsReceived(first=first, last=last):
             code = "more" if last > first else ""
@@ -308,6 +318,7 @@ def _variant(event: Event) -> Variant:
 
 
 def _tapped_variant(event: Event) -> str:
+    """Return the variant's code for an event of a tapped system, and "" for any other event."""
     match event:
         case ev.HostSeen(role="unknown") | ev.Inferred(value=""):
             return "unknown"

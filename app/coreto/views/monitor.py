@@ -1,4 +1,13 @@
-"""The monitor: checks the events of a running cluster against invariants."""
+"""The monitor: checks the events of a running cluster against invariants.
+
+Each rule is a class that sees every event of the journal, remembers what it needs, and yields a `Violated` event when
+its invariant is broken. `SENTENCES` has the text for each rule.
+
+- A *role* is a program of the cluster. An event's *lane* is the name of the role that recorded it, and an *incarnation*
+  is one run of a role, from a start to its end.
+- The *coordinator* is the elected leader, and an *epoch* is its term. Its first log entry is a *noop*, without effect.
+- In a *clock round* (Berkeley algorithm), the coordinator reads all clocks and sends each server a correction.
+"""
 
 from __future__ import annotations
 
@@ -98,6 +107,7 @@ class Monitor:
 
 
 def describe_violation(event: Violated) -> str:
+    """Return the sentence for a violation. The rule `SIMULATED` stands for any invariant of the simulator."""
     name, peer, kind = [*event.names, "", "", ""][:3]  # a rule may give fewer names and values
     if event.rule == SIMULATED:
         return f"{sentence_for_code(INVARIANTS, name)} ({event.message})."
@@ -117,9 +127,15 @@ CLOCK_DRIFT = 0.001
 """Maximum drift between two clocks, in seconds per second."""
 
 _Epoch = tuple[int, str]
+"""The epoch's number, and an id that tells apart epochs with the same number."""
 
 
 def make_violation(rule: str, event: Event, message: str, names: list[str], *values: float) -> Violated:
+    """Return a violation that `event` revealed.
+
+    `message` is the id of the message or event to blame. In the rule's sentence, `names` fill `{who}`, `{peer}` and
+    `{kind}`, and `values` fill `{first}` and `{second}`.
+    """
     return Violated(role="monitor", cause=event.id, rule=rule, message=message, names=tuple(names), values=values)
 
 
@@ -177,6 +193,7 @@ class _Acknowledgement(msgspec.Struct, frozen=True):
     lane: str
     clock: int
     last: int
+    """The index of the last entry that was acknowledged."""
     message: str
 
 
@@ -247,6 +264,7 @@ def _is_overwritten(acknowledgement: _Acknowledgement, election: RoleChanged) ->
 
 
 def _is_earlier(acknowledgement: _Acknowledgement, clock: int, epoch: _Epoch) -> bool:
+    """Whether the acknowledgement came before the election of `epoch`, which has the Lamport value `clock`."""
     return acknowledgement.clock < clock or (acknowledgement.epoch is not None and acknowledgement.epoch < epoch)
 
 
@@ -276,10 +294,14 @@ class _FinishedRound(msgspec.Struct):
 
 
 class OffsetRule:
-    """After a clock round (one synchronization of all clocks), any two clocks differ by at most the sum of their error
-    bounds.
+    """After a clock round, any two clocks differ by at most the sum of their error bounds.
 
-    A clock that was set, or that jumped because of a fault, is not checked until a later clock round has ended.
+    The offsets that one round measures are compared with the bounds that the previous round left. There, a clock is:
+
+    - checked (in `errors`), if it needed no correction or has applied it;
+    - pending (in `pending_errors`), until its server reports the correction;
+    - ignored (in `_changed_at`), if it was set or jumped. The first round that ends afterwards may have read it before
+      the change, so only the second round gives it a bound again.
     """
 
     def __init__(self) -> None:
@@ -330,6 +352,7 @@ class OffsetRule:
             if reading.name == event.name or previous_error is None or reading.offset is None or reading.error is None:
                 continue
             drift = CLOCK_DRIFT + PPM * (self._drifts.get(reading.name, 0.0) + self._drifts.get(event.name, 0.0))
+            # With errors of 1 ms in both rounds, 10 s apart: 1 + 1 + 10 (drift) + 4 (slack) = 16 ms.
             bound = previous_error + reading.error + drift * seconds + CLOCK_SLACK
             if abs(reading.offset) > bound:
                 yield make_violation("offset", event, event.id, [reading.name, event.name], reading.offset, bound)
@@ -401,7 +424,10 @@ class Digests:
         """Names of the lanes; `_lane_numbers` contains their positions in this list."""
 
     def first(self, index: int, digest: int, lane: str) -> tuple[int, str]:
-        """Return the first hash that was reported for an entry, and the name of the server that reported it."""
+        """Return the first hash that was reported for an entry, and the server that reported it.
+
+        If none is known, remember and return the given ones.
+        """
         slot = index % DIGESTS_MAX
         index_in_slot = self._indexes[slot]
         if index_in_slot == index:

@@ -1,4 +1,10 @@
-"""What the views need to know about a tapped system. All of it comes from the journal: its protocol is not ours."""
+"""What diagrams, plots and explanations need to know about a tapped system.
+
+A *tapped* system is somebody else's, whose traffic `coreto tap` captured. Its protocol is unknown, so the tap infers
+what it can and writes that into the journal: the role of each *host* (a program of that system), the *act* of each
+message (its purpose, such as "heartbeat"), and *findings* (what it noticed, such as a probable mistake). A later report
+replaces an earlier one. A report is `corrected` if the user stated it, and so it is no guess.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,16 @@
 Theory of operation. Events contain a code for their reason. An election is explained backwards from the new
 coordinator: its candidacy, the promises for its epoch, the replies of the voters, and the first sign that the previous
 coordinator was down.
+
+Each `why_...` function returns a sentence and a *chain*: the events of the journal that explain the answer, in order. A
+typical chain is: s3 is killed (the *cause*), s1 suspects s3 (the first *sign*), s2 wins a pre-vote, s1 promises s2 its
+vote, s2 becomes coordinator.
+
+- The *coordinator* is the elected leader, and an *epoch* is its term. It is *established* once a majority has stored
+  its first entry. In a *handover* it gives way to a server of higher rank, without any failure.
+- A *role* is a program of the cluster, and an event's *lane* is the name of the role that recorded it.
+- A *tapped* system is somebody else's, whose traffic `coreto tap` captured.
+- The *stream* is a NATS stream that holds the log, if the servers do not replicate it themselves.
 """
 
 from __future__ import annotations
@@ -93,6 +103,8 @@ def latest_election(events: Sequence[Event]) -> ElectionExplanation | None:
     earlier_elections = [event for event in established if event.time < elected.time and event is not elected]
     old_coordinator = earlier_elections[-1].name if earlier_elections else ""
     previous_election_time = earlier_elections[-1].time if earlier_elections else 0.0
+    # Find when the old coordinator's trouble began, then when it was first noticed. A fault that had ended by then does
+    # not explain the election.
     between_elections = [event for event in events if previous_election_time < event.time < elected.time]
     cause_time = _time_of_latest_cause(between_elections, old_coordinator) or previous_election_time
     since_cause = [event for event in events if cause_time <= event.time < elected.time]
@@ -114,6 +126,7 @@ def _time_of_latest_cause(events: Sequence[Event], old_coordinator: str) -> floa
     signs = [event for event in events if event.time > recovered_at and _suggests_end_of(event, old_coordinator)]
     sign = next((event for event in signs if not _waits_for_handover(event)), None)
     if isinstance(sign, ev.HandoverChanged):
+        # A handover has no fault as its cause. It begins with the latest wait before it, if there was one.
         return max((event.time for event in signs if event.time < sign.time), default=sign.time)
     noticed_at = sign.time if sign is not None else math.inf
     faults = [
@@ -122,6 +135,7 @@ def _time_of_latest_cause(events: Sequence[Event], old_coordinator: str) -> floa
         if event.time <= noticed_at and _is_fault_of(event, old_coordinator)
     ]
     if isinstance(sign, ev.RoleEnded | ev.Halted):
+        # The process stopped, which a network fault or a pause cannot explain.
         faults = [
             fault for fault in faults if isinstance(fault, ev.FaultChanged) and fault.fault in ("kill", "fill_disk")
         ]
@@ -178,6 +192,7 @@ def why_down(events: Sequence[Event], name: str, state: RunState) -> tuple[str, 
         sentence = _(state_sentence, who=name)
         return _("{state}. The journal has no events about this program.", state=sentence), []
     if state != "running":
+        # Only its latest run explains why it is not running.
         starts = [position for position, event in enumerate(chain) if isinstance(event, ev.RoleStarted)]
         if starts:
             chain = chain[starts[-1] + 1 :]
@@ -186,7 +201,7 @@ def why_down(events: Sequence[Event], name: str, state: RunState) -> tuple[str, 
 
 
 def without_past_faults(events: Sequence[Event], until: float) -> list[Event]:
-    """Return the events without the faults that ended before `until`. Pauses are kept."""
+    """Return the events without the faults that ended before `until`. Kills, restarts and pauses are kept."""
     open_faults: dict[tuple[str, ...], list[int]] = {}
     past_positions: set[int] = set()
     for position, event in enumerate(events):
@@ -238,6 +253,7 @@ _STATE_SENTENCES: dict[RunState, tuple[str, str]] = {
 
 
 def _shows_recovery(event: Event, old_coordinator: str) -> bool:
+    """Whether an event shows that the coordinator still leads: a server follows it, or its handover failed."""
     match event:
         case ev.RoleChanged(state="follower", coordinator=name) | ev.HandoverChanged(step="in_vain", name=name):
             return name == old_coordinator
@@ -250,6 +266,7 @@ def _waits_for_handover(event: Event) -> bool:
 
 
 def _suggests_end_of(event: Event, old_coordinator: str) -> bool:
+    """Whether an event is a sign that the coordinator is losing its role, even if it may still recover."""
     match event:
         case ev.Suspected(suspect=name) | ev.RoleEnded(name=name) | ev.Halted(name=name):
             return name == old_coordinator
@@ -345,6 +362,8 @@ def _describe_entry(applied: Sequence[ev.Applied], index: int) -> str:
 
 
 def _append_steps(events: Iterable[Event], writer: str, sent: Sequence[ev.Sent], index: int) -> list[tuple[Event, str]]:
+    """Return the election of `writer`, the server that first sent the entry, and each message that carried the
+    entry."""
     steps: list[tuple[Event, str]] = []
     for event in events:
         if isinstance(event, ev.RoleChanged) and event.name == writer and event.epoch == sent[0].epoch:

@@ -1,4 +1,9 @@
-"""The observations of a run: requests, replies, publications, and the data of the servers."""
+"""The observations of a run: requests, replies, publications, and the data of the servers.
+
+A *run* is one execution of a scenario: clients write, read and subscribe while faults are injected. The run fills an
+`Evidence`, each rule turns it into a `RuleResult`, and a `ScenarioReport` has the verdict. A message's `seq` is its
+number in its channel, and its `index` is its position in the replicated log.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +54,9 @@ class SubscriberRecord(msgspec.Struct, frozen=True):
     name: str
     topics: tuple[str, ...]
     shown: tuple[Received, ...]
+    """What the client library delivered. It fetches missing messages from the history."""
     bare: tuple[Publication, ...]
+    """What the bare socket received."""
     complete: bool
     """False if the computer was too slow to receive all messages."""
 

@@ -2,6 +2,16 @@
 
 The steps run in one thread; each client has its own. The deadline of a step is extended while the computer is too busy
 to run the cluster.
+
+A scenario is an experiment: *writers* publish, *readers* page through the history and *listeners* subscribe, while its
+*steps* inject faults. A step waits for its conditions, and then runs commands such as `/kill {first}`. A *placeholder*
+like `{first}` stands for a server, here the first coordinator. What is observed goes into an `Evidence`, which the
+rules judge afterwards.
+
+Call `begin`, `do_steps`, `end` and `close`; then stop the cluster, and call `read_disks`.
+
+Every wait ends in one of three states: "open" (the condition was met in time), "passed" (it was not, which counts
+against the cluster), or "too_slow" (the computer stalled so much that nothing can be concluded).
 """
 
 from __future__ import annotations
@@ -148,6 +158,11 @@ class ScenarioRun:
     # Steps.
 
     def _wait_for(self, step: Step, number: int, goal: int) -> bool:
+        """Wait for each condition of a step in turn; return False as soon as one misses its deadline.
+
+        `number` is the step's number, and `goal` the total of acknowledged messages that it waits for.
+        """
+        # For each condition: whether the step has it, its description, the seconds between checks, and the check.
         waits: list[tuple[bool, str, float, Callable[[], bool]]] = [
             (
                 bool(step.acknowledged),
@@ -180,6 +195,7 @@ class ScenarioRun:
         return plural(step.acknowledged, N_("one more message acknowledged"), N_("{count} more messages acknowledged"))
 
     def _wait(self, number: int, description: str, seconds: float, pause: float, condition: Callable[[], bool]) -> bool:
+        """Wait for one condition of step `number`, and tell the user the outcome. Return whether it was met."""
         deadline = self._meter.deadline(seconds)
         state = self._wait_until(condition, deadline, pause)
         if state == "open":
@@ -209,7 +225,7 @@ class ScenarioRun:
             self.evidence.steps_missed.append(sentence)
 
     def _wait_until(self, condition: Callable[[], bool], deadline: Deadline, pause: float) -> DeadlineState:
-        """Wait until a condition is met or the deadline has passed; return the state of the deadline."""
+        """Check a condition every `pause` seconds. Return "open" once it is met, or else the state of the deadline."""
         ticking = threading.Event()
         while not condition():
             if deadline.state != "open":
@@ -228,6 +244,7 @@ class ScenarioRun:
 
     def _run_step_command(self, number: int, line: str) -> None:
         if "{coordinator}" in line:
+            # Called for its side effect: it updates the name that `{coordinator}` stands for.
             self._has_coordinator()
         line = fill_placeholders(line, self.names)
         try:
@@ -245,6 +262,7 @@ class ScenarioRun:
         )
 
     def _has_coordinator(self, seconds: float = REQUEST_POLL_SECONDS) -> bool:
+        """Whether a majority agrees on a coordinator within `seconds`. If so, store its name in `names`."""
         try:
             self.names["coordinator"] = self._stage.coordinator(seconds)
         except TimedOutError:
@@ -252,6 +270,7 @@ class ScenarioRun:
         return True
 
     def _is_settled(self) -> bool:
+        """Whether every running server has applied every acknowledged message."""
         newest = max((operation.index for writer in self._writers for operation in list(writer.operations)), default=0)
         return all(applied >= newest for applied in self._stage.applied().values())
 
@@ -282,10 +301,12 @@ class ScenarioRun:
         state = self._wait_until(self._have_all_applied, deadline, REQUEST_POLL_SECONDS)
         if state == "too_slow":
             self.evidence.slow.append(_("The machine was too slow to tell whether every server had caught up."))
+            # Count every server as caught up, so that the slow computer is not blamed on the cluster.
             newest = self.evidence.newest
             self.evidence.applied = {name: max(newest, applied) for name, applied in self.evidence.applied.items()}
 
     def _have_all_applied(self) -> bool:
+        """Store how far each server has applied the log; return whether all have every acknowledged message."""
         self.evidence.applied = self._stage.applied()
         return all(applied >= self.evidence.newest for applied in self.evidence.applied.values())
 
@@ -299,6 +320,7 @@ class ScenarioRun:
             self.evidence.slow.append(_("The machine was too slow to compare clocks."))
 
     def _clocks_agree(self, within: float) -> bool:
+        """Store a reading of all clocks; return whether they differ by at most `within` seconds."""
         self.evidence.clocks = self._stage.clocks()
         return bool(self.evidence.clocks) and clocks_too_far_apart(self.evidence.clocks, within) is None
 

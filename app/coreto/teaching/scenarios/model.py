@@ -1,4 +1,9 @@
-"""The contents of a scenario file as typed values."""
+"""The contents of a scenario file as typed values.
+
+A scenario is an experiment, written in TOML: clients use a cluster while *steps* inject faults, and rules then judge
+the run. *Writers* publish, *readers* page through the history, and *listeners* subscribe. A *pattern* is a table that
+describes an event of the journal, such as `{event = "role_changed", state = "coordinator"}`.
+"""
 
 from __future__ import annotations
 
@@ -97,7 +102,9 @@ class Expect(msgspec.Struct, frozen=True, rename={"broken": "break"}):
     broken: tuple[str, ...] = ()
     """Rules that the run must violate."""
     happen: tuple[dict[str, Any], ...] = ()
+    """Patterns of events that must happen."""
     never: tuple[dict[str, Any], ...] = ()
+    """Patterns of events that must not happen."""
     clocks_within: float = 0.0
     """Maximum difference between the servers' clocks at the end, in seconds; 0 for no check."""
 
@@ -123,15 +130,18 @@ class PicturePart(msgspec.Struct, frozen=True, rename={"begin": "from", "end": "
     channel: str = ""
     """Only messages about this channel."""
     most: int = EVENTS_MAX
+    """Maximum events in the diagram."""
 
 
 class Scenario(msgspec.Struct, frozen=True):
     """A whole scenario."""
 
     scenario: int
+    """The version of the file format; see `FORMAT`."""
     title: Text
     explanation: Text
     watch: Texts
+    """What to look out for during the run."""
     questions: Texts
     answers: Texts = Texts((), ())
     """One answer for each question, or none at all."""

@@ -1,4 +1,12 @@
-"""Reads a scenario from a TOML file, or reports all its errors with their lines."""
+"""Reads a scenario from a TOML file, or reports all its errors with their lines.
+
+A scenario is an experiment: clients use a cluster while *steps* inject faults. The file is checked in two passes. The
+conversion to `Scenario` checks keys and types; then each `_..._mistakes` function checks the values of one part. It
+yields `Difference`s: the path of a key, such as `("steps", 0, "do")`, and a sentence about what is wrong there.
+
+A *placeholder*, such as `{first}`, stands for a server that is known only during the run. A *pattern* is a table that
+describes an event. A *lane* is the line of one program in a diagram.
+"""
 
 from __future__ import annotations
 
@@ -178,6 +186,7 @@ def _text_mistakes(scenario: Scenario) -> Iterator[Difference]:
 
 
 def _step_mistakes(scenario: Scenario, runner: CommandRunner) -> Iterator[Difference]:
+    # Any server will do as the coordinator here: the commands are only checked, not run.
     server_names = servers_by_placeholder(scenario.servers, scenario.servers[-1])
     roles = (*ROLES, *scenario.servers)
     for number, step in enumerate(scenario.steps):
@@ -265,5 +274,6 @@ def _picture_mistakes(scenario: Scenario) -> Iterator[Difference]:
 
 
 def _listener_lanes(scenario: Scenario) -> Iterator[str]:
+    """Yield the two lanes of each subscriber: that of the client library, and that of its ordinary SUB socket."""
     for number in range(min(scenario.workload.listeners + scenario.workload.late, 2 * model.LISTENERS_MAX)):
         yield from (f"listener-{number + 1}", f"listener-{number + 1}{BARE_SUFFIX}")

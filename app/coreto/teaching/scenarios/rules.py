@@ -1,6 +1,14 @@
 """The rules that every run is checked against.
 
 They compare what the clients received with the histories and logs of the servers.
+
+A *run* is one execution of a scenario, and its `Evidence` is all that was observed. Each rule is a function that yields
+a `Finding` for each violation. `INVARIANTS` must always hold. `ASSUMPTIONS` are common beliefs, which a scenario may
+set out to break. `check_rules` applies the rules, and `verdict_of` sums them up.
+
+An *operation* is one attempt to publish. A *history* is the list of a channel's messages (*rows*) on one server. A
+message's `seq` is its number in its channel, from 1, and its `index` is its position in the replicated log. Each
+*listener* subscribes twice: with the client library, which fetches what it missed, and with a *bare* SUB socket.
 """
 
 from __future__ import annotations
@@ -58,6 +66,7 @@ def stored_only_once(evidence: Evidence) -> Iterator[Finding]:
         for channel, rows in histories.items():
             counts = Counter((row.user, row.message) for row in rows)
             for row in rows:
+                # `pop`, so that a duplicated message is reported once.
                 if counts.pop((row.user, row.message), 1) > 1:
                     description = _(
                         "The message '{text}' is stored more than once in the channel {channel} on the server "
@@ -123,6 +132,7 @@ def lamport_values_increase(evidence: Evidence) -> Iterator[Finding]:
 
 def wall_clock_never_decreases(evidence: Evidence) -> Iterator[Finding]:
     """Within a channel, the wall-clock times of the messages never decrease. (A common assumption, not always true.)"""
+    # One server is enough: another rule checks that all histories are equal.
     for histories in list(evidence.histories.values())[:1]:
         for rows in histories.values():
             for previous, row in pairwise(rows):
@@ -183,6 +193,8 @@ def logs_are_equal(evidence: Evidence) -> Iterator[Finding]:
 
 def log_respects_real_time(evidence: Evidence) -> Iterator[Finding]:
     """If message A was acknowledged before message B was sent, A comes before B in the log."""
+    # Go through the operations by their start. `last` is the one with the highest index among those that had ended by
+    # then; `ended` holds the ones not yet considered, the earliest end last.
     ended = sorted(evidence.acknowledged, key=lambda operation: operation.end, reverse=True)
     last: Operation | None = None
     for operation in sorted(evidence.acknowledged, key=lambda operation: operation.start):
@@ -442,6 +454,7 @@ def verdict_of(rules: tuple[RuleResult, ...], evidence: Evidence) -> Verdict:
 
 
 def figures_of(evidence: Evidence, stalled: float) -> Figures:
+    """Return the statistics of a run. `stalled`: the seconds for which the computer stalled."""
     ends = sorted(operation.end for operation in evidence.acknowledged)
     codes = [operation.code for operation in evidence.operations]
     return Figures(

@@ -1,4 +1,9 @@
-"""Runs a scenario, from the start of its cluster to the verdict."""
+"""Runs a scenario, from the start of its cluster to the verdict.
+
+A scenario is an experiment: clients use a cluster (the *stage*) while steps inject faults. Rules then judge the
+observations (the *evidence*). The verdict is `valid`, `invalid`, or `unknown` if the run failed or the computer was too
+slow; a `StallMeter` measures that. A *placeholder*, such as `{first}`, stands for a server.
+"""
 
 from __future__ import annotations
 
@@ -155,6 +160,7 @@ def _window(part: PicturePart, events: Sequence[Event], names: Mapping[str, str]
 
 
 def _moment(pattern: Mapping[str, Any], events: Sequence[Event], names: Mapping[str, str], since: float) -> float:
+    """Return the time of the first event at or after `since` that matches the pattern."""
     filled_pattern = fill_placeholders(dict(pattern), names)
     times = [event.time for event in events if event.time >= since and matches_event(filled_pattern, event)]
     if not times:

@@ -1,4 +1,12 @@
-"""Runs the cluster of a scenario."""
+"""Runs the cluster of a scenario (an experiment with injected faults), and reads its state for the verdict.
+
+`ScenarioCluster` starts the cluster in a temporary folder. It passes each event to `StateEvents`, where steps can wait
+for it, to the caller's sink, and to the monitor, which checks invariants.
+
+A busy computer must not make a correct cluster fail. So `StallMeter` sleeps in a loop and adds up by how much it
+oversleeps, and a `Deadline` grows with these *stalls*. A deadline of 30 s grows to 40 s after 2 s of stalls. After 180
+s it ends as "too_slow", which means that nothing can be concluded.
+"""
 
 from __future__ import annotations
 
@@ -212,6 +220,7 @@ class ScenarioCluster:
         self._sink(violation)
 
     def _ask_applied(self, address: str) -> int:
+        """Return the last log index that a server has applied, or 0 if it does not answer."""
         try:
             return int(ask_direct(self.context, address, "status").data.get("applied", 0))
         except ClientError:

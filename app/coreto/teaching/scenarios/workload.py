@@ -1,4 +1,9 @@
-"""The clients of a scenario (writers, readers and subscribers), each with its own thread."""
+"""The clients of a scenario (writers, readers and subscribers), each with its own thread.
+
+A scenario is an experiment with injected faults. Each client records what it saw, so that rules can judge the run. A
+`Listener` subscribes twice, to show the difference: with the client library's *inbox*, which fetches missed messages
+from the history, and with a *bare* ZeroMQ SUB socket, which does not. A message's `seq` is its number in its channel.
+"""
 
 from __future__ import annotations
 
@@ -134,6 +139,7 @@ class Reader(_ClientThread):
         except (ClientError, UndecodableError, ProtocolError):
             return  # without an answer there is nothing to check
         self.pages.append(HistoryPage(self.name, channel, after, int(reply.get("index", 0)), rows))
+        # Advance only past a full page. The last page is read again, as it grows.
         if len(rows) == PAGE_ROWS:
             self._after[channel] = rows[-1].seq
 

@@ -3,6 +3,9 @@
 Theory of operation. An event comes after the earlier events of its lane. A message arrives after it was sent (Lamport
 1978). Where these two rules leave the order open, events are sorted by time. Times alone are not enough, because the
 clocks of two processes may differ a little.
+
+A *lane* holds the events of one program (*role*), and is one line of a space-time diagram. A `Sent` and a `Received`
+event belong together if they have the same id in `message`.
 """
 
 from __future__ import annotations
@@ -90,6 +93,7 @@ def with_textbook_clocks(history: History) -> History:
     clock_by_lane: dict[str, int] = {}
     restamped_events: list[Event] = []
     for position, event in enumerate(history.events):
+        # An event without a Lamport value gets none, except a captured message (it has a `pattern`).
         if not event.clock and not getattr(event, "pattern", ""):
             restamped_events.append(event)
             continue

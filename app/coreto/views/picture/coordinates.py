@@ -2,6 +2,11 @@
 
 The label of each arrow takes the first free place along the arrow. If there is none, the rows move apart, and all
 labels are placed again. `svg.py` explains the styles of the shapes, such as "fault 1.3 lost".
+
+Time runs down. A *lane* is the vertical line of one program, a *dot* is an event on it, and an *arrow* is a message. A
+*band* shades the time of a fault, a *role span* thickens a lane while its server is candidate or coordinator, and a
+*notice* is a text across all lanes. A *break* is a dashed line that stands for a long pause. Lengths are SVG units; the
+small numbers in the code are paddings, or move a text's baseline.
 """
 
 from __future__ import annotations
@@ -69,6 +74,7 @@ class Grid(msgspec.Struct, frozen=True):
     clock_width: float
     """Space beside a dot for its Lamport value."""
     rows: tuple[float, ...]
+    """The y coordinate of each row."""
 
     def x(self, lane: int) -> float:
         return LEFT + self.clock_width + lane * self.lane_spacing
@@ -78,6 +84,7 @@ class Grid(msgspec.Struct, frozen=True):
 
 
 def place_diagram(picture: Picture) -> Sheet:
+    """Return all shapes of a diagram, in the order in which they are painted."""
     clock_width = _clock_width(picture)
     lane_spacing = _lane_spacing(picture, clock_width)
     extra_heights = [0.0] * len(picture.rows)
@@ -168,6 +175,7 @@ def _footer(picture: Picture, bottom: float) -> Iterator[Text]:
 def _background(picture: Picture, grid: Grid, width: float, bottom: float) -> Iterator[Shape]:
     top = TOP
     for band in sorted(picture.bands, key=lambda band: band.lane):
+        # A band that starts in the first row or ends in the last one reaches the edge of the diagram.
         y1 = grid.rows[band.first] - (0.0 if band.first else ROW_HEIGHT)
         y2 = bottom if band.last == len(grid.rows) - 1 else grid.rows[band.last]
         if band.lane < 0:

@@ -2,6 +2,16 @@
 
 A `Window` limits the time. Within it, the events in *focus* come first: those of an election, or of the log entries
 that the user asked for. Whole categories of messages follow, the most important first, while the diagram has room.
+
+`select_events` is the entry point. The file has four parts: the picker, the search for the events in focus, the choice
+of a window, and the categories.
+
+- A *lane* holds the events of one program, such as the server `s1`. A *state event* is any event that is not a message.
+- A *tapped* system is somebody else's, whose traffic `coreto tap` captured. Only its messages have a `pattern`. A
+  *finding* (`ev.Found`) is something that the tap noticed in it.
+- A client's write travels in four kinds of message: `requests` (client to broker), `work` (broker to server), `answers`
+  (server to broker) and `replies` (broker to client).
+- `call` and `call_answer` are the messages of a pre-vote, in which a server asks whether it should run for coordinator.
 """
 
 from __future__ import annotations
@@ -67,6 +77,7 @@ class Selection(msgspec.Struct, frozen=True):
 
 
 def select_events(events: Sequence[Event], filters: DiagramFilter) -> Selection:
+    """Return the events to draw. Of a journal on disk, read only the blocks that are needed, if possible."""
     window = filters.window or default_window(events)
     if filters.by_the_book:  # each value depends on all events before it
         return _select_in_window(list(events), filters, window)
@@ -110,7 +121,7 @@ def _select_in_window(events: Sequence[Event], filters: DiagramFilter, window: W
 
 
 def _drawable(events: Sequence[Event]) -> list[Event]:
-    """Leave out snapshots, and the reports of findings that later ones replace or withdraw."""
+    """Leave out the reports of logs and timers (`Snapshot`), and findings that were replaced or withdrawn."""
     current_finding_ids = {finding.id for finding in findings_of(events)}
     return [
         event
@@ -147,8 +158,10 @@ class _EventPicker:
             self.positions_in_window = self._positions_within(self._window_around_focus())
 
     def pick(self, last: int) -> list[int]:
-        """Return the positions of the selected events. If the `Sent` of a message is selected, its `Received` events
-        are included."""
+        """Return the positions of the selected events, with the receipts of each selected `Sent`.
+
+        If `last` is not 0, select that many of the latest matching events. Otherwise fill the diagram by priority.
+        """
         matching = [position for position in self.positions_in_window if self._matches_filter(position)]
         if last:
             return self._with_arrivals(matching[-last:])
@@ -197,6 +210,7 @@ class _EventPicker:
         return position not in self._heartbeats and event.pattern != "subscription"
 
     def _state_event_matches_filter(self, event: Event) -> bool:
+        # Not messages, but as frequent: applied log entries, and lines that a tapped container printed.
         if isinstance(event, Traffic):
             return id_of(event) in self._focus_ids or bool({"applied", "log"} & set(self._filters.kinds))
         if isinstance(event, _INFERENCES):
@@ -232,6 +246,7 @@ class _EventPicker:
 
     @property
     def _is_about_entries(self) -> bool:
+        """Whether the user asked for one log entry, or for the entries of one channel."""
         return bool(self._filters.entry or self._filters.channel)
 
     def _find_focus_ids(self) -> set[str]:
@@ -318,6 +333,7 @@ def _events_about_entries(events: Sequence[Event], entries: set[int]) -> tuple[l
 
 
 def _election_entries(events: Iterable[Event]) -> set[int]:
+    """Return the log indexes of each new coordinator's first entry (its noop), and of its first acknowledged write."""
     indexes = set()
     for event in events:
         match event:
@@ -329,6 +345,7 @@ def _election_entries(events: Iterable[Event]) -> set[int]:
 
 
 def _belongs_to_election(event: Message, candidates: set[str]) -> bool:
+    """Whether a message is part of an election. A pre-vote counts only if its requester became a candidate."""
     if event.kind in ("call", "call_answer"):
         is_at_requester = isinstance(event, Sent) if event.kind == "call" else not isinstance(event, Sent)
         requester = event.lane if is_at_requester else event.peer
@@ -374,6 +391,7 @@ def _broker_messages(events: Iterable[Event], request_numbers: set[str], answer_
             request_numbers = request_numbers - {item.who for item in event.items}
             messages.append(event)
         elif isinstance(event, Received) and event.message in answer_ids:
+            # The broker has the server's answer, so its next `replies` carries it to the client.
             is_reply_due = True
         elif isinstance(event, Sent) and event.kind == "replies" and is_reply_due:
             is_reply_due = False

@@ -1,4 +1,9 @@
-"""Finds the start and the end of each fault in a journal."""
+"""Finds the start and the end of each fault in a journal.
+
+A fault is injected on purpose, and a `FaultChanged` event records its start (`on`) or its end. A fault of one program
+(*role*) has only a `target`. A network fault also has a `source`: it affects the *link* from source to target. One
+command, such as a partition, changes many links at once; their events are grouped, so that a picture shows one fault.
+"""
 
 from __future__ import annotations
 
@@ -115,6 +120,7 @@ def _senders_and_receivers(links: set[tuple[str, str]]) -> tuple[list[str], list
     alphabetical order."""
     first_sender = min(source for source, _target in links)
     first_receivers = {target for source, target in links if source == first_sender}
+    # For a partition {a, b} | {c}: the first sender is a, it sends to c, and a and b send to c.
     first_side = {source for source, target in links if target in first_receivers}
     is_symmetric = all((target, source) in links for source, target in links)
     sources = first_side if is_symmetric else {source for source, _target in links}
@@ -123,6 +129,7 @@ def _senders_and_receivers(links: set[tuple[str, str]]) -> tuple[list[str], list
 
 
 def _fault_times(events: Iterable[Event]) -> Iterator[_FaultSpan]:
+    """Pair the start of each fault with its end. The time from a role's end to its next start is the fault "down"."""
     open_faults: dict[tuple[str, ...], Event] = {}
     for event in events:
         match event:

@@ -1,4 +1,16 @@
-"""Arranges the selected events as a diagram: lanes, rows, arrows, and bands for faults."""
+"""Arranges the selected events as a diagram: lanes, rows, arrows, and bands for faults.
+
+`lay_out` is the entry point. The result is a space-time diagram without coordinates, in which time runs down:
+
+- A *lane* is the column of one program (*role*), and a *dot* is an event in it.
+- An *arrow* is a message. It is horizontal if only one end recorded the message, as with clients, which record nothing.
+- A *band* covers the rows during which a fault was active.
+- A *role span* covers the rows during which a server was candidate or coordinator.
+- A *notice* is a row of text about the whole cluster.
+
+An event's *position* is its index in the sorted history; `send_position` maps that of a receipt to that of its send. A
+*tapped* system is somebody else's, whose traffic `coreto tap` captured; only its messages have a `pattern`.
+"""
 
 from __future__ import annotations
 
@@ -79,13 +91,16 @@ def arrows_of(
 
 
 def is_lost(event: Sent, seen_until: Mapping[str, float]) -> bool:
-    """Whether a message without a recorded arrival was lost. It counts as lost if its receiver stopped or recorded
-    later messages."""
+    """Whether a message without a recorded arrival was lost: its receiver stopped, or recorded later messages.
+
+    `seen_until` has the time of each lane's latest receipt, or infinity if its role has ended.
+    """
     has_recorded_receipt = bool(event.message) and event.kind != "announcement"
     return has_recorded_receipt and event.time + ARRIVAL_SECONDS < seen_until.get(event.peer, 0.0)
 
 
 def _arrow(sent: PlacedEvent, target: Cell, delivery: Delivery, lanes: Sequence[str], clock: int) -> Arrow:
+    """Return the arrow of a recorded send. `clock` is the receiver's Lamport value, or 0 if it is unknown."""
     message = sent.event
     assert isinstance(message, Sent)
     is_clock_known = bool(clock) or not message.pattern
@@ -171,6 +186,7 @@ def lay_out(selection: Selection, title: str) -> Picture:
 
 
 def _lanes(selection: Selection) -> list[str]:
+    """Return the names of the lanes from left to right, with those that only appear as the other end of a message."""
     history, events = selection.history, selection.history.events
     roles = {event.lane: event.role for event in events if event.role != CLUSTER_ROLE}
     paired = {*history.send_position, *history.send_position.values()}
@@ -221,6 +237,7 @@ class _RowAssigner:
                 self._add_notice(event.time, describe_event(event))
             elif not _is_own_publication(self._selection, position):
                 lane = self._lanes[event.lane]
+                # -1 if the event is not the receipt of a message whose send has a row.
                 send_row = self._row_of.get(departure.get(position, -1), -1)
                 row = self._row_for(event.time, lane, send_row, is_exclusive=self._is_horizontal(position))
                 self._row_of[position] = row
@@ -232,7 +249,11 @@ class _RowAssigner:
         return max(bisect.bisect_right(self._times, time) - 1, 0)
 
     def _add_fault_notice(self, group: list[ev.FaultChanged], event: ev.FaultChanged) -> list[ev.FaultChanged]:
-        """Assign a row to the faults that one command injected."""
+        """Show a fault, and return the faults that the latest notice describes. `group`: those that it described so
+        far.
+
+        A fault from the same command as `group` extends that notice. Any other gets a new one.
+        """
         groups = group_by_command([*group, event])
         if len(groups) == 1 and group:
             self.notices[-1] = Notice(self.notices[-1].row, describe_group(groups[0]))
@@ -303,6 +324,7 @@ def _bands(events: Sequence[Event], rows: _RowAssigner, lanes: Sequence[str]) ->
         if ended_earlier or is_in_hidden_lane:
             continue
         last = len(rows.rows) - 1 if fault.end is None else rows.row_at(fault.end)
+        # Lane -1 stands for all lanes: a network fault.
         lane = lanes.index(fault.lane) if fault.lane else -1
         yield Band(lane, rows.row_at(fault.begin), last, fault.kind, fault.description)
 
@@ -377,6 +399,7 @@ def role_spans(
 
 def _announced_spans(events: Sequence[Event], rows: _RowAssigner, lanes: Sequence[str]) -> Iterable[RoleSpan]:
     """Return the periods in which a host of a tapped system was the one that the latest announcement named."""
+    # Each period is the coordinator's name ("" for none), and since when. It ends when the next begins.
     periods: list[tuple[str, float]] = [("", 0.0)]
     for event in events:
         coordinator, _since = periods[-1]

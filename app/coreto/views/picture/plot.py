@@ -1,6 +1,11 @@
 """Draws several plots with a common time axis, and faults as bands across them: as shapes for SVG, or as text.
 
 `svg.py` explains the styles of the shapes, such as "fault 1 lost".
+
+`place_plot` makes the shapes, and `write_sparklines` the text. A *panel* is one plot. A curve consists of *pieces*,
+with gaps between them. A *band* shades the time of a fault, and a *tag* is the label of a fault or an election.
+Throughout, `seconds` is the length of the time axis, and `begin` and `end` are the y coordinates of a panel's top and
+bottom. `axis.share(value)` is a value's height in its panel, from 0 to 1.
 """
 
 from __future__ import annotations
@@ -79,6 +84,7 @@ def place_plot(series: Series, title: str) -> Sheet:
 
 
 def _x(time: float, seconds: float) -> float:
+    """Return the x coordinate of a time, on an axis that is `seconds` long."""
     return LEFT + (WIDTH - LEFT - RIGHT) * (time / seconds if seconds > 0 else 0.5)
 
 
@@ -92,6 +98,7 @@ def _tags(series: Series) -> tuple[list[Shape], int]:
     for time, text, style, title in sorted(tags, key=lambda tag: (tag.time, tag.text)):
         short_text = shortened(text, TAG_WIDTH_MAX, SMALL)
         x = min(_x(max(time, 0.0), series.seconds), WIDTH - 12 - text_width(short_text, SMALL))
+        # Take the first row with room. A tag that fits in none is left out.
         row = next((row for row, end in enumerate(row_ends) if end + 8 <= x), None)
         if row is not None:
             row_ends[row] = x + text_width(short_text, SMALL)
@@ -177,6 +184,7 @@ def _curve_widths(panel: Panel) -> list[float]:
 
 
 def _stepped(piece: Sequence[Point], curve: Curve) -> list[Point]:
+    """Return the points to connect. For a curve of steps, add the corner before each new value."""
     if not curve.steps:
         return list(piece)
     points = [piece[0]]
@@ -187,6 +195,7 @@ def _stepped(piece: Sequence[Point], curve: Curve) -> list[Point]:
 
 
 def _marks(panel: Panel, axis: Axis, seconds: float, end: float) -> Iterator[Shape]:
+    """Yield a stroke on the time axis for each mark without a value, and a cross for each mark with one."""
     for mark in panel.marks:
         x = _x(mark.time, seconds)
         if mark.value is None:

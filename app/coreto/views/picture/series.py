@@ -1,4 +1,15 @@
-"""Computes curves from a journal: clock offsets, Lamport values, latency, commits and log indexes over time."""
+"""Computes curves from a journal: clock offsets, Lamport values, latency, commits and log indexes over time.
+
+`series_of` is the entry point. For a Coreto cluster, `Readings` collects the numbers in one pass over the events, and a
+`_..._panel` function turns them into each plot (*panel*). For a *tapped* system (somebody else's, whose traffic `coreto
+tap` captured), the panels are computed from its messages, which have a `pattern`. The end of the file scales the axes.
+
+- A *lane* is the name of the program that recorded an event.
+- A *piece* is an unbroken part of a curve. Appending an empty piece makes a gap, for example while a server is down.
+- A *slice* is a short interval of time over which rates and percentiles are computed.
+- A server's *application clock* (`event.app`) is the one that the Berkeley algorithm corrects. Its *offset* is its
+  difference from the machine's clock (`event.time`).
+"""
 
 from __future__ import annotations
 
@@ -133,7 +144,7 @@ def _coordinator_marks(events: Sequence[Event], start_time: float) -> Iterator[P
 
 
 class _AppliedRange(NamedTuple):
-    """Entries that a server applied; or its end, if `first` is 0."""
+    """The log entries `first` to `last` that a server applied. If `first` is 0, the server ended at that time."""
 
     time: float
     name: str
@@ -150,9 +161,11 @@ class Readings:
         self.clocks = _ClockOffsets(start_time)
         self.latencies = _Latencies(start_time, _slice_seconds(end_time - start_time))
         self.steps: list[_AppliedRange] = []
+        """The ranges of entries that the servers applied, in the order of the journal."""
         self.lamport_events: list[Event] = []
         """The events for the plot of Lamport clocks."""
         self._resolution = (end_time - start_time) / MOMENTS_MAX if len(events) > EXACT_EVENTS_MAX else 0.0
+        """The seconds between two readings of one lane, or 0 to read every event."""
         self._open_ranges: dict[str, tuple[int, float]] = {}
         """The index in `steps` of each server's latest range, and the time until which further entries join it."""
         next_reading_at: dict[str, float] = defaultdict(lambda: -math.inf)
@@ -163,6 +176,7 @@ class Readings:
             elif type(event) is Applied:
                 self._record_applied(event)
             elif not isinstance(event, Traffic):
+                # A change of state is always read, however recent the lane's last reading is.
                 next_reading_at[event.lane] = -math.inf
                 if isinstance(event, ev.RoleEnded):
                     self.steps.append(_AppliedRange(event.time, event.name))
@@ -182,6 +196,7 @@ class Readings:
             )
 
     def _record_applied(self, event: Applied) -> None:
+        """Add the applied entries to `steps`. In a large journal, merge consecutive ranges that are close in time."""
         applied_range = _AppliedRange(event.time, intern(event.name), event.first, event.first + len(event.entries) - 1)
         index, until = self._open_ranges.get(event.name, (0, -math.inf))
         if event.time < until and self.steps[index].last + 1 == applied_range.first:
@@ -251,6 +266,7 @@ class _ClockOffsets:
                 pass
 
     def _add_jump(self, name: str, time: float, before: float, after: float) -> None:
+        """Add two points with the same time, so that the curve jumps vertically."""
         self.pieces[name][-1] += [(time - self._start_time, before), (time - self._start_time, after)]
 
     def _add_reading(self, event: Event, offset: float) -> None:
@@ -261,6 +277,8 @@ class _ClockOffsets:
 
 
 def _round_marks(event: ev.ClockRound, start_time: float, offset: float) -> Iterator[PlotMark]:
+    """Yield a mark for a Berkeley round, and one for each clock that it left out. `offset`: the coordinator's, in
+    ms."""
     text = _("Berkeley round {number}", number=event.round)
     round_text = text if event.agreed else _("{round}: no majority of the clocks agreed", round=text)
     yield PlotMark(event.time - start_time, round_text, event.agreed)
@@ -384,6 +402,7 @@ def _slice_seconds(seconds: float) -> float:
 
 
 def _split_at_gaps(points: Sequence[Point], slice_seconds: float) -> tuple[tuple[Point, ...], ...]:
+    """Split the points into pieces wherever a slice has no point."""
     pieces: list[list[Point]] = []
     previous_time = -math.inf
     for time, value in points:
@@ -461,6 +480,7 @@ class Axis(msgspec.Struct, frozen=True):
 
 
 def axis_for(values: list[float], scale: Scale) -> Axis:
+    """Return an axis that includes all values and ends at round numbers."""
     low = min(values, default=0.0)
     high = max(values, default=1.0)
     if scale == "logarithmic":

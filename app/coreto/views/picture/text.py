@@ -2,6 +2,14 @@
 
 Theory of operation. A message takes one line if its sender and its receiver have no other events while it is on its
 way. Otherwise it takes two lines, because the events of a lane must stay in order.
+
+A *lane* is the column of one program, a *dot* is an event, and the numbers in brackets are Lamport values:
+
+    +0.001    ●───▶●    (4→5) append 7      the whole message in one line
+    +0.002    ●    │    (6) append 8 is sent to s2      its departure ...
+    +0.003    │┄┄┄▶●    (7) append 8        ... and its arrival
+
+An arrow's `delivery` is "arrived", "again" (a duplicate), "lost", or "unseen" (one end records no messages).
 """
 
 from __future__ import annotations
@@ -65,6 +73,7 @@ class _TextDiagram:
             if arrow.delivery in ("arrived", "again") or arrow.source not in self._dot_cells():
                 self._incoming[arrow.target] = arrow
         self._drawn_receipts: set[Cell] = set()
+        """The receipts that were drawn in the line of their send, and so get no line of their own."""
 
     def lines(self) -> list[TextLine]:
         lines = self._heading()
@@ -103,6 +112,7 @@ class _TextDiagram:
                 yield self._line(row, {}, f"*** {notice.text}")
 
     def _event_lines(self, number: int) -> Iterator[TextLine]:
+        """Yield the line for the dot with this index in `_dots`, unless an earlier line has shown it."""
         dot = self._dots[number]
         cell = Cell(dot.lane, dot.row)
         if cell in self._drawn_receipts:
@@ -168,6 +178,7 @@ class _TextDiagram:
     def _line(
         self, row: int, signs: dict[int, str], description: str, arrow: Arrow | None = None, moment: str = ""
     ) -> TextLine:
+        """Return one line. `signs` replaces the usual sign of some lanes, by lane; `moment` replaces the time."""
         time_label = moment or f"+{self._picture.rows[row].time:.3f}"
         has_network_fault = any(band.lane < 0 and band.first <= row <= band.last for band in self._picture.bands)
         margin = f"{time_label:>{MARGIN - 2}}{NETWORK_FAULT if has_network_fault else ' '} "
