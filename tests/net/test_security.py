@@ -4,7 +4,7 @@ import pytest
 import zmq
 
 from coreto.net.owner_secret import OwnerSecret
-from coreto.net.security import PEER_PORT_STEP, ClusterKey, KeyCodeError, inner_address, is_open, read_code
+from coreto.net.security import PEER_PORT_STEP, ClusterKey, KeyCodeError, inner_address, is_network_address, read_code
 from coreto.net.sockets import AddressError, connected_socket, inner_socket
 from tests.support.intruders import INTRUDERS, intruder, try_to_send
 
@@ -58,7 +58,7 @@ def test_socket_with_a_key_refuses_all_connections_if_nothing_checks_their_keys(
 
 @pytest.mark.parametrize("address", ["tcp://0.0.0.0:*", "tcp://192.0.2.1:5561", "tcp://lab-01:5561"])
 def test_internal_socket_without_a_key_cannot_accept_connections_from_other_machines(context, address):
-    assert is_open(address)
+    assert is_network_address(address)
     with pytest.raises(AddressError, match="--join"):
         inner_socket(context, zmq.ROUTER, [address], "--backend", None)
 

@@ -43,7 +43,7 @@ from coreto.core.settings import DEFAULTS
 from coreto.net import cancellation
 from coreto.net.cancellation import CHECK_SECONDS
 from coreto.net.request_frames import DELIMITER
-from coreto.net.security import ClusterKey, is_open
+from coreto.net.security import ClusterKey, is_network_address
 from coreto.net.sockets import Context, connected_socket, end_context, make_context, wait_for_message
 from coreto.texts import _
 from coreto.wire.envelope import names_in, read_reply, write_request
@@ -271,7 +271,7 @@ class NetworkChat(Client):
     def _poll_reference(self, *, is_broker_up: bool) -> list[dict[str, Any]] | None:
         """Return the reference's list of servers, or None if it does not answer."""
         # One lost packet can cost a second. So wait longer before the reference of a live machine counts as down.
-        is_remote = is_open(self._reference)
+        is_remote = is_network_address(self._reference)
         is_likely_up = self._reference_was_up and is_broker_up and is_remote
         try:
             server_rows = self._request_server_list(REFERENCE_MS if is_likely_up else POLL_MS)

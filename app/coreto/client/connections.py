@@ -30,7 +30,7 @@ from coreto.core.lamport import Lamport
 from coreto.core.settings import Settings
 from coreto.net.own_address import host_of, is_here
 from coreto.net.request_frames import DELIMITER
-from coreto.net.security import is_open
+from coreto.net.security import is_network_address
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket, receive_all, send
 from coreto.wire.codec import UndecodableError
 from coreto.wire.envelope import read_reply, write_request
@@ -98,7 +98,7 @@ class Connection:
         self.address = address
         self._pid = os.getpid()
         self.ping_timeout_ms = ping_timeout_ms
-        self.is_remote = is_open(address)
+        self.is_remote = is_network_address(address)
         self.socket = connected_socket(
             context,
             socket_type,
@@ -380,7 +380,7 @@ class Connections:
                 self.endpoint_choice.on_handshake()
 
     def _open(self, endpoint: Endpoint, address: str) -> None:
-        is_remote = is_open(address)
+        is_remote = is_network_address(address)
         events = _DISCONNECTED
         if endpoint == "broker":
             events |= _CONNECTED | _HANDSHAKE

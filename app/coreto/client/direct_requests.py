@@ -20,7 +20,7 @@ from coreto.client.refusals import error_text_of
 from coreto.core.client.round_trips import TRIPS_TO_CONNECT
 from coreto.net import cancellation
 from coreto.net.request_frames import DELIMITER
-from coreto.net.security import ClusterKey, inner_address, is_open
+from coreto.net.security import ClusterKey, inner_address, is_network_address
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket, wait_for_message
 from coreto.texts import _
 from coreto.wire.codec import UndecodableError
@@ -161,7 +161,7 @@ def subscribed_socket(context: Context, address: str, topics: Sequence[str]) -> 
 
 def _is_remote(address: str) -> bool:
     """Whether the address is a TCP address other than loopback, so that a network may lie in between."""
-    return is_open(address)
+    return is_network_address(address)
 
 
 def _address_for_key(address: str, key: ClusterKey | None) -> str:

@@ -21,7 +21,7 @@ from typing import NamedTuple, Self
 from coreto.client.reference_list import ListedServer, ServerAnswer, ask_each
 from coreto.core.client.round_trips import RoundTrips
 from coreto.net.own_address import host_of
-from coreto.net.security import is_open
+from coreto.net.security import is_network_address
 from coreto.net.sockets import Context
 from coreto.net.threads import ThreadGroup
 from coreto.texts import _
@@ -123,7 +123,7 @@ class Directory:
         connect_times = _time_connections(
             addresses, self.extended_timeout_ms(SERVER_TIMEOUT_MS), allow_slow_network=is_network_unmeasured
         )
-        if remote_times := [seconds for address, seconds in connect_times.items() if is_open(address)]:
+        if remote_times := [seconds for address, seconds in connect_times.items() if is_network_address(address)]:
             self.round_trips.add(min(remote_times))
         servers = [ListedServer("", 0, address, coordinator=False) for address in connect_times]
         timeout_ms = self.extended_timeout_ms(SERVER_TIMEOUT_MS)

@@ -14,7 +14,7 @@ import zmq
 
 from coreto.client.connections import Connection
 from coreto.client.directory import Directory
-from coreto.net.security import is_open
+from coreto.net.security import is_network_address
 from coreto.net.sockets import PUBLICATIONS_QUEUE, AddressError, Context, Frames, Socket, receive_all
 
 PING_TIMEOUT_MS = 1_200
@@ -108,7 +108,7 @@ class ProxyConnection:
         """Return the timeout of heartbeats to the proxy, in steps that double. Return 0, for no heartbeats, unless it
         is on another computer and known to be Coreto's: some ZeroMQ libraries of other people do not answer them."""
         is_coreto_cluster = self._directory.latest is not None  # only Coreto's servers send a list of servers
-        is_remote = is_open(address)
+        is_remote = is_network_address(address)
         if not is_coreto_cluster or not is_remote:
             return 0
         minimum_ms = 1000 * PING_ROUND_TRIPS * self._directory.round_trips.worst

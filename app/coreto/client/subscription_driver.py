@@ -43,7 +43,7 @@ from coreto.core.client.session import RequestResult, Session
 from coreto.core.lamport import Lamport
 from coreto.core.settings import Settings
 from coreto.net.own_address import host_of, is_loopback, with_host
-from coreto.net.security import is_open
+from coreto.net.security import is_network_address
 from coreto.net.sockets import Context, Socket
 from coreto.texts import _
 from coreto.wire.codec import UndecodableError
@@ -119,7 +119,7 @@ class SubscriptionDriver:
         self._proxy = ProxyConnection(context, config.directory, HINTS_MAX)
         server_list = config.directory.latest
         is_opened_to_network = server_list is not None and "broker" in server_list.roles
-        self._is_local = not is_open(config.broker) and not is_opened_to_network
+        self._is_local = not is_network_address(config.broker) and not is_opened_to_network
         """Whether only this computer can reach the cluster."""
         self._pending: _PendingFetch | None = None
         self._next_fetch_at = -math.inf
@@ -334,7 +334,7 @@ class SubscriptionDriver:
         has_same_transport = address.partition(":")[0] == broker.partition(":")[0]
         if not has_same_transport:
             return ""
-        is_broker_remote = is_open(broker)
+        is_broker_remote = is_network_address(broker)
         if is_broker_remote and is_loopback(host_of(address)):  # the servers mean the broker's computer, not ours
             return with_host(address, host_of(broker))
         return address

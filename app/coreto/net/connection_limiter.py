@@ -33,7 +33,7 @@ import zmq
 from coreto.core.proxy.connection_limits import CONNECTIONS_MAX, CONNECTIONS_PER_HOST, ConnectionLimits
 from coreto.net.malloc_tuning import give_memory_back
 from coreto.net.open_file_limit import files_max, is_reserved
-from coreto.net.security import is_open
+from coreto.net.security import is_network_address
 from coreto.net.sockets import Context, Socket, receive_all
 from coreto.wire.limits import FRAME_BYTES_CLIENT, FRAMES_PER_MESSAGE
 
@@ -197,7 +197,7 @@ def default_limits(addresses: Iterable[str], frame_bytes_max: int = FRAME_BYTES_
 
 def has_open_address(addresses: Iterable[str]) -> bool:
     """Whether other computers can reach one of these addresses."""
-    return any(is_open(address) for address in addresses)
+    return any(is_network_address(address) for address in addresses)
 
 
 def close_connection(descriptor: int) -> None:

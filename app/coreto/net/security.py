@@ -138,8 +138,9 @@ def is_network_trusted() -> bool:
     return _is_network_trusted
 
 
-def is_open(address: str) -> bool:
-    """Whether other computers can reach a bound address."""
+def is_network_address(address: str) -> bool:
+    """Whether an address is on the network: TCP, and not loopback. Other computers can reach a socket that is bound
+    to it, and a socket that connects to it counts as talking to another computer."""
     return address.startswith("tcp:") and not is_loopback(host_of(address))
 
 

@@ -25,7 +25,7 @@ import zmq
 from coreto.net import cancellation
 from coreto.net.open_file_limit import raise_files_limit
 from coreto.net.own_address import host_of
-from coreto.net.security import NEEDS_KEY, ClusterKey, is_network_trusted, is_open, present_key, require_key
+from coreto.net.security import NEEDS_KEY, ClusterKey, is_network_address, is_network_trusted, present_key, require_key
 from coreto.net.tcp_ports import BUSY_ERRORS, has_overlapping_listener
 from coreto.net.threads import ThreadGroup
 from coreto.texts import N_, ExplainedError, _
@@ -172,7 +172,7 @@ def inner_socket(
         require_key(key, socket)
     guard(socket, addresses)
     for address in addresses:
-        if key is None and is_open(address) and not is_network_trusted():
+        if key is None and is_network_address(address) and not is_network_trusted():
             socket.close()
             raise AddressError(NEEDS_KEY, flag, address=address)
         bind(socket, address, flag)
@@ -219,7 +219,7 @@ def connected_socket(
     # With `immediate`, ZeroMQ queues no messages for a connection that is not open.
     is_in_process = address.startswith("inproc:")
     socket.immediate = kind in (zmq.DEALER, zmq.PUB) and not queue_until_connected and not is_in_process
-    is_client_of_other_computer = key is None and is_open(address)
+    is_client_of_other_computer = key is None and is_network_address(address)
     if is_client_of_other_computer:
         socket.connect_timeout = CONNECT_MS
         if sys.platform != "win32":  # under Wine, a socket with this option delivers nothing

@@ -16,7 +16,7 @@ from collections.abc import Iterable
 
 from coreto.net.own_address import LOOPBACK, has_address
 from coreto.net.owner_secret import OWNER_ID_PREFIX, OwnerSecret
-from coreto.net.security import is_open
+from coreto.net.security import is_network_address
 from coreto.net.sockets import Socket
 from coreto.net.worker import Worker
 from coreto.wire.services import TEACHER
@@ -34,7 +34,7 @@ class Sources:
         """`addresses`: where the socket is bound. `rate`: the limit for one client, or 0. `owner`: the secret of the
         user who runs the cluster, or None if nobody is the teacher here."""
         # Where everybody is at 127.0.0.1, muting that address for one user would mute them all.
-        is_loopback_only = not any(map(is_open, addresses))
+        is_loopback_only = not any(map(is_network_address, addresses))
         ignored_address = LOOPBACK if is_loopback_only and not rate else ""
         self._client_hosts = worker.track_client_hosts(socket, ignored_address)
         self._owner = owner

@@ -15,7 +15,7 @@ from coreto.core.server.node import Node
 from coreto.roles.server_ports import RoutedRequest
 from coreto.roles.server_sockets import ServerSockets
 from coreto.wire.envelope import read, write
-from coreto.wire.services import CHANGES, TEACHER, Incoming
+from coreto.wire.services import MEMBERSHIP_CHANGES, TEACHER, Incoming
 
 
 class ServerClients:
@@ -41,7 +41,7 @@ class ServerClients:
         is_client = bool(connection)  # else it is a server with the key, which has no limit
         # Without a key, every client may add or remove voters, so for those services it counts as the teacher.
         may_change_members = is_client and is_trusted
-        incoming.source = TEACHER if may_change_members and incoming.service in CHANGES else source
+        incoming.source = TEACHER if may_change_members and incoming.service in MEMBERSHIP_CHANGES else source
         # Writes also count against the limit of their computer, except the teacher's.
         machine = source if incoming.is_write and source != TEACHER else ""
         if not is_client or self._rate_limit.admits(connection, now, machine):

@@ -278,7 +278,7 @@ WRITES = frozenset(
     {"login", "protect", "claim", "channel", "publish", "message", "place", "change_channel", "moderate"}
 )
 """Services that write to the log."""
-CHANGES = frozenset({"promote", "remove"})
+MEMBERSHIP_CHANGES = frozenset({"promote", "remove"})
 """Services that change the members of the cluster."""
 READS = frozenset({"users", "channels", "history", "search", "places"})
 """Services that read data from the log."""

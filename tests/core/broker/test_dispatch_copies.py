@@ -4,7 +4,7 @@ import pytest
 
 from coreto.core.broker.dispatch import ROUTES_MAX
 from coreto.core.settings import DEFAULTS
-from coreto.wire.services import CHANGES
+from coreto.wire.services import MEMBERSHIP_CHANGES
 from tests.core.broker.dispatching import READ, WRITE, Broker, opened_broker
 from tests.support.machines import request
 
@@ -189,7 +189,7 @@ def test_outcome_of_a_read_is_never_unknown(broker):
     assert broker.told() == [("x", "no_coordinator")]
 
 
-@pytest.mark.parametrize("service", sorted(CHANGES))
+@pytest.mark.parametrize("service", sorted(MEMBERSHIP_CHANGES))
 def test_outcome_of_a_sent_change_of_the_members_is_unknown_if_no_server_answers(broker, service):
     """The coordinator may have made the change before it stopped."""
     broker.request(request(service, name="s1"))

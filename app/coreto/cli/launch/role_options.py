@@ -26,7 +26,14 @@ from coreto.net.own_address import (
     own_host,
     room_host,
 )
-from coreto.net.security import PEER_PORT_STEP, PORT_MAX, ClusterKey, is_network_trusted, is_open, trust_network
+from coreto.net.security import (
+    PEER_PORT_STEP,
+    PORT_MAX,
+    ClusterKey,
+    is_network_address,
+    is_network_trusted,
+    trust_network,
+)
 from coreto.store.files import make_folder
 from coreto.texts import _
 
@@ -233,7 +240,7 @@ def role_key(options: RoleOptions, folder: Path | None = None) -> ClusterKey | N
 def required_key(folder: Path, broker: str) -> ClusterKey | None:
     """Return the key that the cluster in a folder requires, or None if only this computer can reach the `broker`. Raise
     `KeyFileError` if the key cannot be read."""
-    return read_key(folder) if is_open(broker) else None
+    return read_key(folder) if is_network_address(broker) else None
 
 
 def missing_key_error(key: ClusterKey | None, role_addresses: Sequence[str]) -> str:

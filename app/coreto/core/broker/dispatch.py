@@ -58,7 +58,7 @@ from coreto.wire.broker_messages import (
 )
 from coreto.wire.envelope import read, write
 from coreto.wire.log import RequestKey
-from coreto.wire.services import CHANGES, READS, TEACHER, Incoming, Refused
+from coreto.wire.services import MEMBERSHIP_CHANGES, READS, TEACHER, Incoming, Refused
 
 PENDING_WRITES_MAX = 4096
 """Maximum unanswered writes."""
@@ -329,7 +329,7 @@ class Dispatch:
                 return None  # the key of a write needs a session
             if coordinator is not None:
                 return coordinator
-        elif request.incoming.service in CHANGES:  # of the voters
+        elif request.incoming.service in MEMBERSHIP_CHANGES:
             return coordinator
         elif self._is_read_blocked(request.incoming):
             return None
@@ -416,7 +416,7 @@ class Dispatch:
         return min([request.deadline, *(time for time in copy_times if time > now)])
 
     def _give_up(self, request: UnansweredRequest, now: float) -> None:
-        changes_state = request.is_write or request.incoming.service in CHANGES
+        changes_state = request.is_write or request.incoming.service in MEMBERSHIP_CHANGES
         if changes_state and request.may_be_in_log:
             self._fail(request, "unknown", now)
         else:

@@ -27,7 +27,7 @@ from coreto.launcher.monitoring.notices import awaited_voters_notice
 from coreto.net import cancellation
 from coreto.net.own_address import own_addresses
 from coreto.net.request_frames import DELIMITER
-from coreto.net.security import ClusterKey, is_open
+from coreto.net.security import ClusterKey, is_network_address
 from coreto.net.sockets import AddressError, connected_socket, end_context, make_context, wait_for_message
 from coreto.texts import N_, _
 
@@ -171,7 +171,9 @@ class ControlClient(JournalClient):
     def key(self) -> ClusterKey | None:
         """Return the key that the cluster requires now, or None while only this computer can reach it."""
         info = self.info()
-        has_key = "near" in info or is_open(info["broker"])  # with --advertise, an open cluster may name loopback
+        has_key = "near" in info or is_network_address(
+            info["broker"]
+        )  # with --advertise, an open cluster may name loopback
         return read_key(self._control_file.parent) if has_key else None
 
     def publisher_address(self) -> str:

@@ -27,7 +27,7 @@ from pathlib import Path
 import msgspec
 
 from coreto.launcher.data.lab_state import LabState
-from coreto.net.security import is_open
+from coreto.net.security import is_network_address
 from coreto.store.database import DamagedFileError, StoreError
 from coreto.store.server import LONE_REMEDY, BootstrapRecord
 from coreto.texts import Sentence, _
@@ -104,7 +104,7 @@ class FolderContents(msgspec.Struct, frozen=True):
             may_lack_voters = not self.knows_voters and not self.has_majority
             if self.lab.has_joined or may_lack_voters:
                 return True
-        return bool(self.usable) and any(is_open(voter.address) for voter in self.voters_elsewhere)
+        return bool(self.usable) and any(is_network_address(voter.address) for voter in self.voters_elsewhere)
 
     @property
     def knows_voters(self) -> bool:

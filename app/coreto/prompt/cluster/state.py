@@ -17,7 +17,7 @@ from coreto.client.refusals import conflict_of
 from coreto.faults.active import FaultsInForce, RunState
 from coreto.journal.events import Event, StreamTrouble
 from coreto.launcher.monitoring.notices import notice
-from coreto.net.security import is_open
+from coreto.net.security import is_network_address
 from coreto.texts import N_, _
 
 VoterState = Literal["alive", "killed", "down", "paused", "cut_off"]
@@ -159,7 +159,9 @@ def may_have_cut_off(cluster_status: ClusterStatus, faults: FaultsInForce | None
         or cluster_status.status.get("quorum") is not True
     ):
         return True
-    local_names = {server.name for server in read_list(cluster_status.servers) if not is_open(server.address)}
+    local_names = {
+        server.name for server in read_list(cluster_status.servers) if not is_network_address(server.address)
+    }
     faultless_names = {role.name for role in faults.roles if role.state == "running" and not role.faults}
     return not (local_names & faultless_names).issuperset(_voter_names(cluster_status.status.get("voters")))
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import Any
 
 from coreto.client.errors import ClientError, RefusedError
-from coreto.net.security import is_open
+from coreto.net.security import is_network_address
 from coreto.output.results import Done
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.command_definition import BY_NAME, command_named
@@ -169,7 +169,7 @@ def name_greeting(session: ChatSession, *, is_first: bool) -> str:
 
 
 def _is_reachable(session: ChatSession) -> bool:
-    return is_open(str(session.control.info()["broker"]) if session.control else session.chat.address)
+    return is_network_address(str(session.control.info()["broker"]) if session.control else session.chat.address)
 
 
 def offer_protection(session: ChatSession, postponed: str = "") -> bool:
