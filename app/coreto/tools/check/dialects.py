@@ -1,10 +1,10 @@
-"""Finds the service and field names that a program uses instead of Coreto's, and proposes a dialect that translates
-them (see `wire.dialect`).
+"""Finds out a student's program's *dialect*: the names of services and fields, the status words and the formats that it
+uses instead of the assignment's. `propose_dialect` writes them as a file for `wire.dialect`, which translates.
 
-A name is recognised if it is a known synonym, or if its value is one that the checker sent.
+A name is recognised if it is a known synonym, or if its value is one that the checker sent. `says(concept, word)` tells
+whether a word is one of those that programs use for a concept, in Portuguese or English.
 
-A client sends only requests, so the checker publishes messages in several formats to find out which format the client
-understands.
+A client sends only requests, so the checker publishes messages in several formats to find out which one it shows.
 """
 
 from __future__ import annotations
@@ -246,7 +246,8 @@ def _reply_dialect(record: ProgramRecord) -> DialectValues:
 
 
 def _request_dialect(record: ProgramRecord) -> DialectValues:
-    """Return the names of fields that a server's errors mention."""
+    """Return the names of fields that a server's errors mention. An action "manner" records a request that the server
+    accepted only in another style, with what it had "said" before."""
     keys: dict[str, str] = {}
     for action in record.actions("manner"):
         for field in FIELDS.get(action.details["service"], ()):
@@ -292,6 +293,7 @@ def propose_dialect(record: ProgramRecord) -> str:
         if isinstance(entry, CheckerAction) and "dialect" in entry.details
     ]
     values.append({"requests": msgspec.to_builtins(request_dialect)})
+    # Only the check of a server records the start of a "copy".
     if record.actions("copy"):
         values.append({"requests": _request_dialect(record)})
         values.append({"replies": _reply_dialect(record), "publications": _publication_dialect(record)})

@@ -76,6 +76,7 @@ def _entries_of(archive: Path) -> Iterator[Iterator[_Entry]]:
 
 
 def _write(entries: Iterator[_Entry], folder: Path, archive: str) -> list[str]:
+    """Write the entries into a folder, and return the names of those that are neither file nor folder."""
     skipped_names = []
     bytes_left = BYTES_MAX
     for count, entry in enumerate(entries):
@@ -111,7 +112,10 @@ def _too_large(archive: str) -> str:
 
 
 def _parts(name: str, archive: str) -> list[str]:
-    """Windows' own tools have written backslashes, and macOS separates letters from their accents."""
+    """Return the parts of an entry's path; raise `ArchiveError` if it leads outside the folder.
+
+    Windows' own tools have written backslashes, and macOS separates letters from their accents.
+    """
     path = unicodedata.normalize("NFC", name.replace("\\", "/"))
     parts = [part for part in path.split("/") if part not in ("", ".")]
     # On Windows, `C:x` is on another drive, and `.. ` is `..`.
@@ -133,7 +137,8 @@ def _zip_entries(path: Path) -> Generator[_Entry]:
 
 
 def _zip_name(info: zipfile.ZipInfo) -> str:
-    """Without the flag, macOS writes UTF-8 all the same, and a Brazilian Windows writes code page 850."""
+    """Return an entry's name. Without the flag for UTF-8, Python reads it as code page 437; but macOS writes UTF-8 all
+    the same, and a Brazilian Windows writes code page 850."""
     if info.flag_bits & _ZIP_UTF_8:
         return info.filename
     with suppress(UnicodeError):

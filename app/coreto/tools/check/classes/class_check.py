@@ -1,6 +1,10 @@
 """Checks a whole class: each group's system, and the programs that its `check.toml` names.
 
 Each group's results are saved as soon as they exist. A check that was interrupted goes on from there.
+
+A *hand-in* is the folder or archive of one group of students. Saved results are used again if their *key* is unchanged:
+a hash of Coreto's version, the settings, and the names, sizes and times of the hand-in's files. The teacher's
+*decisions* overrule single verdicts, and are in a file of their own.
 """
 
 from __future__ import annotations
@@ -134,7 +138,10 @@ class ClassCheck:
         return groups
 
     def _date_decisions(self, groups: Sequence[GroupResults]) -> None:
-        """A decision that was written by hand names no hand-in. When other files come, note the earlier ones."""
+        """Tie each decision that names no hand-in to the previous one, if the group has now handed in other files.
+
+        Decisions that were written by hand name none. This lets the report warn that they were made for other files.
+        """
         path = self._out / decisions.FILE
         current_digests = {group.name: group.hand_in for group in groups}
         with suppress(SubmissionError):
@@ -149,6 +156,7 @@ class ClassCheck:
                 decisions.add_decisions(path, dated_decisions)
 
     def _check_all(self, hand_ins: Sequence[HandIn], stamp: str, jobs: int) -> list[GroupResults]:
+        """Check `jobs` groups at a time. `stamp` is the fingerprint of the class's archive, or empty for a folder."""
         waiting: queue.SimpleQueue[HandIn] = queue.SimpleQueue()
         results: queue.SimpleQueue[GroupResults] = queue.SimpleQueue()
         for hand_in in hand_ins:
@@ -236,6 +244,7 @@ class ClassCheck:
             yield from _without_verdict(rules_of(edition), edition, system.error_text)
 
     def _check_programs(self, project: HandInProject) -> tuple[list[CheckReport], list[str]]:
+        """Return the report on each program in the project's `check.toml`, and the problems with that file."""
         try:
             submission = read_submission(project.programs) if project.programs else None
         except SubmissionError as error:
@@ -308,7 +317,8 @@ def _without_verdict(rules: Iterable[AnyRule], edition: Edition, cause: str) -> 
 
 
 def _read_saved(path: Path, key: str) -> GroupResults | None:
-    """A group that could not be run is tried again: the cause may have been this computer's."""
+    """Return saved results with this key. A group that could not be run is tried again: the cause may have been this
+    computer's."""
     try:
         saved = msgspec.json.decode(path.read_bytes(), type=_SavedGroup)
     except (OSError, msgspec.DecodeError):

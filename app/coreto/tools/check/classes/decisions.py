@@ -2,6 +2,9 @@
 
 Entries are only added, and the last one for a group and a rule counts. So nothing that the file holds is lost: neither
 a comment, nor a decision about a group that is absent today. A file that cannot be read is never written.
+
+A *decision* replaces the check's verdict on one rule. A *correction* changes one row of a group's *reading*, the table
+of what the check takes each kind of message for; the group is then judged again.
 """
 
 from __future__ import annotations
@@ -119,6 +122,7 @@ def corrections_with_lines(path: Path) -> list[tuple[int, RowCorrection]]:
 def add_decisions(path: Path, decisions: Sequence[Decision | RowCorrection]) -> None:
     """Add to the file, or create it. Raise `DecisionsError` if that fails."""
     text = _text_of(path)
+    # Both calls of `_parsed` only raise if the file is invalid: before the addition, and after it.
     _parsed(text, path)
     if not text.strip():
         heading = _("The teacher's decisions. For each group and rule, the last one counts. result: ok, wrong or open.")

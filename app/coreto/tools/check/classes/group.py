@@ -1,4 +1,8 @@
-"""The results of one group of a class."""
+"""The results of one group of a class.
+
+A verdict's `checked` is set only if the teacher has decided the rule. It then holds the check's own result, and
+`result` holds the teacher's. A *hand-in* is the folder or archive that the group delivered.
+"""
 
 from __future__ import annotations
 
@@ -88,7 +92,8 @@ class GroupResults(msgspec.Struct, frozen=True):
         ]
 
     def is_judged(self) -> bool:
-        """Whether any rule has a verdict. That containers start and speak ZeroMQ says nothing about what they do."""
+        """Whether any rule has a verdict. P1 and P2 alone do not count: that containers start and speak ZeroMQ says
+        nothing about what they do."""
         return any(
             verdict.result in PASSED and (verdict.checked or verdict.rule not in ("P1", "P2"))
             for verdict in self.verdicts()

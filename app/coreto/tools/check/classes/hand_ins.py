@@ -1,4 +1,8 @@
-"""Finds the groups in what a learning platform delivers, and the project in each group's hand-in."""
+"""Finds the groups in what a learning platform delivers, and the project in each group's hand-in.
+
+A *hand-in* is one group's folder or archive. A *project* is known by its compose file or its `check.toml`. Either may
+be wrapped in further folders and archives, as in `class.zip/Turma A/group-1.zip/chat/compose.yaml`.
+"""
 
 from __future__ import annotations
 
@@ -64,6 +68,7 @@ def open_class(path: Path, scratch: Path, report_progress: Callable[[str], None]
     names: list[str] = []
     inner = folder
     archive_count = 0
+    # Go down while a folder holds a single folder or archive. `names` is the path that was taken.
     while len(names) < DEPTH_MAX and len(hand_ins := _hand_ins_or_none(inner)) == 1 and not _is_project(inner, names):
         names.append(hand_ins[0].name)
         inner = hand_ins[0].path
@@ -77,8 +82,10 @@ def open_class(path: Path, scratch: Path, report_progress: Callable[[str], None]
                 unpack(archive, inner)
             except ArchiveError:
                 return folder  # it is one group's archive, and that group gets the reason
+        # `class.zip` with only the folder `class` in it: that folder is no group.
         if folder != path and names == [path.name[: -len(archive_ending(path))]]:
             folder = inner
+    # What was reached may be the project of a class's only group, and not the class.
     if inner == folder or not _is_class(inner):
         return folder
     report_progress(_("The groups are in {folder}.", folder=printable("/".join(names), 200)))
@@ -86,6 +93,7 @@ def open_class(path: Path, scratch: Path, report_progress: Callable[[str], None]
 
 
 def _hand_ins_or_none(folder: Path) -> list[HandIn]:
+    """Return the hand-ins in a folder; an empty list if it has none."""
     try:
         return find_hand_ins(folder)[0]
     except SubmissionError:
@@ -93,6 +101,7 @@ def _hand_ins_or_none(folder: Path) -> list[HandIn]:
 
 
 def _is_project(folder: Path, names: Collection[str]) -> bool:
+    """Whether a folder below the top, reached through `names`, has a project's file directly in it."""
     return bool(names) and _has_project(files_in(folder, depth=0))
 
 

@@ -1,7 +1,8 @@
-"""Editions of the assignment: its parts, its demands and its numbers.
+"""Editions of the students' assignment. An *edition* is one year's version of it, as a TOML file.
 
-Only a demand of the chosen edition can make a program wrong. An edition is a TOML file. A teacher's own file can be
-based on one that Coreto carries, and then contains only the differences.
+It has numbered *parts*, which are handed in one after the other; *demands*, the single requirements, each with a key
+such as "login"; and *numbers*, such as how many servers must run. Only a demand of the chosen edition can make a
+program wrong. A teacher's own file can be based on one that Coreto carries, and then contains only the differences.
 """
 
 from __future__ import annotations
@@ -183,6 +184,7 @@ def _teachers_edition(file: TomlFile, name: str) -> Edition:
 
 
 def _overlaid(base: dict[str, Any], changes: dict[str, Any]) -> dict[str, Any]:
+    """Return `base` with `changes` on top. Tables that both have are merged, at any depth."""
     shared_tables = {key for key in changes if isinstance(changes[key], dict) and isinstance(base.get(key), dict)}
     return base | changes | {key: _overlaid(base[key], changes[key]) for key in shared_tables}
 

@@ -1,5 +1,15 @@
-"""Runs one check: starts the program under test and the other programs that it needs, runs the steps, and applies the
-rules."""
+"""Runs the check of one student's program: starts it and the programs that it needs, takes the steps, and judges.
+
+What surrounds the program depends on the kind of check:
+
+    client       one of Coreto's own clusters, behind *taps*: relays that record and disturb the messages
+    server       several *copies* of it, with stand-ins for the broker, the proxy and the reference
+    reference    only the checker, which asks as a server would
+    pair         one group's client and another's server, with the taps and the stand-ins between them
+
+The *reference* is the program that ranks and lists the servers. A check is *enclosed* if it runs in Linux namespaces of
+its own, and only then has a `CheckNetwork`. The constants in `ports` are offsets from the check's base port.
+"""
 
 from __future__ import annotations
 
@@ -145,6 +155,7 @@ def _base_port() -> int:
 
 
 def _start_worker(resources: CheckResources, worker: Worker) -> None:
+    """Start a worker thread. When the check ends, it is stopped and then joined: callbacks run in reverse order."""
     worker.start()
     resources.exits.callback(worker.join)
     resources.exits.callback(worker.stop)
@@ -185,6 +196,7 @@ def _check_client(resources: CheckResources, make_operator: MakeOperator) -> Non
     stage = resources.exits.enter_context(ScenarioCluster(ClusterPart(servers=1), resources.job.language, nowhere))
     info = stage.cluster.info()
     xpub = str(info["proxy"])
+    # The cluster tells only where the proxy publishes; its other port has a fixed distance from that.
     host, _colon, port = xpub.rpartition(":")
     xsub = f"{host}:{int(port) - ports.XPUB + ports.XSUB}"
     interference = Interference(resources.job.dialect)
@@ -275,6 +287,7 @@ def _copy_hooks(
 
 
 def _request_style(job: CheckJob) -> RequestStyle:
+    """Return MessagePack as the style, or JSON in the early parts of the assignment, which demand no format."""
     return RequestStyle("msgpack" if "format" in job.edition.demands else "json")
 
 

@@ -65,4 +65,5 @@ def _cpu_waits() -> Iterator[tuple[str, float]]:
     for pid, _name in process_files("/proc", "comm"):
         for thread, times in process_files(f"/proc/{pid}/task", "schedstat"):
             with contextlib.suppress(ValueError, IndexError):
+                # The second number in `schedstat` is the time spent waiting for a CPU, in nanoseconds.
                 yield thread, int(times.split()[1]) / 1e9

@@ -1,4 +1,9 @@
-"""Builds and starts the programs of one check, each in a copy of its folder."""
+"""Builds and starts the programs of one check, each in a copy of its folder.
+
+A `Recipe` has the commands that build and run a student's program. Each program gets a *root* folder, whose subfolder
+`APP` is that copy. If the check is *enclosed* in Linux namespaces, the program sees its root as `/` (see `sandbox`).
+*Placeholders* such as `{port}` in the commands are filled in at each start.
+"""
 
 from __future__ import annotations
 
@@ -108,6 +113,7 @@ def _launch(
     libraries: Path | None,
     source: str,
 ) -> Launch:
+    """Return what is needed to start a command, in the sandbox or without one. `source` is the original folder."""
     (root / "tmp").mkdir(exist_ok=True)
     if sandbox is None:
         base_environment = program_environment(str(root / "tmp"), str(libraries or ""))
@@ -116,5 +122,6 @@ def _launch(
     environment = {**base_environment, **variables, "PWD": f"/{APP}" if sandbox else str(root / APP)}
     links = [os.path.realpath(path) for path in (root / APP).iterdir() if path.is_symlink()]
     python = (sys.prefix, sys.base_prefix)  # a virtual environment has no standard library of its own
+    # The sandbox keeps every path visible that one of these texts names.
     texts_with_paths = (*command, *system_environment().values(), *variables.values(), source, *python, *links)
     return Launch(runnable_command(command, root / APP, environment), root, environment, sandbox, texts_with_paths)

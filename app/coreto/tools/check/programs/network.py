@@ -6,6 +6,12 @@ A name server answers every question: `server-2` is the second copy, and any oth
 
 The assignment fixes no port for the broker or the reference. Their names have separate addresses, so the first packet
 to an unknown port shows which of them a program wants.
+
+A check is *enclosed* if it runs in Linux namespaces of its own. The addresses on its bridge are:
+
+    10.77.0.1       the checker and its name server
+    10.77.0.2, .3   the checker as the broker, and as the reference (the program that lists the servers)
+    10.77.0.11, …   copy 1, …: the running instances of the student's server
 """
 
 from __future__ import annotations
@@ -82,6 +88,7 @@ class CheckNetwork:
         self.uses_separate_hosts = False
         """Whether the copies of the server run on hosts of their own."""
         self.copies = 0
+        """The number of copies of the server; 0 in the check of another kind of program."""
         self.looked_up_names: set[str] = set()
         """The names that programs have looked up."""
         self.watchers: list[Callable[[TcpSegment], None]] = []
@@ -134,6 +141,8 @@ class CheckNetwork:
         return self._hosts[number]
 
     def _resolve(self, name: str) -> list[str]:
+        """Return the addresses for a host name: those of the copies, of the broker, of the reference, or the
+        checker's."""
         if len(self.looked_up_names) < NAMES_MAX:
             self.looked_up_names.add(name)
         if self.copies and (match := _COPY.search(name)):
@@ -150,6 +159,7 @@ class CheckNetwork:
                 dns_socket.sendto(dns_answer(question, self._resolve), client_address)
 
     def _watch(self) -> bool:
+        """Start to pass every TCP segment to the `watchers`; return False if this system does not allow that."""
         if sys.platform != "linux":
             return False
         try:
@@ -185,6 +195,7 @@ def dns_answer(question: bytes, resolve: Callable[[str], list[str]]) -> bytes:
     labels, end = read_name(question, 12)
     name = b".".join(labels).decode("ascii", "replace").lower()
     addresses = resolve(name) if question[end : end + 2] == b"\0\1" else []
+    # The header has 12 bytes. 0x8580 marks an authoritative answer, and 0xC00C points to the name in the question.
     head = question[:2] + struct.pack("!5H", 0x8580, 1, len(addresses), 0, 0)
     records = (struct.pack("!HHHIH", 0xC00C, 1, 1, 0, 4) + socket.inet_aton(address) for address in addresses)
     return head + question[12 : end + 4] + b"".join(records)

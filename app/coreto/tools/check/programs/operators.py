@@ -1,4 +1,8 @@
-"""Operates a client under test: types lines, and reads its output."""
+"""Operates a student's chat client during its check: types lines, and reads its output.
+
+A step names a `Goal`, such as "write", and a condition on the record that shows when it is reached. Whenever the client
+seems to wait for input, the `Typist` chooses the next line from what is on the screen.
+"""
 
 from __future__ import annotations
 
@@ -94,6 +98,8 @@ class TypingOperator:
         question_deadline = None
 
         def is_done(record: ProgramRecord) -> bool:
+            """Type the next line if the client waits for one. Return True when waiting should end: the goal is reached,
+            the client has exited, or a question has stayed unanswered for `QUESTION_SECONDS`."""
             nonlocal typed_lines, question_deadline
             if is_reached(record) or not program.is_alive:
                 return True
@@ -155,6 +161,8 @@ class TypingOperator:
         )
 
     def _waits_for_input(self, *, prints_nothing: bool) -> bool:
+        """Whether the client has been quiet and idle for long enough. `prints_nothing`: it showed nothing after the
+        last typed line, so only a longer silence counts."""
         program = self._program
         if prints_nothing:
             return program.is_quiet(SILENT_SECONDS) and program.is_idle()

@@ -53,7 +53,7 @@ class Launch(NamedTuple):
     environment: Mapping[str, str]
     sandbox: Sandbox | None = None
     texts_with_paths: Sequence[str] = ()
-    """See `sandbox.enter`."""
+    """Texts, such as the command, that may name paths which must stay visible (see `sandbox.enter_sandbox`)."""
 
 
 class Program:
@@ -162,6 +162,7 @@ class Program:
         self._tree.kill()
 
     def _read(self) -> None:
+        """Record the program's output until it ends, and then its exit. The recorder sets the time of each entry."""
         self._has_started.wait()
         decoder = codecs.getincrementaldecoder("utf-8")("replace")
         while raw := _read_some(self._output):

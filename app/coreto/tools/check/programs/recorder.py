@@ -1,4 +1,8 @@
-"""The record of a running check, and the waits for entries in it."""
+"""The record of a running check, and the waits for entries in it.
+
+Steps and relays add entries from several threads; a step then waits until a condition holds on a snapshot. Waits do not
+count the time that a busy computer has stalled the programs. `--patience` is the user's factor for their length.
+"""
 
 from __future__ import annotations
 
@@ -94,7 +98,10 @@ class CheckRecorder:
             return ProgramRecord(tuple(self._entries))
 
     def mark_excused(self, since: float) -> None:
-        """Mark the entries since this time as `excused`, except the program's own messages to other roles."""
+        """Mark the entries since this time as `excused`, so that the rules for valid requests ignore them.
+
+        The messages with the proxy and the reference are left as they are.
+        """
         with self._lock:
             for index, entry in enumerate(self._entries):
                 if entry.time >= since and not (

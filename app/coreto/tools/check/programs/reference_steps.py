@@ -1,4 +1,9 @@
-"""Checks a reference: registers servers, interrupts the heartbeats of one of them, and sends malformed requests."""
+"""The steps for checking a student's *reference*: the program that gives each server a rank, and lists the live ones.
+
+The checker registers two servers, interrupts the heartbeats of one, and sends malformed requests. What it sees is
+recorded as named *actions*, which the rules R1 to R4 in `rules/reference_rules.py` judge. `sender.last_exchange` is the
+latest request and, if there was one, its reply.
+"""
 
 from __future__ import annotations
 
@@ -76,6 +81,7 @@ class ReferenceSteps:
         return is_complete
 
     def _names(self) -> list[object]:
+        """Ask for the list, and return all values in its entries; the servers' names are among them."""
         reply = self._reference.ask("list")
         rows = rows_of(reply) if reply else None
         return [value for row in rows or () for value in row]

@@ -4,6 +4,9 @@ Theory of operation. A client under test connects to a `RequestTap` and a `Publi
 and proxy. The taps record and forward each message. They also do what `Interference` says: they translate, refuse or
 ignore a request, and drop or repeat a publication. The steps of a check run in another thread. They change
 `Interference`, and wait for the expected messages in the record.
+
+A *dialect* is a client's own choice of names and formats. The *lead* is an amount by which a tap raises a Lamport
+value, to see whether the client adopts it. Entries are made with `time=0.0`, because the recorder sets the time.
 """
 
 from __future__ import annotations
@@ -74,6 +77,7 @@ class RequestTap(Worker):
         self._request_dialect = interference.dialect.requests
         """The program's names for services and fields, where they differ from Coreto's."""
         self._incarnations: dict[bytes, int] = {}
+        """For each connection: in which start of the client it was last used."""
         self._channel_creator = b""
         """The connection that waits for the reply to the `channel` that `hides_channels` has caused."""
         self._shape = Shape()
@@ -104,6 +108,7 @@ class RequestTap(Worker):
         return write(self._shape, service, data, data["clock"] + CLOCK_LEAD, time.time())
 
     def _from_program(self, frames: Frames) -> None:
+        """Record a request. Then withhold it, answer it here, or forward it with the assignment's names."""
         interference = self._interference
         has_delimiter = len(frames) > 2 and frames[1] == DELIMITER
         route = frames[:2] if has_delimiter else frames[:1]
@@ -136,6 +141,7 @@ class RequestTap(Worker):
             send(self._backend, [*route, translated])
 
     def _injected_answer(self, service: str) -> dict[str, object] | None:
+        """Return the data of a reply that the tap gives in place of the server, or None to forward the request."""
         interference = self._interference
         if service in WRITES and interference.refuse_next:
             reason = interference.refuse_next
@@ -190,6 +196,8 @@ class PublicationTap(Worker):
 
     def turn(self, ready: set[Socket], now: float) -> None:
         for change, *_rest in self.receive(self._frontend, DRAIN_MAX):
+            # An XPUB socket receives a subscription as the byte 1 and the topic, and its end as the byte 0 and the
+            # topic.
             if change[:1] in (b"\0", b"\1"):
                 self._subscribe(change[1:].decode("utf-8", "replace"), on=change[0] == 1)
         for frames in self.receive(self._backend, DRAIN_MAX):
@@ -218,6 +226,7 @@ class PublicationTap(Worker):
             send(self._frontend, publication.frames)
 
     def _reshaped(self, frames: Frames) -> tuple[bytes, ...]:
+        """Return a publication in the client's dialect, with the lead added if it is the chosen one."""
         interference = self._interference
         lead = CLOCK_LEAD if interference.lead and interference.lead in frames[-1] else 0
         if not lead and interference.dialect.publications == PLAIN.publications:

@@ -1,4 +1,16 @@
-"""Requests to a server or reference under test, and what to do if it fails on one."""
+"""Sends requests to a student's server or reference, and deals with its failures.
+
+A program that exits or hangs is started again, so that the other rules can still be tested. One that refuses a valid
+request may only want another *style*: JSON, another type of timestamp, or other names for the fields. The outcome is
+recorded as named *actions*, which the rules judge:
+
+    unanswered, rejected    a valid request got no reply; or a refusal
+    manner                  it was accepted only in another style
+    no reply to nonsense    an invalid request got no reply
+    disturbed               the invalid requests have been sent
+
+The evidence of an action is `(request,)` if no reply came, and else `(request, reply)`.
+"""
 
 from __future__ import annotations
 
@@ -146,12 +158,14 @@ class ProgramCaller:
         return self.sender.last_exchange, {"said": error_text, "ended": exit_reason}
 
     def _try_other_styles(self, service: str, data: dict[str, object]) -> bool:
+        """Return whether the program accepts a request in any other style; keep that style only if it is needed."""
         sender = self.sender
         original_style = sender.style
         for style in original_style.alternatives():
             sender.style = style
             if self._attempt(service, data) is None:
                 sender.style = original_style  # the program may simply have become ready
+                # A name that was just accepted may be refused as taken, so the second try has a new one.
                 fresh_data = {key: f"{value}b" if len(data) == 1 else value for key, value in data.items()}
                 sender.style = original_style if self._attempt(service, fresh_data) is None else style
                 return True

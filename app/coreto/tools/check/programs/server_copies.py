@@ -3,6 +3,9 @@
 A server that was written for a compose file needs a host of its own: its copies bind the same ports. A server that was
 written for one computer needs the opposite: it looks for the others at 127.0.0.1. So the first copy starts on its own
 host. If it then only tries to connect to its own loopback, all copies share the checker's host.
+
+A *copy* is one running instance of the student's server, numbered from 1. Most servers connect to the broker. Some
+listen on the broker's port themselves; the checker then *dials* them.
 """
 
 from __future__ import annotations
@@ -45,7 +48,9 @@ class ServerCopies:
         self._hooks = hooks
         self._recorder = recorder
         self._starting = 1
+        """The copy that was started last. On one host, a new connection is taken to be from it."""
         self._dialled: set[int] = set()
+        """The copies to which the checker has connected itself."""
 
     def number_at(self, address: str) -> int:
         """Return the copy that connects from an IP address."""
@@ -66,6 +71,7 @@ class ServerCopies:
         dial_deadline = None
 
         def is_settled(_record: object) -> bool:
+            """Dial a copy that has listened for long. Return whether it is connected, has exited, or needs one host."""
             nonlocal dial_deadline
             if (address := self._listening_address(number, program)) and number not in self._dialled:
                 dial_deadline = dial_deadline or recorder.deadline(OWN_PORT_SECONDS)
@@ -95,6 +101,7 @@ class ServerCopies:
         )
 
     def _wants_loopback(self, program: Program) -> bool:
+        """Whether a copy on its own host keeps failing to connect, although no program has looked up any name."""
         network = self.network
         return bool(
             network

@@ -1,4 +1,19 @@
-"""The steps for checking what the copies of a server do together: clocks, election and replication."""
+"""The steps for checking what several *copies* of a student's server do together: clocks, election and replication.
+
+The checker plays the broker, so it can write to one copy and read from another. It also plays the *reference*, from
+which each copy gets its rank. A *token* is a unique word in a test message. What the steps see is recorded as named
+*actions*, which `rules/group_rules.py` judges:
+
+    several, copy, alone    several copies are wanted; one has started; only the first can run
+    spread                  after a write to copy 1: what another copy is `missing`, if anything
+    missed                  the same for a copy that was down during the write
+    shares files            the copies have the same data once they share one folder
+    time exchanged          `how` the copies asked each other for the time
+    clock                   how far a clock was off `before` and `after` they had time to correct it
+    election                the announcements after the coordinator was killed
+
+The detail `doubt` is a reason why the check's environment may be to blame for something that did not happen.
+"""
 
 from __future__ import annotations
 
@@ -82,6 +97,7 @@ class ServerGroup:
             network.watchers.append(self.sniffer.on_packet)
 
     def start_all(self) -> None:
+        """Start the copies one after the other. If a later one cannot run, go on with the first alone."""
         recorder = self._recorder
         network = self.copies.network
         if len(self.callers) > 1:
@@ -100,6 +116,7 @@ class ServerGroup:
                     self.stop(other)
                     del self.callers[other]
                 return
+            # A copy that gives the reference a loopback address was written for one computer: all must share a host.
             if network and network.uses_separate_hosts and any(map(_is_on_loopback, self.reference.rows.values())):
                 caller.kill()
                 network.uses_separate_hosts = False
@@ -108,6 +125,7 @@ class ServerGroup:
             recorder.record_action("copy", name=str(number))
 
     def _start(self, number: int) -> None:
+        """Start a copy, and take the name that is then new at the reference for its name."""
         reference = self.reference
         known_names = set(reference.rows) - reference.dead
         self.callers[number].restart()
@@ -210,6 +228,7 @@ class GroupSteps:
     # Replication.
 
     def test_replication(self) -> None:
+        """Write to the first copy, and record what the others still lack after a while."""
         group = self._group
         group.restart_exited()
         if len(group.callers) > 1:
@@ -218,6 +237,7 @@ class GroupSteps:
             self._recorder.record_action("spread", **gap, doubt=group.reason_for_doubt(refused_before))
 
     def miss_a_write(self) -> None:
+        """If replication works, write while the last copy is down, and record what it lacks after its restart."""
         group = self._group
         spread = self._recorder.snapshot().actions("spread")
         if spread and not spread[-1].details["missing"]:
@@ -279,6 +299,7 @@ class GroupSteps:
         return names_by_kind
 
     def _missing_kinds(self, number: int, names_by_kind: dict[str, str]) -> Iterator[str]:
+        """Yield "channels", "users" or "messages" for each written name that a copy lacks."""
         caller = self._group.callers[number]
         first = self._group.callers[1]
         for kind, name in names_by_kind.items():
@@ -311,6 +332,8 @@ class GroupSteps:
             self._set_clock_wrong()
 
     def _set_clock_wrong(self) -> None:
+        """Set a follower's clock ahead, and record whether it is corrected. Nothing is recorded unless the clocks
+        agreed before, and the follower has accepted the wrong time."""
         group = self._group
         coordinator = self._announced_coordinator()
         rows = [group.reference.rows.get(group.name_of(number), {}) for number in group.callers]
@@ -364,6 +387,7 @@ class GroupSteps:
         coordinator = self._announced_coordinator()
         all_copies = list(group.callers)
         is_certain = coordinator in numbers and bool(_announcements(record, all_started_at))
+        # Without a known coordinator, the first and the last copy are likeliest. One copy must survive.
         ends = [all_copies[0], all_copies[-1]][: len(all_copies) - 1]
         victims = [numbers[coordinator]] if coordinator in numbers else ends
         has_signs = bool(coordinator or group.sniffer.time_exchange(record)) or len(all_copies) == 2
@@ -402,6 +426,8 @@ class GroupSteps:
             self._wait_for_stable_coordinator(since)
             announcements = _announcements(recorder.snapshot(), since)
             return killed, [message for message in announcements if coordinator_in(message) not in killed]
+        # Nothing named a coordinator in a known field. A publication that ends in a survivor's name may still mean
+        # that.
         bare_names = [
             message
             for message in recorder.snapshot().messages("proxy", sent=True)

@@ -2,6 +2,11 @@
 
 Theory of operation. The checker acts as the broker, so it can write to one copy and read from another. It also kills
 copies, and starts them again with the same files. The rules judge the servers afterwards.
+
+A *copy* is one running instance of the student's server. S1 to S13 are the numbers of the rules in
+`rules/server_rules.py` and `rules/group_rules.py` that need a step. They read the *actions* that it records, named
+notes such as "published". A *token* is the unique word in a test message, and `demands` are the keys of what the
+assignment asks.
 """
 
 from __future__ import annotations
@@ -75,6 +80,7 @@ class ServerSteps:
         self._recorder.record_action("working")
 
     def _publish(self) -> None:
+        """Send a burst of messages to the channel, and a direct one, and give each the time to be published."""
         if not self._publishes:
             return
         group = self._group
@@ -99,7 +105,9 @@ class ServerSteps:
         return bool(token) and self._recorder.wait(seconds, lambda record: record.publications(token))
 
     def _ask_the_impossible(self) -> None:
+        """Send requests that a server should refuse, and record its replies."""
         user = self._group.user
+        # Each with its description, the demand that makes it a test, its service and its fields.
         requests: list[tuple[str, str, str, dict[str, str]]] = [
             (
                 _("a message to a channel that does not exist"),
@@ -156,6 +164,8 @@ class ServerSteps:
             recorder.pause(1.0)
             lost_kind = self._first_incomplete_list()
         evidence = first.sender.last_exchange
+        # A message that is in no file counts as lost, unless the files have changed and may hold it in another form, or
+        # the server returns it for `history`.
         if not lost_kind and token and not is_on_disk(root, token) and (was_saved or not has_grown):
             lost_kind = "" if group.has_in_history(first, token) else "messages"
         doubt = next((line for line in screen.splitlines() if is_environment_error(line)), "") or _looked_up_database(
@@ -174,6 +184,7 @@ class ServerSteps:
         return ""
 
     def _send_harmful_requests(self) -> None:
+        """Try to create a channel named like the servers' own topic, and to pass on a huge clock value."""
         first = self._first
         reply = first.ask_unspecified(
             first.sender.encode_request("channel", {"channel": "servers"}, first.sender.clock)
@@ -187,6 +198,7 @@ class ServerSteps:
 
 
 def _has_heartbeats(record: ProgramRecord) -> bool:
+    """Whether some server's name is in two heartbeats."""
     requests = map(body_of, record.messages("reference", sent=True))
     names = [server_name(content.data) for content in requests if content.service == "heartbeat"]
     return len(set(names)) < len(names)

@@ -16,8 +16,10 @@ from coreto.texts import _
 ON_WINDOWS = sys.platform == "win32"
 
 _FOR_A_SHELL = re.compile(r"[&|;<>*?$`\n(~]|^\s*(\w+=|(cd|export|source|\.|set)\s)")
+"""Matches what only a shell can run: operators, wildcards, variables, and built-in commands such as `cd`."""
 _QUOTED = re.compile(r"""("(?:\\.|[^"\\])*"|'[^']*')""")
 _APOSTROPHE = re.compile(r"(?<=\w)'(?=\w)")
+"""An apostrophe inside a word, as in `d'agua`, which is not meant as a quotation mark."""
 _WINDOWS_SEPARATOR = re.compile(r"(?<=[\w.])\\(?=[\w.*])")
 _CLASS_PATH = re.compile(r"""(\s(?:-cp|-classpath|--class-path)\s+)("[^"]*"|'[^']*'|\S+)""")
 _PYTHON = re.compile(r"(^|&&|;|\|\|)(\s*)(?:py(?:\.exe)?(?: -3[\d.]*)?|python(?:\.exe)?)(?=\s)")
@@ -54,11 +56,14 @@ def split_command(command: str | tuple[str, ...]) -> tuple[str, ...]:
 
 
 def _from_windows(line: str) -> str:
+    """Return a command line from Windows as Linux needs it: its class paths, its backslashes, and `py` for Python."""
+
     def class_path(match: re.Match[str]) -> str:
         paths = match[2].strip("\"'").replace(";", ":").replace("\\", "/")
         return f'{match[1]}"{paths}"'  # Java expands `lib/*` itself
 
     pieces = _QUOTED.split(_CLASS_PATH.sub(class_path, line))
+    # The even pieces are those outside quotes.
     pieces[::2] = [_WINDOWS_SEPARATOR.sub("/", piece) for piece in pieces[::2]]
     python = "python" if shutil.which("python") else "python3"
     return _PYTHON.sub(rf"\1\2{python}", "".join(pieces))

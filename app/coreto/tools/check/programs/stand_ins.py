@@ -1,4 +1,10 @@
-"""What a server under test talks to: a broker, a proxy, a reference, and a listener to its packets."""
+"""What a student's server talks to during its check: stand-ins for the broker, the proxy and the reference.
+
+The *reference* is the program that gives each server a rank, and lists the live ones. A *copy* is one running instance
+of the server. What the copies send each other passes no stand-in, so a `PacketSniffer` looks at their packets. Entries
+are made with `time=0.0`, because the recorder sets the time. "--base-port" is the option that an error names if a port
+is taken.
+"""
 
 from __future__ import annotations
 
@@ -111,6 +117,7 @@ class StandInReference(Worker):
         self.dead.add(name)
 
     def _serve(self, service: str, data: dict[Any, Any]) -> dict[str, Any]:
+        """Return the data of the reply. Any service but `list`, `rank` and `heartbeat` gets `OK` and the time."""
         name = server_name(data)
         if service == "list":
             return {"list": [row for name, row in self.rows.items() if name not in self.dead]}
@@ -122,6 +129,7 @@ class StandInReference(Worker):
             if isinstance(address := data.get("address"), str):
                 reported_fields["addr"] = address if "://" in address else f"tcp://{address}"
             self.rows = {**self.rows, name: {**old_row, **reported_fields, "name": name}}
+            # A killed server is alive again when it asks for its rank, or sends a heartbeat that cannot be an old one.
             if service == "rank" or time.monotonic() > self._killed_at.pop(name, -LATE_SECONDS) + LATE_SECONDS:
                 self._killed_at.pop(name, None)
                 self.dead.discard(name)
@@ -160,6 +168,7 @@ class StandInBroker:
         self._front.close()
 
     def _relay(self) -> None:
+        """Pass each waiting request to the next copy that the checker is not asking, and collect the replies."""
         for frames in receive_all(self._front, DRAIN_MAX):
             for _attempt in range(len(self.senders)):
                 sender = self.senders[next(self._turns)]

@@ -1,7 +1,13 @@
-"""Answers the questions of a program.
+"""Chooses what to type into a student's chat client, from what is on its screen.
 
-The answers come from the program's `check.toml`. If there are none, common questions, menus and lists of commands in
-Portuguese and English are recognised. If a program asks nothing, each message is typed as a plain line.
+The answers come from the program's `check.toml`. If there are none, these are recognised, in Portuguese and English:
+
+    Nome:                 a question; it is answered with a *placeholder* such as `{user}`, which is then filled in
+    1 - Enviar mensagem   an *option* of a menu; `1` is typed if the words fit the goal
+    /join <channel>       a command; it is typed with its arguments
+
+A *goal* is what the checker wants the client to do. If a program asks nothing, each message is typed as a plain line.
+`pattern` and `says` give the words that programs use for a concept.
 """
 
 from __future__ import annotations
@@ -87,6 +93,7 @@ class Typist:
         return not self._script and (self._option(goal) is not None or (goal == "direct" and not self._menu))
 
     def _scripted_answer(self, screen: str) -> str | None:
+        """Return the next answer to the question that stands last on the screen. The last answer is used again."""
         positions = [(screen.rfind(question), number) for number, (question, _answers) in enumerate(self._script)]
         position, number = max(positions)
         if position < 0:
@@ -95,6 +102,7 @@ class Typist:
         return answers.pop(0) if len(answers) > 1 else answers[0]
 
     def _guessed_answer(self, screen: str, goal: Goal) -> str | None:
+        """Answer the last line that is a menu or a known question; without one, type a command or a plain line."""
         self._read_menu(screen)
         lines = [line.strip() for line in screen.splitlines() if line.strip()]
         for line in reversed(lines):  # a publication may have been printed after the question
@@ -111,6 +119,8 @@ class Typist:
         return None if self._menu or open_question(screen) else self._plain_line(goal)
 
     def _choose(self, goal: Goal) -> str | None:
+        """Return the menu's option for a goal, but only once. Without one, a plain line does unless the menu wants a
+        key."""
         option = self._option(goal)
         if option is None:
             return None if any(answer.isalnum() for answer in self._menu.values()) else self._plain_line(goal)
@@ -123,6 +133,7 @@ class Typist:
         return {"write": "{text}", "direct": "@{other} {text}"}.get(goal)
 
     def _read_menu(self, screen: str) -> None:
+        """Remember the options and commands on the screen, if there are several and one of them serves any goal."""
         lines = [line.strip() for line in screen.splitlines()]
         options = {match[2].strip(): match[1] for line in lines if (match := _OPTION.match(line))}
         options |= _glued_options([line for line in lines if line])

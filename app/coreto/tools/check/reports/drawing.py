@@ -1,4 +1,9 @@
-"""Draws the moment of a verdict, and converts the record of a program's check into journal events."""
+"""Draws the moment of a verdict, and converts the record of a program's check into journal events.
+
+The picture is a space-time diagram with one *lane* for each program. For a single program, its events are made here
+from the record. For a whole system they come from the replay of the capture, and only the messages that the verdict
+*cites* as evidence are drawn, with a few neighbours.
+"""
 
 from __future__ import annotations
 
@@ -102,7 +107,10 @@ def _draw_moment(verdict: SystemVerdict, events: Sequence[Event], start_time: fl
 
 
 def _labelled(event: Traced, *, is_cited: bool) -> Traced:
-    """A broker has no clock of its own, but the value that it passes on may be the point of the verdict."""
+    """Return an event with the clock value that its message carries, and with `MARK` if the verdict cites it.
+
+    A broker has no clock of its own, but the value that it passes on may be the point of the verdict.
+    """
     clock = event.stamp if isinstance(event, Sent) else event.clock
     return replace(event, clock=clock, kind=f"{MARK} {event.kind}" if is_cited else event.kind)
 

@@ -38,7 +38,10 @@ COURSE_POINTS = (
     (0.75, (31,)),  # its replication: 1
     (0.25, (32,)),
 )
-"""For `--weights course`. The sum for each program is from the marking sheet of 2025; the split within it is ours."""
+"""For `--weights course`: the points of each rule, and the rules that have them; 5 stands for P5.
+
+The sum for each program is from the marking sheet of 2025; the split within it is ours.
+"""
 
 
 class FormatError(Exception):

@@ -1,4 +1,10 @@
-"""The results of a class together with the teacher's decisions, and the files that are written from both."""
+"""The results of a class together with the teacher's decisions, and the files that are written from both.
+
+A group's results pass two stages. The teacher's *corrections* change its *reading*, the table of what each kind of
+message means, and the saved record is judged again. Then the teacher's *decisions* replace single verdicts:
+
+    _recorded_groups  → corrections →  _undecided_groups  → decisions →  groups
+"""
 
 from __future__ import annotations
 
@@ -39,6 +45,7 @@ class Outputs(msgspec.Struct, frozen=True, kw_only=True):
     weights: Mapping[str, float]
     excel: bool = False
     older: bool = False
+    """Whether the CSV has the columns and numbers of the first release that had this table."""
     files: Mapping[str, Path] = {}
     """Further files, by their kind: `csv`, `html` or `junit`."""
 
@@ -86,6 +93,7 @@ class Gradebook:
         self.read()
 
     def _with_corrections(self, group: GroupResults, corrections: Corrections | None) -> GroupResults:
+        """Return a group as judged with these corrections. The last result is kept, since judging is slow."""
         if corrections is None:
             return group
         applied_corrections, corrected_group = self._corrected.get(group.name, (None, group))
@@ -95,7 +103,10 @@ class Gradebook:
         return corrected_group
 
     def _judged_again(self, group: GroupResults, corrections: Corrections) -> GroupResults:
-        """A verdict that changes loses its picture: drawing needs the whole replay, and the teacher is waiting."""
+        """Judge a group's saved record with corrections.
+
+        A verdict that changes loses its picture: drawing needs the whole replay, and the teacher is waiting.
+        """
         if group.system is None:
             return group
         try:

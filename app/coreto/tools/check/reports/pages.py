@@ -1,4 +1,9 @@
-"""Writes reports as HTML: a verdict, the report on a program or a system, a group, and the table of a class."""
+"""Writes reports as HTML: a verdict, the report on a program or a system, a group, and the table of a class.
+
+A *card* is the HTML of one verdict. A verdict's `checked` is set if the teacher has overruled the check; it is then
+marked with `*`. The *reading* is the table of what the check takes each kind of a group's messages for. The *tap*
+decodes a system's traffic, and has findings of its own.
+"""
 
 from __future__ import annotations
 

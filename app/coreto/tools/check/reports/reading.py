@@ -1,4 +1,9 @@
-"""The words for the reading of a system, in text and on pages."""
+"""Puts the *reading* of a group's system into words, for the text report and the pages.
+
+The reading is the table of what the check takes each kind of message for. A row's key is `kinds/NAME`,
+`replies/STATUS`, `roles/CONTAINER` or `lamport/` (the field of the logical clock). Its *basis* says how that is known.
+A person corrects a row with a line in the table `[tap]` of `check.toml`.
+"""
 
 from __future__ import annotations
 
@@ -85,7 +90,7 @@ def how_to_correct() -> str:
 
 
 def reading_lines(report: SystemReport) -> Iterator[str]:
-    """The page has an example and a line for every row; the text only for those in doubt."""
+    """Yield the reading as text. Only rows in doubt get an example and their correcting line; the page has all."""
     rows = [row for row in report.reading if row.example or row.basis != "shown"]
     if not rows:
         return

@@ -1,4 +1,8 @@
-"""Writes the results of a class: as text, CSV, JSON and JUnit."""
+"""Writes the results of a class: as text, CSV, JSON and JUnit.
+
+A verdict's `checked` is set if the teacher has overruled the check. A grade is a range while some rules are still open
+for the teacher to decide. `Weights` are the points of each rule, by its number.
+"""
 
 from __future__ import annotations
 
@@ -38,6 +42,7 @@ class Subject(NamedTuple):
 
 
 def _rule_numbers(**last: int) -> frozenset[str]:
+    """Return the rules up to a last number for each letter: `C=2, R=1` gives C1, C2 and R1."""
     return frozenset(f"{letter}{number + 1}" for letter, count in last.items() for number in range(count))
 
 
@@ -130,7 +135,7 @@ def _cells(group: GroupResults, weights: Weights) -> dict[str, Cell]:
 
 
 def _older_cells(group: GroupResults, weights: Weights) -> dict[str, Cell]:
-    """That release had a number in every row, and counted only the rules that it had."""
+    """Return the cells that differ in the first release's table: it had a number in every row, and no rule C17."""
     results = {rule: result for rule, result in group.results().items() if rule != "C17"}
     all_results = list(results.values())
     return {

@@ -1,4 +1,8 @@
-"""Writes the report on a program or a system as text: what stopped, the broken rules, their evidence, and the fix."""
+"""Writes the report on a program or a system as text: what stopped, the broken rules, their evidence, and the fix.
+
+A `CheckReport` is about one program, and a `SystemReport` about a group's whole system. A verdict's `checked` is set if
+the teacher has overruled the check. The *tap* decodes a system's traffic, and has findings of its own.
+"""
 
 from __future__ import annotations
 
@@ -90,7 +94,7 @@ def verdict_lines(verdict: AnyVerdict, report: Report, journal: str = "") -> Ite
 
 
 def headline(verdict: AnyVerdict) -> str:
-    """A headline that accuses is for what the check has proved."""
+    """Return a rule's title, or its sentence of failure if the check itself has found it broken."""
     rule = EVERY_RULE[verdict.rule]
     is_broken = verdict.result in ("wrong", "fragile") and verdict.checked in (None, "wrong", "fragile")
     return _(rule.failure_title if is_broken and rule.failure_title else rule.title)
@@ -230,6 +234,7 @@ def _label(message: ProgramMessage) -> str:
     service = printable(content.service) or "?"
     if message.hop == "proxy":
         return _("publication")
+    # A client, and a server towards the reference, send requests. Otherwise the program under test sends replies.
     is_reply = message.sent == (message.program != "client" and message.hop != "reference")
     return _("reply to {service}", service=service) if is_reply else service
 

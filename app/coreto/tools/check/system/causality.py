@@ -1,4 +1,12 @@
-"""Facts about logical clocks: the pairs of messages of which the first certainly happened before the second."""
+"""Finds the pairs of captured messages of which the first certainly happened before the second.
+
+The rules about Lamport clocks compare the clock values of such pairs. The order on the wire alone proves nothing: a
+message may arrive and not yet be read, and two threads may overtake each other. So a pair needs a reason, such as "a
+reply follows its request" or "a REQ socket waits for the reply before it sends again".
+
+A *bot* is a client that sends by itself, and a *post* is the publication of a chat message. The check's own requests
+have a *mark*, a unique word, and clock values far ahead. A *leaf* is one value in a decoded message, with its path.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +26,7 @@ from coreto.tools.check.system.timeline import NEVER
 from coreto.tools.check.system.traffic import MARK, marks_in
 
 ECHOES_MIN = 3
+"""Replies count as echoes only if they have followed so many jumps in the requests' clock values."""
 
 
 class MessagePair(NamedTuple):
@@ -82,6 +91,7 @@ def may_have_clock(facts: Facts, message: Message) -> bool:
         if not (leaf.is_listed or says("other number", leaf.key) or leaf in message.content.times)
     ]
     numbers = [leaf for leaf in candidate_leaves if is_counter(leaf.value) or str(leaf.value).isdigit()]
+    # If the kind of message is itself written as a number, that one is no clock.
     has_numeric_kind = any(str(leaf.value) == kind for leaf in numbers)
     if len(numbers) > (1 if has_numeric_kind else 0):
         return True
@@ -94,6 +104,7 @@ def have_clocks(facts: Facts, pair: MessagePair) -> bool:
 
 
 def clock_rises(facts: Facts, pair: MessagePair) -> bool:
+    """Whether the later message has the higher clock value. A missing value counts as 0."""
     return (facts.clock_of(pair.earlier) or 0) < (facts.clock_of(pair.later) or 0)
 
 

@@ -1,4 +1,9 @@
-"""Runs the check of a system on the user's container engine."""
+"""Runs the check of a group's system on the user's Docker or Podman (the "engine"), and returns its record.
+
+`record_system` builds and starts the compose project, and lets `SystemSteps` use it. The steps see only the interface
+`RunningSystem`, which `_EngineSystem` implements with real containers. *Corrections* are lines with which the group or
+the teacher tells the check what a kind of message means.
+"""
 
 from __future__ import annotations
 
@@ -73,6 +78,7 @@ def record_system(
         start_seconds=START_SECONDS,
         run_seconds=RUN_SECONDS,
     )
+    # Faults go to the recording, which exists only once the project is built; until then, this list is empty.
     listeners: list[Recording] = []
     started_at = time.monotonic()
     is_finished = False
@@ -124,6 +130,7 @@ def _build_reporter(report_progress: Callable[[str], None], stop: threading.Even
 
 
 def _project_container(container: Container) -> ProjectContainer:
+    """Describe a container for the record. An unnamed volume gets a name that no other container has."""
     mounts = {
         mount.target: f"{mount.kind}:{mount.source or container.name + mount.target}".removesuffix("/")
         for mount in container.mounts
@@ -138,7 +145,8 @@ def _proto_files(folder: Path) -> dict[str, bytes]:
 
 
 class _EngineSystem:
-    """The `Stage` on which the steps work, implemented by a `ProjectRun` on a container engine."""
+    """The `RunningSystem` on which the steps work, implemented by a `ProjectRun`. That protocol explains the
+    methods."""
 
     def __init__(self, run: ProjectRun, recording: Recording, stop: threading.Event) -> None:
         self._stop = stop
@@ -180,6 +188,7 @@ class _EngineSystem:
         if socket.poll(int(seconds * 1000)):
             socket.recv_multipart()
             return True
+        # A REQ socket without a reply can never send again, so the next request gets a new one.
         self._sockets.pop(target).close(linger=0)
         return False
 

@@ -1,7 +1,16 @@
-"""All that the rules may ask about a run. Each table is computed once, when it is first needed.
+"""All that the rules may ask about one run of a group's system. Each table is computed once, when first needed.
 
-`Timeline` has the containers and the check's actions, and `ClientFacts` the clients. This adds the servers: ranks,
+`Timeline` has the containers and the check's actions, and `ClientFacts` the clients. `Facts` adds the servers: ranks,
 lists, heartbeats, requests for the time, and announcements.
+
+- `self.meaning` has inferred what the group's messages mean. A message's *purpose* is what it is for, such as
+  "heartbeat" or "copy" (replication). Messages of one kind have the same *shape*. A *leaf* is one value in a message.
+- The *reference* is the program that gives each server a rank, and lists those that are alive.
+- An *outage* lasts from the check's kill of a server to its restart; the other servers are its *survivors*.
+- A *claim* is any message that names the coordinator. An *announcement* is a claim that is published.
+- An *exchange* is an answered request for the time. Followers ask the coordinator, so that is the *hub* of all
+  exchanges.
+- A *mark* is the unique word, such as `qz0042`, in each of the check's own requests.
 """
 
 from __future__ import annotations
@@ -186,6 +195,7 @@ class Facts(ClientFacts):
         ]
 
     def has_mark(self, message: Message) -> bool:
+        """Whether a message carries data of the check's own requests. The search for `qz` only saves time."""
         return any(b"qz" in frame for frame in message.wire.frames) and bool(marks_in(message))
 
     @cached_property
@@ -254,6 +264,7 @@ class Facts(ClientFacts):
 
     @cached_property
     def tap_misread_the_clock(self) -> bool:
+        """Whether the live analysis took another field for the logical clock than the final one does."""
         return any(self.meaning.revises_clock(message.wire) for message in self.clocked_messages)
 
     # The coordinator.
@@ -334,6 +345,8 @@ class Facts(ClientFacts):
             last_announcement or [claim for claim in self.coordinator_claims if claim.message.time < at][-3:]
         )
         named_servers = {claim.server for claim in recent_claims}
+        # In order: the one server that all ask; the one that is named, unless the exchanges contradict that; with two
+        # servers, the one that is asked.
         if len(hubs) == 1:
             return hubs.pop()
         if len(named_servers) == 1 and (named_servers <= hubs or not hubs):

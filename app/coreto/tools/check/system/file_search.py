@@ -1,4 +1,8 @@
-"""Looks for marks, names and texts in the files of a server, whatever their format."""
+"""Searches the files of a group's server for what the check and the clients have sent, whatever the files' format.
+
+Each of the check's own requests has a *mark*, a unique word such as `qz0042`. A file that contains it has stored that
+request. No file is parsed: its bytes are searched, also after undoing gzip, UTF-16, Base64 and hexadecimal digits.
+"""
 
 from __future__ import annotations
 
@@ -43,8 +47,9 @@ _HEX = re.compile(rb"(?:[0-9a-fA-F]{2}){6,}")
 def scan_files(
     member: ProjectContainer, files: Mapping[str, bytes], search_texts: Collection[str], time: float, *, is_whole: bool
 ) -> DiskScan:
-    """Return which marks, and which of the `search_texts` texts, are in each file. `is_whole`: no file was left out."""
+    """Return which marks, and which of `search_texts`, are in each file. `is_whole`: no file was left out."""
     paths = [path for path in files if not TOOLCHAIN_FILES.search(path)]
+    # Each text as it is, and as JSON escapes it; `[1:-1]` drops the quotes.
     spellings_by_text = {
         text: {text.encode("utf-8", "replace").lower(), json.dumps(text)[1:-1].encode().lower()}
         for text in search_texts
@@ -67,6 +72,7 @@ def _scan_file(
     sample = raw[: 1 << 16]
     is_dense = len(sample) >= OPAQUE_BYTES and len(zlib.compress(sample, 1)) > OPAQUE_RATIO * len(sample)
     is_opaque = raw.startswith(_COMPRESSED_MAGICS) or (is_dense and not _is_text(sample))
+    # A file's location names what is mounted, so that it is equal in all containers that share the file.
     mount_points = [point for point in member.mounts if f"{path}/".startswith(f"{point.rstrip('/')}/")]
     mount_point = max(mount_points, key=len, default=None)
     if mount_point is None:

@@ -1,4 +1,11 @@
-"""Facts about something that a server repeats: how many requests and seconds lie between two of them."""
+"""Facts about something that a server repeats: how many requests and seconds lie between two of them.
+
+The assignment asks for a heartbeat, or a request for the time, once every so many client messages. Some groups use a
+timer instead. To tell the two apart, the check sends quickly for a while, and then is quiet:
+
+    counter:  10 requests in 1 s,  10 requests in 9 s
+    timer:    50 requests in 5 s,   6 requests in 5 s
+"""
 
 from __future__ import annotations
 

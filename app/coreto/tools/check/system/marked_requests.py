@@ -2,6 +2,8 @@
 
 Only the values of fields are replaced, so whatever the group's decoder needs stays as it was. Everything by which a
 server could take the copy for a repetition changes: the text, random identifiers, timestamps and the logical clock.
+
+The new text or name has a *mark*, a unique word such as `qz0042`, by which the check finds it in files and logs.
 """
 
 from __future__ import annotations
@@ -29,6 +31,7 @@ def mark(number: int) -> str:
 
 
 def marked_text(number: int, model: str) -> str:
+    """Return a mark, padded with `x` to the length of the text `model`."""
     return mark(number).ljust(min(len(model), TEXT_LETTERS_MAX), "x")
 
 
@@ -39,8 +42,11 @@ def marked_name(number: int, model: str) -> str:
 
 
 def repeated_request(request: Message, number: int, now: float, changes: Mapping[Path, object]) -> list[bytes]:
-    """Return the frames of a request as its sender might send it again at `now`, with other values in some fields. A
-    field that the format cannot change stays as it is."""
+    """Return the frames of a request as its sender might send it again at `now`.
+
+    `changes` has new values by the paths of their fields, and `number` makes the identifiers unique. A field that the
+    format cannot change stays as it is.
+    """
     fresh_values: dict[Path, object] = {}
     for path, value in request.content.fields.items():
         # A session or a token must stay as the server knows it.

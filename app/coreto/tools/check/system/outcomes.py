@@ -1,6 +1,9 @@
-"""Sorts the replies to clients by their status, and finds out which statuses mean success.
+"""Finds out which of a group's replies mean success, although the group chose its own words for that.
 
-A status means success if a request that got it took effect. A word for an error means refusal if none did.
+A reply's *status* is the word or code in it, such as `OK`, `feito` or `200`. A status means success if a request that
+got it took effect, for example if its message was published. A known word for an error means refusal if none did. Any
+other status is judged by contrast with the rest, and may be marked as a guess. A *leaf* is one value in a decoded
+message, and a *purpose* is what a request is for, such as "login".
 """
 
 from __future__ import annotations
@@ -19,6 +22,7 @@ from coreto.tools.capture.meaning.words import says
 from coreto.tools.check.system.traffic import MARK
 
 NO_STATUS = "-"
+"""The name of the status of a reply that has none."""
 _STATUS = re.compile(r"(?:[^\W\d]|[.-]){1,30}|\d{1,3}")
 """A word or a code. A word with digits is a name or an identifier."""
 
@@ -28,6 +32,7 @@ class ReplyStatus(NamedTuple):
 
     name: str
     says_success: bool | None
+    """What the word itself says, or None if it is not a known word for success or for an error."""
 
 
 class ReplyRow(NamedTuple):
@@ -54,6 +59,7 @@ def read_reply(request: Message, reply: Message, meaning: Meaning) -> ReplyStatu
 
 
 def _unnamed_status(leaves: Sequence[Leaf]) -> ReplyStatus:
+    """Return the status of a reply that has no field for it: a word for success, or else all its words and flags."""
     status_words = [str(leaf.value) for leaf in leaves if isinstance(leaf.value, str) and _STATUS.fullmatch(leaf.value)]
     if successes := [word for word in status_words if says("success", word)]:
         return ReplyStatus(successes[0], True)
@@ -86,7 +92,12 @@ def reply_rows(
 def _row_by_contrast(
     reply: ReplyStatus, replies_by_purpose: list[set[ReplyStatus]], effective_statuses: set[str]
 ) -> ReplyRow:
-    """An unknown status is doubtful if the same requests also get another, or the system has one word for success."""
+    """Judge a status that is unknown, and was never seen to take effect.
+
+    It is guessed to be a refusal if requests of the same purpose also get a status that means success. Otherwise it is
+    taken for success; that is a guess if they also get another unknown status, or if the system has one word for
+    success across several purposes.
+    """
     other_replies = set().union(*(replies for replies in replies_by_purpose if reply in replies)) - {reply}
     if any(other.name in effective_statuses or other.says_success for other in other_replies):
         return ReplyRow("refusal", is_guess=True)

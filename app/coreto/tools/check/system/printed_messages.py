@@ -1,7 +1,11 @@
-"""Tells from the logs which messages a program has printed. The steps wait for what the rules judge.
+"""Tells from the containers' logs which messages a group's program has printed.
 
-Output that waits in a buffer comes out in order, so a later line proves that nothing earlier is waiting. What a program
-had in its buffer when the check killed it is not held against it.
+The steps use this to know how long to wait, and the rules to judge. A *bot* is a client that sends by itself, and a
+*mark* is the unique word, such as `qz0042`, in each of the check's own messages.
+
+A message that is not in the log may still be in the program's buffer. Buffered output comes out in order, so a later
+line proves that nothing earlier is waiting. What a program had in its buffer when the check killed it is not held
+against it.
 """
 
 from __future__ import annotations
@@ -21,6 +25,7 @@ from coreto.tools.compose.logs import LEFT_OUT
 PRINT_SECONDS = 25.0
 """Time for a line to come out. A bot may read its subscriptions only between two cycles."""
 LAG_SECONDS = 3.0
+"""A line about a message comes out within this time, unless it waits in a buffer."""
 CASES_MAX = 200
 ENTRY_LETTERS = 120
 """A printed list takes at most so many letters for each of its names."""
@@ -32,13 +37,14 @@ _WHOLE_NUMBER = re.compile(r"(?<!\d)(?<!\d[.:])(\d+)(?:\.0)?(?!\d|[.:]\d)")
 
 
 class Printout(NamedTuple):
-    """The messages of one kind that a program should have printed."""
+    """The messages of one kind that the program `name` should have printed, sorted by whether it has."""
 
     name: str
     in_log: list[Message]
     missing: list[Message]
     """Those that have had their time, and are not in its log."""
     waiting: list[Message]
+    """Those that are not in its log, and may still come out."""
 
 
 def has_complete_log(facts: Facts, name: str) -> bool:
@@ -67,6 +73,7 @@ def printed_publications(facts: Facts, name: str) -> Printout:
 
 
 def _deliveries_by_call(facts: Facts, name: str) -> dict[ClientCall, Message]:
+    """Return the publication that a bot received for each of the check's requests to publish."""
     topics = {message.wire.topic for message in facts.subscriptions if message.sender == name}
     calls_by_mark = {call.mark: call for call in facts.calls_for("publish") if call.mark}
     deliveries = {}
@@ -167,6 +174,7 @@ def _printout(facts: Facts, name: str, texts_by_message: dict[Message, frozenset
             continue
         run_start, run_end = _run_span(facts, name, message.time)
         last_line_time = max((entry.time for entry in log if run_start <= entry.time <= run_end), default=0.0)
+        # It is missing if a later line has come out, or if nothing of this kind was printed in ample time.
         if message.time < last_line_time - LAG_SECONDS or (
             not printed_texts and message.time < run_end - PRINT_SECONDS
         ):
@@ -187,13 +195,13 @@ def _contains_all(output: str, texts: frozenset[str], *, together: bool) -> bool
 
 
 def _search_texts(texts: set[str]) -> frozenset[str]:
-    """Return what shows that these texts were printed."""
+    """Return what to look for in a log: of each text, the longest piece that no way of printing changes."""
     runs = [max(_PLAIN.findall(text), key=len, default="").strip().lower()[:30] for text in texts]
     return frozenset(run for run in runs if len(run) > 1)
 
 
 def _run_span(facts: Facts, name: str, time: float) -> tuple[float, float]:
-    """Return when the run of a container began and ended in which something happened."""
+    """Return when a container last started before `time`, and when it next ended, or else the present."""
     run_start = max(
         (outage.until for outage in facts.outages if outage.name == name and outage.until <= time), default=0.0
     )

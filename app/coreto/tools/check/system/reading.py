@@ -1,4 +1,15 @@
-"""The reading: what Coreto takes each kind of message for, and how it knows. A person can correct every row."""
+"""Builds the *reading*: the table of what Coreto takes each of a group's messages for, and how it knows.
+
+Groups choose their own names and formats, so the meaning is inferred. The table is shown in the report, and a person
+can correct any row with a line in the table `[tap]` of `check.toml`. Examples of rows:
+
+    kinds/entrar     login      shown      a kind of message, and its *purpose*
+    replies/feito    success    guessed    a status in replies
+    lamport/         data.clk   shown      the field of the logical clock
+    roles/srv-1      server     shown      the role of a container
+
+A meaning is "shown" if the traffic confirms it, and "guessed" if it rests only on a name or on elimination.
+"""
 
 from __future__ import annotations
 
@@ -113,6 +124,11 @@ def _kind_rows(facts: Facts) -> Iterator[MeaningRow]:
 
 
 def _basis(facts: Facts, purpose: str, messages: Sequence[Message]) -> Basis:
+    """Return how certain the purpose of these messages is.
+
+    `reason` is why the purpose was assumed: "named" by a word in the message, "left" as the only one remaining,
+    "corrected" by a person, or some behaviour. The first two are guesses unless `_CONFIRMATIONS` confirms them.
+    """
     reason = facts.meaning.reason(messages[0].wire)
     if reason == "corrected":
         return "group"

@@ -1,4 +1,9 @@
-"""Everything that happened in the check of a system. A saved record can be judged again without an engine."""
+"""Everything that happened in the check of a group's system, so that it can be judged again without containers.
+
+A `Record` is the plain data that is saved: captured bytes, log lines, starts and exits, the check's actions, and its
+searches of the servers' files. A `Recording` feeds these to a `Tap`, which decodes the traffic; it does so live, or
+from a saved record. Where a field has `name=`, that is its key in saved files.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +36,16 @@ ActionKind = Literal["listen", "kill", "restart", "cut", "heal", "stop", "shift"
 
 
 class TapInput(msgspec.Struct, frozen=True, array_like=True):
-    """One input of the tap: captured bytes, a line of a log, the start of a container, and so on."""
+    """One input of the tap. Its kind decides what the fields mean:
+
+    feed              `data`: captured bytes; `number`: their network
+    name              the container `name` has the address `text`
+    started           the container `name` started at `time`
+    logged            it printed the line `text`
+    exited, killed    it ended by itself, or on purpose, with the status `number`
+    tick              everything until `time` has been delivered
+    fault             `data`: a `FaultChanged` as JSON
+    """
 
     kind: Literal["feed", "name", "started", "logged", "exited", "killed", "tick", "fault"]
     time: float = 0.0
@@ -97,7 +111,9 @@ class Record(msgspec.Struct, kw_only=True):
     """The demands that the check was run for."""
     name: str = ""
     members: list[ProjectContainer] = []
+    """The project's containers."""
     protos: dict[str, bytes] = {}
+    """The project's `.proto` files, by their paths."""
     corrections: Corrections = msgspec.field(default_factory=Corrections)
     """The group's own."""
     teacher_corrections: Corrections = msgspec.field(default_factory=Corrections, name="teacher")
@@ -153,8 +169,8 @@ class Recording:
         return recording
 
     def call_cache(self, inference: int) -> dict[int, object]:
-        """Return the cache in which `Requests` keeps the requests that it has interpreted. It is emptied whenever the
-        tap has inferred the meaning of messages anew, which `inference` counts."""
+        """Return the cache in which `ClientFacts` keeps the requests that it has interpreted. It is emptied whenever
+        the tap has inferred the meaning of messages anew, which `inference` counts."""
         if self._cached_inference != inference:
             self._cached_inference = inference
             self._cached_calls = {}

@@ -1,4 +1,9 @@
-"""Judges a record. The report is plain data in the reader's language."""
+"""Judges the record of a group's system, and returns the report as plain data in the reader's language.
+
+The *reading* is the table of what each kind of the group's messages means. The group and the teacher may *correct* it,
+also after the run; the record is then replayed with those corrections. The *tap* decodes the traffic, and has
+*findings* of its own. An *edition* is one year's assignment. Where a field has `name=`, that is its key in the JSON.
+"""
 
 from __future__ import annotations
 
@@ -114,8 +119,10 @@ def judge(
     group: Corrections = NO_CORRECTIONS,
     teacher: Corrections = NO_CORRECTIONS,
 ) -> SystemReport:
-    """Return the verdicts for an edition; by default, for the one that was recorded. `sink` gets the replay. `group`
-    has the corrections that the group has made since the run, and `teacher_corrections` all of the teacher's."""
+    """Return the verdicts for an edition; by default, for the one that was recorded. `sink` gets the replay.
+
+    `group` has the corrections that the group has made since the run, and `teacher` all of the teacher's.
+    """
     edition = edition or record.edition
     report = SystemReport(
         edition=edition.name, seconds=round(record.seconds), build_seconds=round(record.build_seconds)
@@ -124,6 +131,7 @@ def judge(
         Recording.replay(record, sink)
         lines = tuple(printable(line, LINE_MAX) for line in record.error_lines[-LINES_MAX:])
         return msgspec.structs.replace(report, error_text=record.error_text, error_lines=lines)
+    # 1. Replay the record with all corrections.
     group_corrections = record.corrections.updated(group)
     corrected_record = msgspec.structs.replace(record, corrections=group_corrections, teacher_corrections=teacher)
     facts = Facts(Recording.replay(corrected_record, sink), edition)
@@ -131,10 +139,12 @@ def judge(
     corrections_during_run = record.corrections.updated(record.teacher_corrections).by_row()
     new_meanings = {meaning for _key, meaning in facts.corrections.by_row().items() - corrections_during_run.items()}
     unmatched_keys = unmatched_corrections(facts, reading)
+    # 2. Replay it without the group's too: a correction alone must not turn a `wrong` into points.
     uncorrected_facts = None
     if group_corrections != NO_CORRECTIONS:
         uncorrected_record = msgspec.structs.replace(record, corrections=NO_CORRECTIONS, teacher_corrections=teacher)
         uncorrected_facts = Facts(Recording.replay(uncorrected_record), edition)
+    # 3. Apply the rules, and sort them by the parts of the assignment.
     conclusion_by_rule = conclusions(facts, reading, uncorrected_facts)
     rules = sorted(
         conclusion_by_rule, key=lambda rule: edition.demands[rule.demands[0]].part if rule.demands else PARTS_MAX

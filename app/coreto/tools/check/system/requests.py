@@ -1,4 +1,12 @@
-"""Facts about clients: each request, the server that took it, its outcome, and its publication."""
+"""Facts about the clients of a group's system: each request, the server that took it, its outcome, and its publication.
+
+A *call* is a request with its reply. A request passes the broker in several *hops*: `ClientCall` is what the client
+saw, and `ServedCall` what the server saw. A call's *purpose* is what it is for, such as "login", as `self.meaning` has
+inferred it. A *bot* is a client that sends by itself, and a *post* is the publication of a chat message. The check
+sends requests too, from the container `VISITOR`; each has a *mark*, a unique word such as `qz0042`.
+
+`ignored_rows` names inferred meanings, such as "replies/feito", on which no fact may rest (see `Timeline`).
+"""
 
 from __future__ import annotations
 
@@ -85,6 +93,7 @@ class ClientFacts(Timeline):
 
     @cached_property
     def calls(self) -> list[ClientCall]:
+        """Every request of a client or of the check, in order, with its outcome."""
         outcomes = {
             name: row.outcome for name, row in self.reply_rows.items() if f"replies/{name}" not in self.ignored_rows
         }
@@ -180,6 +189,8 @@ class ClientFacts(Timeline):
         for call, hop in pairs:
             if hop.receiver in served_by_server:
                 reply = self.replies.get(hop.number)
+                # Only a REP socket pairs replies with requests. On another, the next message back is taken for the
+                # reply.
                 if reply is None and hop.wire.receiver_socket != "REP":
                     reply = self._traffic.next_on_connection.get(hop.number)
                 served_by_server[hop.receiver].append(ServedCall(call, hop, reply))
@@ -251,6 +262,8 @@ class ClientFacts(Timeline):
                     ][-3:]
                     name = _letters_and_digits(call.channel.encode("utf-8", "replace"))
                     is_listed = any(name in _letters_and_digits(b"".join(reply.wire.frames)) for reply in list_replies)
+                    # A missing name counts only if the whole list could be read, and the creation had certainly
+                    # succeeded.
                     if is_listed or (list_replies and list_replies[-1].is_transparent and not call.may_be_refused):
                         creations.append(ChannelCreation(server, call, list_replies[-1], is_listed))
         return creations

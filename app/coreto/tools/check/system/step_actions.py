@@ -1,6 +1,10 @@
-"""What every step of the check of a system is made of: waiting, sending requests, and scanning files.
+"""What every step of the check of a group's system is made of: waiting, sending requests, and scanning files.
 
-The check does not know a group's protocol, so it makes its requests by copying one of the group's own: the *model*.
+The check does not know the group's protocol, so it makes its requests by copying one of the group's own: the *model*.
+In the copy, the text or name is replaced by a *mark*, a unique word such as `qz0042`, which can later be found in files
+and logs. A *bot* is a client of the group that sends by itself, and the *reference* is the program that lists the
+servers. `self._demands` are the keys of what the assignment asks; "envelope" means that it fixes the names of services
+and fields. `self._facts` is what the capture has shown so far, and every wait reads it anew.
 """
 
 from __future__ import annotations
@@ -33,8 +37,11 @@ ENGINE_SECONDS = 2.0
 BUSY_FACTOR = 4
 """The limit then grows by this multiple of the excess."""
 QUIET_SECONDS = 15.0
+"""A program that has sent nothing for this long is not about to."""
 REPLY_SECONDS = 4.0
+"""The shortest time for which the check waits for a reply."""
 PAUSE_SECONDS = 0.08
+"""The pause between two of the check's requests."""
 POLL_SECONDS = 1.0
 BATCH_SIZE = 12
 """Requests between two readings of the recording."""
@@ -106,6 +113,7 @@ class CheckClient:
         return 0.0 if self._record.is_cut_short else self._started_at + self._limit_seconds - self._system.now()
 
     def _allow_for_engine(self, started_at: float) -> None:
+        """Extend the check's time limit if the command to Docker that began at `started_at` was slow."""
         excess = max(0.0, self._system.now() - started_at - ENGINE_SECONDS)
         self._limit_seconds = min(self._limit_seconds + BUSY_FACTOR * excess, BUSY_SECONDS_MAX)
 
@@ -119,6 +127,8 @@ class CheckClient:
         self._record.actions.append(SystemAction(kind, self._system.now() if time is None else time, name))
 
     def _wait_until(self, seconds: float, is_done: Callable[[], bool], step: Callable[[], None] | None = None) -> None:
+        """Wait until `is_done`, for at most `seconds` and within the check's limit. `step` is run in place of a
+        pause."""
         end = self._system.now() + min(seconds, self._seconds_left())
         self._facts = self._system.read_facts()
         while not is_done() and self._system.now() < end:
@@ -137,6 +147,8 @@ class CheckClient:
     def _send_requests_until(self, seconds: float, is_done: Callable[[], bool], *, asks_for_list: bool = False) -> None:
         """Send requests until something has happened: quickly at first, then as slowly as a bot."""
         sent_before = self._sent_count
+        # Quick requests go on until each server can have had five intervals between heartbeats or requests for the
+        # time.
         interval = max(self._numbers.sync_messages or 0, self._numbers.heartbeat_messages or 0, 4) + 1
         quick_request_count = 5 * interval * len(self._facts.servers)
 
@@ -157,6 +169,7 @@ class CheckClient:
         self._wait_until(seconds, is_done, step)
 
     def _dead_server(self) -> str:
+        """Return the server that the check's last action has killed or stopped, or an empty string."""
         return next((action.name for action in self._record.actions[-1:] if action.kind in ("kill", "stop")), "")
 
     def _models(self) -> list[tuple[ClientCall, str]]:
@@ -185,6 +198,7 @@ class CheckClient:
                 yield next((call for call in posts if call.request.sender != bot), posts[0]), topic
 
     def _repeat(self, call: ClientCall, channel: str = "") -> bool:
+        """Repeat a call, with a mark for its text and to `channel`; return whether a reply came."""
         form = self._facts.meaning.form(call.request.wire)
         changes = {}
         if call.purpose == "publish" and form.text is not None:
@@ -202,6 +216,7 @@ class CheckClient:
         )
 
     def _send(self, model: Message, changes: Mapping[Path, object]) -> bool:
+        """Send a copy of `model` with these changes and a new clock value; return whether a reply came."""
         wire = model.wire
         changes = dict(changes)
         self._sent_count += 1
@@ -222,6 +237,7 @@ class CheckClient:
         return min(max(REPLY_SECONDS, 3 * max(latencies, default=0.0)), QUIET_SECONDS)
 
     def _next_clock(self) -> int:
+        """Return a logical clock value that is `CLOCK_LEAD` ahead of the recent messages, the reference's aside."""
         facts = self._facts
         recent_messages = [
             message for message in facts.messages[-20:] if facts.reference not in (message.sender, message.receiver)
@@ -273,6 +289,7 @@ class CheckClient:
                 for request in group_requests
                 if request not in refused_requests or request.wire.format != "json" or "format" not in self._demands
             ),
+            # Best is a request that was accepted, then one with a clock, then one to the same host.
             key=lambda request: (
                 request in refused_requests,
                 facts.clock_of(request) is None,
@@ -333,6 +350,8 @@ class CheckClient:
     # Files.
 
     def _scan_disks(self, servers: Iterable[str]) -> None:
+        """Search the files of these servers for all marks and for the bots' names and texts, and record what is
+        found."""
         facts = self._facts
         bot_calls = [call for call in facts.calls if not call.mark]
         search_texts = set(islice(dict.fromkeys(call.user for call in bot_calls), TEXTS_MAX))

@@ -1,9 +1,19 @@
-"""Uses a running system, and injects faults into it.
+"""The script of the check of a group's system: it uses the running programs, and injects faults into them.
 
-The group's bots are the workload. The check adds to it by repeating their requests with marks for texts and names,
-because bots are slow, and may stop for good when a server dies. Each step makes the occasion that some rules need, and
-ends as soon as their answer is certain. Every wait has a limit. A busy computer makes the waits longer; if a limit is
-reached first, the rules find too little, and give no verdict.
+The group's *bots*, clients that send by themselves, are the workload. They are slow, and may stop for good when a
+server dies. So the check repeats their requests, with a *mark*, a unique word such as `qz0042`, for each text and name.
+A *scan* searches the servers' files for these marks. `SystemSteps.run` takes these steps:
+
+- Wait for the programs, subscribe to every topic, and send requests without any fault.
+- Kill a server, if possible the coordinator, keep sending, and restart it. That time is an *outage*.
+- Cut a server off for a moment, and test the list of servers that the *reference* keeps.
+- Stop all servers and start them again (the *rerun*), to see what each has kept.
+- Change the time in the coordinator's replies, to see whether the others adopt it.
+
+Each step makes the occasion that some rules need, and ends as soon as their answer is certain. A step is skipped if
+`self._demands`, the keys of what the assignment asks, lack its subject; "envelope" means fixed names for services.
+Every wait has a limit. A busy computer makes the waits longer; if a limit is reached first, the rules find too little,
+and give no verdict.
 """
 
 from __future__ import annotations
@@ -182,7 +192,7 @@ class SystemSteps(CheckClient):
         return (longest_interval + 1) * (6 if beats_rarely or asks_rarely else 3)
 
     def _create_channels(self) -> None:
-        """Create one on each server, and no more than that takes: a program may not expect a long list."""
+        """Create a channel on each server, and no more than that takes: a program may not expect a long list."""
         for _round in range(2):
             self._ask_every_server("create", rounds=1)
             servers_with_channel = {
@@ -223,12 +233,15 @@ class SystemSteps(CheckClient):
         return next((server for server in highest_then_lowest if server not in killed_servers), "")
 
     def _kill_and_restart(self, victim: str, *, at_once: bool = False) -> None:
+        """Kill a server, send requests until the others have reacted, restart it, and send until it has worked again.
+        With `at_once`, it is restarted without waiting for the others."""
         self._report_progress(_("killing {name}", name=victim))
         self._system.sleep(POLL_SECONDS)  # the recording's clock is coarse, and the last scan must come before the kill
         killed_at = self._system.now()
         if not self._perform("kill", victim):
             return
         self._record_action("kill", victim, killed_at)
+        # Only a pause, after which the facts have the kill.
         self._wait_until(POLL_SECONDS, lambda: False)
         survivors = self._facts.survivors_of(self._facts.kill_outages[-1])
         is_first = len(self._facts.kill_outages) == 1
@@ -319,8 +332,11 @@ class SystemSteps(CheckClient):
             )
 
     def _stop_and_rerun(self) -> None:
-        """A program may keep what it writes in a buffer until it is asked to stop. And only a start of all servers
-        together shows that each has kept its data itself: they may be different programs, and one may copy another."""
+        """Stop all servers, scan their files, start them again, and ask each for what it had.
+
+        A program may keep what it writes in a buffer until it is asked to stop. And only a start of all servers
+        together shows that each has kept its data itself: one may otherwise copy it from another.
+        """
         self._record_action("stop")
         servers = self._facts.servers
         exited = self._facts.exited_containers
@@ -357,14 +373,17 @@ class SystemSteps(CheckClient):
             self._scan_disks(servers)  # one scan may catch a file half written
 
     def _list_after_a_login(self) -> None:
-        """A restart may end the session of the user in whose name the check asks."""
+        """Ask for the channels, after logging in again: a restart may end the session of the user in the request."""
         model = next((call for call in self._facts.calls_for("list") if call.is_accepted), None)
         logins = [call for call in self._facts.calls_for("login") if model and call.user in model.request.texts]
         if not logins or all(self._repeat(logins[0]) for _turn in range(2 * len(self._facts.servers))):
             self._ask_every_server("list")
 
     def _shift_the_time(self) -> None:
-        """This comes after all else: a clock that jumps may set off a program's timeouts."""
+        """Put the time in the coordinator's replies forward, and wait until the followers have had a chance to react.
+
+        This comes after all else: a clock that jumps may set off a program's timeouts.
+        """
         since, until = self._facts.synchronised_span
         time_sources = {request.receiver for request in self._facts.time_exchanges(since, until)}
         if "clock-sync" not in self._demands or self._facts.coordinator(until) not in time_sources:
@@ -408,6 +427,7 @@ class SystemSteps(CheckClient):
         }
 
     def _bots_have_cycled(self) -> bool:
+        """Whether each working bot has sent more than two bursts of messages, so that its cycle can be judged."""
         if "bot-cycle" not in self._demands:
             return True
         facts = self._facts
@@ -479,6 +499,7 @@ class SystemSteps(CheckClient):
         return not is_undecided
 
     def _all_is_stored(self) -> bool:
+        """Whether the scans have found what was written; with replication, on every server."""
         facts = self._facts
         written_calls = [call for call in marked_writes(facts) if call.time < facts.first_fault_time]
         if "replication" in self._demands and written_calls:
@@ -527,6 +548,7 @@ class SystemSteps(CheckClient):
         return all(bots_go_on) and has_mostly_served
 
     def _election_is_understood(self, outage: Outage) -> bool:
+        """Whether waiting longer would show nothing more about the election in this outage."""
         facts = self._facts
         if not facts.killed_coordinator(outage):
             return facts.knows_a_coordinator or outage.seconds > SHORT_OUTAGE_SECONDS

@@ -1,4 +1,9 @@
-"""Tells from the scans of the servers' files which server has stored what. Both the steps and the rules use this."""
+"""Tells which of a group's servers has stored what. Both the steps and the rules use this.
+
+Each of the check's own requests has a *mark*, a unique word such as `qz0042`. A *scan* lists the marks and other texts
+that were found in each file of one server at one time. Servers may mount the same folder; a file's `location` is equal
+in all containers that see it. The *rerun* is the last step, which stops all servers and starts them again.
+"""
 
 from __future__ import annotations
 
@@ -30,6 +35,7 @@ def files_containing(facts: Facts, texts: Iterable[str], server: str = "") -> li
 
 
 def changed_files(facts: Facts, server: str = "") -> set[str]:
+    """Return the paths of the files whose content differed between two scans."""
     digests: dict[tuple[str, str], set[int]] = {}
     for scan in disk_scans(facts, server):
         for file in scan.files:
@@ -103,6 +109,7 @@ def shared_files(facts: Facts) -> list[StoredFile]:
     files = [file for file in files_containing(facts, tokens) if changed_paths is None or file.path in changed_paths]
     working_servers = {server for server in facts.servers if facts.answered_calls(server)}
     common_files = [file for file in files if len(servers_with_access(facts, file) & working_servers) > 1]
+    # With fewer files than servers, some must share one. With as many, each may have its own.
     if len(common_files) < len(
         {name for file in common_files for name in servers_with_access(facts, file) & working_servers}
     ):

@@ -2,6 +2,9 @@
 
 Containers share the machine's clock, so the time is changed in the reply, as it leaves the coordinator. However a time
 is written, its leading digits stay the same for minutes. They show where it is, and the other digits are overwritten.
+
+For example, the Unix time 1767225612 as text is to become 1767225672. Both begin with `17672256`, so a firewall rule in
+the coordinator's container replaces the two bytes after that prefix by `72` (see `Overwrite`).
 """
 
 from __future__ import annotations
@@ -27,6 +30,7 @@ MOVE_SECONDS_MIN = 2.0
 ZONE_SECONDS = 900
 """Time zones differ by multiples of this."""
 CONTEXT_BYTES = 8
+"""Maximum bytes before the overwritten digits that a firewall rule compares."""
 ISO_LETTERS = len("2026-01-01T12:00:00")
 
 
@@ -122,6 +126,7 @@ def _is_shifted(reply: Message) -> bool:
 
 
 def _reaction(facts: Facts, reply: Message) -> ShiftReaction | None:
+    """Compare how far a follower's timestamps were ahead before and after a shifted reply; None if too few show it."""
     leads = {
         message: max(message_leads)
         for message in facts.after_rerun

@@ -1,4 +1,14 @@
-"""Facts about a run: its containers, what the check did to them and when, and the messages that are judged."""
+"""Facts about one run of a group's system: its containers, what the check did and when, and the messages to judge.
+
+    start_time      first_fault_time                            end           rerun_time
+        |-- no fault --|-- outage --|-- no fault --|-- cut --|---|-- stopped --|-- after_rerun --
+                      kill       restart                      all servers   all servers
+                                                              are stopped   are restarted
+
+A run may have several outages, and no cut. Most tables stop at `end`. The check's own requests come from the container
+`VISITOR`. The *reading* is the table of what each kind of message was inferred to mean; `without` gives the facts that
+hold even if some of its rows are wrong. In an entry about an exit, `number` is the exit status.
+"""
 
 from __future__ import annotations
 
@@ -275,6 +285,7 @@ class Timeline:
         return [(since, self.next_fault_after(since)) for since in (0.0, *restart_times)]
 
     def is_fault_free(self, time: float, margin: float = 0.0) -> bool:
+        """Whether nothing was broken at this time, nor within `margin` seconds of it."""
         return any(since + margin <= time < until - margin for since, until in self.fault_free_spans)
 
     @cached_property
@@ -307,10 +318,12 @@ class Timeline:
         )
 
     def survivors_of(self, outage: Outage) -> list[str]:
+        """Return the other servers, without those that had exited for good before the outage ended."""
         exited = {
             entry.name for entry in self.exits if entry.time < outage.until and entry.name in self.exited_containers
         }
         return [server for server in self.servers if server != outage.name and server not in exited]
 
     def hops(self, message: Message) -> list[Message]:
+        """Return a message, and the copies of it that a broker passed on."""
         return [message, *self._traffic.passed_on.get(message.number, ())]

@@ -1,4 +1,8 @@
-"""The messages of a recording, sorted as they come, so that the steps can read the recording again every second."""
+"""The messages of a recording, sorted as they come, so that the steps can read the recording again every second.
+
+A request that passes a broker is captured once for each *hop*, and a publication once before the proxy and once for
+each subscriber. `wire.origin` is the hop before, or None for a message as its author sent it.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +13,7 @@ from coreto.tools.capture.meaning.content import Message, first_hop
 from coreto.tools.capture.message import WireMessage
 
 MARK = re.compile(r"qz\d{4}")
-"""Is in each text and name that the check sends."""
+"""Matches a *mark*: the unique word in each text and name that the check sends, by which it is found again."""
 _MARK = re.compile(MARK.pattern.encode())
 
 
