@@ -1,6 +1,11 @@
 """The command line (architecture.md §9).
 
 Large modules are imported only after the command is known, so that `--help` is quick.
+
+`main` chooses the language, parses the arguments, runs the command, and turns every way of ending into an exit status.
+There are two kinds of command. A *role*, such as `up` or `server`, runs until it is stopped, so Ctrl-C is its normal
+end. Any other command does one job, which Ctrl-C interrupts. `signals.is_installed()` is true if Coreto owns the
+process, and false if another program has called `main`.
 """
 
 from __future__ import annotations
@@ -90,11 +95,13 @@ def _prepare_stop(options: argparse.Namespace, streams: contextlib.ExitStack) ->
     from coreto.launcher.program.standard_streams import queued_streams
 
     stop_request.check()
+    # `steered`: this is a child process of `coreto up`.
     # A parent restarts its child only when that has exited.
     streams.enter_context(queued_streams(waits_at_end=not getattr(options, "steered", False)))
 
 
 def _is_role(arguments: Sequence[str]) -> bool:
+    """Whether the command runs until it is stopped. Without a command's name, it is taken to be `up`."""
     return not arguments or arguments[0].startswith("-") or arguments[0] in ROLES
 
 
@@ -135,7 +142,7 @@ def _report_crash(error_text: str, arguments: Sequence[str]) -> int:
 
 
 def _crash_file() -> Path:
-    """It is outside every data folder, which may be temporary, or be the cause of the crash."""
+    """Return the crash log. It is outside every data folder, which may be temporary, or be the cause of the crash."""
     from platformdirs import user_data_path
 
     return user_data_path("coreto-logs", appauthor=False) / "crashes.log"

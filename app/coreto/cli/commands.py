@@ -1,6 +1,10 @@
 """Every command with its flags (architecture.md §9).
 
 `parser` builds the argparse parsers from these definitions, and translates the help texts.
+
+`COMMANDS` lists the commands. The helpers at the top (`switch`, `value`, `address`, `bind`, `under`) describe a flag,
+and the constants are flags that several commands share. A command's `run`, such as "launch.roles:run_role_command", is
+a module below `coreto.cli` and a function in it. `N_` marks a text for translation.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""Parses the command line: builds the parsers from `commands`, and reports usage errors as one sentence."""
+"""Parses the command line: builds the parsers from `commands`, and reports usage errors as one sentence.
+
+`parse` is the entry point. It repairs pasted text, puts the command first, takes defaults from the environment and the
+settings file, lets argparse parse, and imports the command's function. argparse calls each flag an *action*; the
+subcommands of a command, as in `coreto admin list`, are called its `actions` too.
+"""
 
 from __future__ import annotations
 
@@ -178,7 +183,10 @@ def _refuse_unknown_arguments(parser: argparse.ArgumentParser, unknown_arguments
 
 
 def _check_dialects(parser: argparse.ArgumentParser, options: argparse.Namespace) -> None:
-    """Refuse entries that translate nothing, unless `--older-forms` allows them. A child process trusts its parent."""
+    """Refuse a dialect (a file that translates message fields) with entries that translate nothing.
+
+    `--older-forms` allows them. A child process (`steered` or `prepared`) trusts its parent's check.
+    """
     if not getattr(options, "dialect", None) or getattr(options, "steered", False) or getattr(options, "prepared", ""):
         return
     from coreto.launcher.config.dialects import find_dialect

@@ -3,6 +3,10 @@ CORETO_BASE_PORT, or as `base-port` in coreto.toml.
 
 A flag overrides the environment, and the environment overrides the file (architecture.md §9). In the file, a table such
 as `[bench]` holds the settings of one command, and overrides those above the tables.
+
+`apply_settings` is the entry point. It runs before argparse parses, and makes each setting the default of its flag. An
+*action* is argparse's object for one flag. A setting is read lazily (`Source.read`), so that a bad value is no error if
+something overrides it. `--older-forms` asks for the behaviour of earlier releases.
 """
 
 from __future__ import annotations
@@ -65,9 +69,11 @@ def apply_settings(
     Report a usage error for invalid values. Do nothing in a child process of a cluster. `parser` is the parser of the
     command, and `commands` yields the parsers of all commands.
     """
+    # `--steered` marks a child process, whose parent has applied the settings.
     if {"--steered", "--help", "-h"} & set(arguments):
         return
     actions = [action for action in parser._actions if _setting_name(action)]
+    # A flag is decided once a stronger source has set it, or has set a flag that excludes it.
     decided_actions = {action for action in actions if _is_given(action, arguments)}
     decided_actions |= _excluded_by(parser, decided_actions)
     file = _checked_file(parser, commands, environ)
@@ -138,6 +144,7 @@ def _is_given(action: argparse.Action, arguments: Sequence[str]) -> bool:
 
 
 def _excluded_by(parser: argparse.ArgumentParser, set_actions: Actions) -> set[argparse.Action]:
+    """Return all flags of the mutually exclusive groups to which one of `set_actions` belongs."""
     groups = [set(group._group_actions) for group in parser._mutually_exclusive_groups]
     return {action for group in groups if group & set(set_actions) for action in group}
 
@@ -298,6 +305,7 @@ def _entry_mistakes(key: tuple[str, ...], value: object, known_names: list[str])
         yield key, _("there is no such setting; settings have the names of the long options (for example: base-port)")
     elif name == "lang" and len(key) > 1:
         yield key, _("the language is the same for all commands: write it above the first table")
+    # A character below the space is a control character.
     elif any(isinstance(item, str) and min(item, default=" ") < " " for item in _as_list(value)):
         # "dados\turma" has a tab in it.
         yield key, _("this text has a tab or a line break: if it contains \\, write it in single quotes")

@@ -2,6 +2,9 @@
 
 Python raises Ctrl-C only in the main thread. That one merely waits here, on queues that an interruption cannot leave
 locked. So the cluster is never left half started or half stopped.
+
+This is the machinery behind `LocalCluster`, which runs a cluster inside a user's Python program. `call` puts a job into
+a queue; the cluster's thread (`_run`) starts a thread for it, and the outcome returns through another queue.
 """
 
 from __future__ import annotations
@@ -76,6 +79,7 @@ class ClusterThread:
     def start(self) -> Cluster:
         """Return the cluster once users can log in."""
         try:
+            # Jobs run only after the start, so this empty job waits for it.
             atexit.register(self.close)
             self._thread.start("cluster", self._run)
             return self.call(lambda cluster, _token: cluster)
@@ -153,6 +157,7 @@ class ClusterThread:
                 commands.start("command", partial(job.run, cluster), stop=job.token.cancel)
 
     def _start_in(self, folder: Path, stack: ExitStack, starts_left: int = STARTS_MAX) -> Cluster:
+        """Start the cluster, and leave its shutdown on `stack`. If a port that we chose is taken, try other ports."""
         base_port = self._base_port or _claim_free_ports(stack)
         description = ClusterDescription(
             addresses=Addresses("both", LOOPBACK, base_port),

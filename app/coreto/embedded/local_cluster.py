@@ -62,6 +62,7 @@ class LocalCluster:
         """Close a new client together with this cluster, and keep the cluster running while the client exists."""
         self._thread.check_running()
         self._clients[id(client)] = client
+        # The callback does nothing, but it refers to this cluster until the client is collected.
         weakref.finalize(client, lambda: self).atexit = False
 
     def execute(self, command: str, *, user: str = "") -> dict[str, Any]:

@@ -1,4 +1,8 @@
-"""`coreto guide`: shows the pages of docs/ in a terminal."""
+"""`coreto guide`: shows the pages of docs/ in a terminal.
+
+A *chapter* is one page of the manual. A lesson's chapter has questions, and its *sheet* is a form for printing, with
+blank lines for the answers.
+"""
 
 from __future__ import annotations
 
@@ -58,6 +62,7 @@ def _save(pages: dict[str, bytes], options: argparse.Namespace) -> int:
             error_text = _("The folder {folder} is not empty and was left unchanged: choose another.", folder=folder)
             return fail(error_text, FAILED, as_json=options.json)
         files = {**with_sources(pages), **_sheets(pages)}
+        # `former_files` adds files at the paths that earlier releases wrote.
         for name, content in {**former_files(files), **files}.items():
             path = folder / name
             path.parent.mkdir(parents=True, exist_ok=True)

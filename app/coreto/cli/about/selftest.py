@@ -60,6 +60,7 @@ def _missing_part() -> str:
     import coreto.prompt.screen.terminal  # only imported at a terminal
 
     assert coreto.prompt.screen.terminal
+    # Any sentence will do: without the Portuguese catalogue, it comes back in English.
     code = "overloaded"
     if Catalogue("pt").sentence(code) == SENTENCES[code]:
         return _("The Portuguese translation is missing: reinstall Coreto.")
@@ -67,11 +68,13 @@ def _missing_part() -> str:
 
 
 def _can_use_key() -> bool:
+    """Whether a message passes between two sockets that encrypt with a cluster key."""
     context = make_context()
     key = make_key()
     zap_handler = ZapHandler(context, key)
     zap_handler.start()
     try:
+        # "--bind" is the flag that an error message would tell the user to change.
         with inner_socket(context, zmq.ROUTER, [f"tcp://{LOOPBACK}:*"], "--bind", key) as router:
             address = router.get_string(zmq.LAST_ENDPOINT)
             with connected_socket(context, zmq.DEALER, address, queue_until_connected=True, key=key) as dealer:

@@ -1,4 +1,9 @@
-"""`coreto bench`: measures the performance of a cluster."""
+"""`coreto bench`: measures the performance of a cluster.
+
+This module turns the flags into a `Benchmark`, and prints the results; `coreto.benchmark` measures. A *case* is one
+combination of parameters, and a `Figure` holds all runs of a case. A figure is *void* if a run was invalid, and `void`
+then holds the reason. Each run starts this command again as `coreto bench load`, which generates the load.
+"""
 
 from __future__ import annotations
 
@@ -183,6 +188,7 @@ def _row(figure: Figure, metric_names: Sequence[str], main_metric: str) -> tuple
         f"{max(steals):.1%}" if steals else "",
     )
     if figure.void:
+        # A dash for each metric, and for the minimum and the maximum.
         return (*figure.case.values(), *["-"] * (len(metric_names) + 2), *machine_cells)
     main_values = [values[main_metric] for values in figure.good if main_metric in values]
     metric_values = [

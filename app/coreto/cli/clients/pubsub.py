@@ -36,6 +36,7 @@ POLL_MS = 1000
 def run_pub(options: argparse.Namespace) -> int:
     """Publish one message through the proxy."""
     address = role_address(options, options.proxy, ports.XSUB)
+    # Not a direct message. It has no `seq`, log index or id, because no server has stored it.
     publication = Publication(options.topic, False, PUBLISHER, options.text, 0, 0, "", time.time(), 1)
     context = make_context()
     try:

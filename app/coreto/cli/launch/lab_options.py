@@ -2,6 +2,10 @@
 
 A lab is a cluster with servers on several machines. Its first machine runs `coreto up`. After a restart, that machine
 must listen where the other servers expect it, although the user has not repeated the flags.
+
+The first machine runs the broker, the proxy and the reference. If it is lost, `coreto up --take-over HOST` makes
+another machine the first one; HOST is a machine on which a server of the lab still runs. The *join code* (`lab_key`)
+admits a machine to the lab. With the *teacher's code* too, the servers follow the new first machine by themselves.
 """
 
 from __future__ import annotations
@@ -32,6 +36,7 @@ def with_remembered_lab(options: UpOptions) -> UpOptions:
         raise CommandError(_("A first machine needs a data folder: leave out --ephemeral."), USAGE)
     # Only a cluster that has listened on the network has a key. Unlike Path.exists, os.path.exists never raises.
     was_open_to_network = not options.ephemeral and os.path.exists(folder.path / KEY_FILE)  # noqa: PTH110
+    # `take` locks the folder, and fails if a cluster is running in it.
     if (options.take_over or was_open_to_network) and folder.take():
         try:
             if options.take_over:
@@ -46,6 +51,7 @@ def with_remembered_lab(options: UpOptions) -> UpOptions:
 
 def _with_remembered_options(options: UpOptions, contents: FolderContents) -> UpOptions:
     """Loopback stays the default, unless the cluster cannot work without other machines."""
+    # The folder has no server that could be started.
     if not contents.usable:
         return options
     lab_state = contents.lab
@@ -63,6 +69,7 @@ def _with_remembered_options(options: UpOptions, contents: FolderContents) -> Up
             "base_port": first_machine.base_port,
             "client_rate": first_machine.client_rate,
         }
+    # `chosen` names the options that the user has set.
     new_defaults = {name: value for name, value in remembered_options.items() if name not in options.chosen}
     return replace(options, is_lab=is_lab, **new_defaults)
 

@@ -1,6 +1,9 @@
 """The options of `up` and of the role commands, typed and frozen.
 
 The parser has merged flags, environment and settings file. Each command turns its result into one of these at once.
+
+A *role* is one program of a cluster: reference, broker, proxy, view or server. `coreto COMMAND --help` explains the
+flags; only the hidden and the derived ones are explained here.
 """
 
 from __future__ import annotations
@@ -67,9 +70,9 @@ class UpOptions(CommonOptions, frozen=True, kw_only=True):
     is_lab: bool = False
     """Whether the cluster cannot work without other machines."""
     preferred: str = ""
-    """See `Addresses`."""
+    """The address that invitations show, while this computer has it."""
     seeds: tuple[str, ...] = ()
-    """See `ClusterDescription`."""
+    """Addresses of the servers on other machines, after `--take-over`."""
 
 
 class RoleOptions(CommonOptions, frozen=True, kw_only=True):
@@ -77,9 +80,13 @@ class RoleOptions(CommonOptions, frozen=True, kw_only=True):
 
     listen: str | None
     steered: bool
+    """Whether this is a child process of `coreto up`, which reports to its parent and takes commands from it."""
     from_parent: bool
+    """Whether the parent sends the role's configuration, instead of flags."""
     detailed: bool
+    """Whether to record messages in the journal, and not only changes of state."""
     restarted: bool
+    """Whether the role has run before, and is started again."""
     host: str = LOOPBACK
     join: ClusterKey | None = None
     no_key: bool = False
@@ -108,7 +115,9 @@ class RoleOptions(CommonOptions, frozen=True, kw_only=True):
 
     name: str | None = None
     genesis: int = 0
+    """The number of servers that form a new cluster together, or 0 to join an existing one."""
     no_teacher: bool = False
+    """Whether a child process must do without the secret of the user who runs the cluster."""
 
 
 Options = TypeVar("Options", bound=CommonOptions)

@@ -1,4 +1,13 @@
-"""The addresses, data folders and keys of the roles, from the flags (architecture.md §5: loopback by default)."""
+"""The addresses, data folders and keys of the roles, from the flags (architecture.md §5: loopback by default).
+
+- A *role* is one program of a cluster: reference, broker, proxy, view or server.
+- Each role has a usual port: the *base port* plus an offset from the module `ports`. A flag such as `--broker` replaces
+  the whole address.
+- A cluster that other machines can reach has a *key*, which their servers need. The *join code* is the key as text.
+- The *owner's secret* is a file that all programs of one user share. It proves that they belong to that user.
+
+The functions named `..._error` return a sentence for the user, or an empty string if all is well.
+"""
 
 from __future__ import annotations
 
@@ -83,6 +92,7 @@ def server_port(options: RoleOptions, rank: int, host: str, claims: ExitStack | 
         return "*"
     for offset in ports.JOINED:
         port = options.base_port + offset
+        # With a key, a server listens on a second port too, so both must be free.
         peer_port = port + PEER_PORT_STEP
         are_both_free = peer_port <= PORT_MAX and ports.is_free(host, port) and ports.is_free(host, peer_port)
         if are_both_free and (claims is None or ports.claim(port, claims)):

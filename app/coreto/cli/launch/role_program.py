@@ -2,6 +2,14 @@
 
 A role runs in one of three ways, each a subclass of `_RoleProgram`: started by the user (`_StandaloneRole`), as a
 server that has joined a `coreto up` (`_JoinedServer`), or as a child process of `coreto up --processes` (`_ChildRole`).
+
+A *role* is one program of a cluster, such as the broker or a server. It works in its own thread, while the main thread
+waits in `_RoleProgram.run_until_stopped`. That calls the hooks that the subclasses fill in: `on_begin`, `on_ready`,
+`report_changes` once a second, and `report_failure` if the role fails. A *sink* is a function that receives events.
+
+A *lab* is a cluster on several machines. Its *first machine* runs `coreto up` (the *launcher*), with the broker, the
+proxy and the reference. A joined server *follows* that machine when it changes its address or is replaced. The *join
+code* is the key that admits a server, and the *teacher* is the person who runs the lab.
 """
 
 from __future__ import annotations
@@ -80,6 +88,7 @@ def run_role(
     """
     is_detailed = options.detailed or options.journal is not None
     config = replace(config, detailed=is_detailed, heartbeats=is_detailed)
+    # `steered`: this is a child process of `coreto up`.
     if options.steered:
         return run_as_child(config, options, ParentPipes())
     folder = config.folder if isinstance(config, ServerConfig | ReferenceConfig) else None
@@ -234,6 +243,7 @@ class _StandaloneRole(_RoleProgram):
         return fan_out(_print_notice, self._keep_join_code_if_admitted)
 
     def _keep_join_code_if_admitted(self, event: Event) -> None:
+        """Store the join code once the server knows a coordinator, which shows that the code was right."""
         has_coordinator = isinstance(event, RoleChanged) and (event.coordinator or event.state == "coordinator")
         if self.join_code is None or not has_coordinator:
             return
@@ -304,6 +314,7 @@ class _JoinedServer(_StandaloneRole):
 
     @property
     def _has_lost_first_machine(self) -> bool:
+        """Whether the launcher does not answer, in a lab whose teacher could replace it."""
         return self._reporting.is_alone and bool(self._follower_driver.teacher)
 
     def _on_launcher_lost(self) -> None:
@@ -323,6 +334,7 @@ class _JoinedServer(_StandaloneRole):
             )
 
     def _follow_first_machine(self) -> None:
+        """Pass what is known about the first machine on to the authentication, the server, and the sender of events."""
         driver = self._follower_driver
         if self._zap_handler:
             self._zap_handler.teacher = driver.teacher
@@ -340,6 +352,7 @@ class _JoinedServer(_StandaloneRole):
             )
 
     def run_until_stopped(self) -> int:
+        """Run the server. If the launcher has stopped or killed it, keep the process, and start it again on request."""
         self._reporting.start()
         while True:
             status = super().run_until_stopped()
@@ -454,6 +467,7 @@ class _ChildRole(_RoleProgram):
 
     def _on_failure(self, role: Worker, error: BaseException) -> int:
         if isinstance(error, AddressError):
+            # The user started `coreto up`, so the advice must name a flag of that command.
             error.flag = "--base-port"
         return super()._on_failure(role, error)
 

@@ -1,4 +1,15 @@
-"""The commands that run one role: `reference`, `broker`, `proxy`, `view`, `server`."""
+"""The commands that run one role: `reference`, `broker`, `proxy`, `view`, `server`.
+
+A *role* is one program of a cluster. Each `_run_...` function turns the flags into that role's configuration, and
+passes it to `run_role`. Only a server needs more; see `_start_server`.
+
+- A *lab* is a cluster on several machines. Its *first machine* runs `coreto up` (the *launcher*), with the broker, the
+  proxy and the reference. The *teacher* is the person who runs it.
+- A cluster that other machines can reach has a *key*. The *join code* is the key as text.
+- `--genesis N` forms a new cluster of N servers; without it, a server joins an existing one. A server's *bootstrap
+  record* stores its name, rank and cluster, and is missing in a new folder.
+- *External* (`foreign`) servers are programs that somebody else wrote. A *dialect* translates message fields for them.
+"""
 
 from __future__ import annotations
 
@@ -165,6 +176,7 @@ def _run_server(options: RoleOptions) -> int:
     name = options.name or _name_of_this_machine()
     folder = Path(options.data) if options.data else server_folder(name)
     key = role_key(options, folder)
+    # Check the addresses before the folder is touched. The rank is not known yet, and 0 stands for none.
     problem = unknown_host_error(options) or _address_error(_server_addresses(options, 0, key))
     if problem:
         raise CommandError(problem, USAGE)
@@ -202,8 +214,10 @@ def _address_error(addresses: ServerAddresses) -> str:
 
 
 def _start_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey | None, claims: ExitStack) -> int:
+    """Run a server whose folder is locked. `claims` holds the reservation of its port until it ends."""
     if options.log:
         check_client(options.log)
+    # Decide whether the folder can be used, and bring its files up to date.
     contents = read_single(folder)
     decision = decide_server(contents, name, options.genesis)
     if isinstance(decision, RefuseStart):
@@ -215,12 +229,14 @@ def _start_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey
     bootstrap_record = contents.single.bootstrap_record if isinstance(contents.single, UsableServer) else None
     if bootstrap_record is not None:
         upgrade(folder, say)
+    # Find the cluster, which may have moved since the last run.
     directory = Directory()
     requested_host = options.host
     search = partial(_find_first_machine, options, folder, bootstrap_record if key else None, directory)
     options, follower = stop_request.unless_stopped("find-cluster", search)
     if isinstance(contents.single, UsableServer):
         _store_voter_addresses(folder, contents.single, directory, requested_host)
+    # Configure the server, and run it.
     addresses = _server_addresses(options, bootstrap_record.rank if bootstrap_record else 0, key, claims)
     reports_to_launcher = not options.genesis and bool(journal_address(options, options.reference))
     config = ServerConfig(
@@ -245,6 +261,7 @@ def _find_first_machine(
     """
     lab_state = read_lab_state(folder, bootstrap_record.cluster) if bootstrap_record else None
     first_machine = lab_state.first if lab_state else None
+    # Ask the given host for the first machine, unless the flags name the roles, or that host is known to be replaced.
     has_addresses = options.genesis or options.broker or options.reference or options.proxy or options.proxy_sub
     if not has_addresses and not (first_machine and options.host in first_machine.replaced):
         options = replace(options, host=first_machine_host(options, directory))

@@ -1,5 +1,12 @@
 """`coreto up`: runs a cluster and a prompt in one process. If a cluster is already running in the data folder, the
-command only opens a prompt for it."""
+command only opens a prompt for it.
+
+The steps are: complete the options, lock the data folder, start the cluster, open the web *page*, and run the *prompt*
+(the chat and its commands in the terminal). With `--no-repl` there is no prompt, and the cluster runs until a signal.
+
+A *sink* is a function that receives the cluster's events. A *lab* is a cluster on several machines; if another machine
+has taken over this one's part in it, that is its *successor*. The *teacher* is the user who runs the cluster.
+"""
 
 from __future__ import annotations
 
@@ -108,6 +115,7 @@ def _run_cluster(command_line_options: UpOptions, script: TextIO | None, sink: S
         tune_garbage_collector()
         if not is_loopback(options.listen) and not cluster.description.successor:
             _print_invitation(cluster, options)
+        # If the usual ports were busy, another cluster may be using them.
         notices = _neighbour_notices(cluster) if options.base_port != lab_options.base_port else []
         return _serve(cluster, options, script, page, notices), command_line_options
     except AddressError as error:
@@ -125,6 +133,8 @@ def _print_invitation(cluster: Cluster, options: UpOptions) -> None:
 
 
 def _outputs(sink: Sink, page: LivePage | None, notify: Callable[[str], None]) -> ClusterOutputs:
+    """Return where the cluster's notices and events go. The last item puts the monitor of invariants before the
+    sink."""
     return ClusterOutputs(
         notify,
         sink,
@@ -140,6 +150,7 @@ def _serve(
     page: LivePage | None,
     notices: list[str],
 ) -> int:
+    """Announce the running cluster, start its bots, and run the prompt or the script. Return the exit status."""
     page_address = _open_page(page, cluster, options) if page else ""
     if options.ready_json:
         write_lines(sys.stdout, [json.dumps(cluster.info())])
@@ -147,6 +158,7 @@ def _serve(
         say(_page_line(page_address, options))
     cluster.bots.resize(options.bots, bot_names(options.bots))
     if options.no_repl and script is None:
+        # It ends with an exception when a signal arrives, so no prompt is opened.
         stop_request.wait()
     chat = teacher_chat(cluster.folder, cluster.info(), cluster.context)
     chat.directory.successor = lambda: cluster.description.successor_roles
@@ -154,6 +166,7 @@ def _serve(
     if not options.ready_json and not cluster.description.successor:
         welcome = [*notices, *_welcome_lines(cluster.info(), options)]
     if page_address:
+        # Before the last line, which suggests what to try first.
         welcome.insert(-1, _page_line(page_address, options))
     no_input_notice = _(
         "There is no input, so the cluster is shutting down. Start it in a terminal, or keep it running with --no-repl."
@@ -165,7 +178,10 @@ def _serve(
 
 
 def _page_line(address: str, options: UpOptions) -> str:
-    """The address ends with the teacher's key. Many people may read the log of a service, so it stays out of that."""
+    """Return the line that tells the page's address.
+
+    The address ends with the teacher's key. Many people may read the log of a service, so there the key is left out.
+    """
     if options.no_repl and not (sys.stdout.isatty() and sys.stderr.isatty()):
         address_without_key = address.partition("#")[0]
         return _(
@@ -181,12 +197,14 @@ def _open_page(page: LivePage, cluster: Cluster, options: UpOptions) -> str:
     except OSError as error:
         say(_("The page cannot be opened at {host} ({reason}).", host=options.listen, reason=error.strerror or error))
         return ""
+    # `is_alone`: the program was started by a double click on Windows.
     if options.open_page or (is_alone() and not options.no_repl):
         page.show()
     return address
 
 
 def _join_running_cluster(folder: DataFolder, options: UpOptions, script: TextIO | None) -> tuple[int, UpOptions]:
+    """Open a prompt for the cluster that has locked the folder. Return the same as `_run_cluster`."""
     try:
         wait_for_info = partial(ControlClient(folder.control).wait_info, JOIN_SECONDS, is_ready=options.ready_json)
         info = stop_request.unless_stopped("find-cluster", wait_for_info)

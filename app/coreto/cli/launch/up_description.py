@@ -1,4 +1,8 @@
-"""Makes the description of a cluster from the options of `coreto up`."""
+"""Makes the description of a cluster from the options of `coreto up`.
+
+A `ClusterDescription` is the frozen value from which the configuration of each program of the cluster is derived. A
+*lab* is a cluster on several machines. *External* (`foreign`) servers are programs that somebody else wrote.
+"""
 
 from __future__ import annotations
 
@@ -42,6 +46,7 @@ def with_free_ports(options: UpOptions) -> UpOptions:
         folder = DataFolder(cluster_folder(options.data))
         if folder.is_in_use():
             return options  # they are in use by the cluster that this prompt is about to join
+        # NATS servers that an earlier run left behind would keep the ports busy.
         if folder.stream.exists() and folder.take():
             end_orphans(folder.stream)
             folder.release()
@@ -76,6 +81,8 @@ def _addresses(options: UpOptions) -> Addresses:
     host = options.listen
     base_port = options.base_port
     transport = "tcp" if options.processes else options.transport
+    # A cluster that listens on one network address also listens on loopback, if those ports are free. So this
+    # computer's own clients outlast a change of that address.
     has_one_network = (
         is_address(host) and not is_loopback(host) and host not in EVERY_INTERFACE and transport != "inproc"
     )

@@ -1,4 +1,11 @@
-"""`coreto backup`, `restore`, `reset`, `recover`, `move-log`: work on the files of servers that are not running."""
+"""`coreto backup`, `restore`, `reset`, `recover`, `move-log`: work on the files of servers that are not running.
+
+This module asks, warns and reports; `launcher.offline` changes the files. A data folder belongs to a whole cluster, or
+to a *single* server, or to the *reference* (the program that lists the servers). An `OfflineFolder` locks it meanwhile.
+
+`restore`, `recover` and `move-log` make a new cluster, with a new id, so that no server of the old one can mix its log
+with the new one. They return a *bootstrap record* for each new server: its name, and its cluster.
+"""
 
 from __future__ import annotations
 
@@ -99,6 +106,7 @@ def _restore(options: argparse.Namespace, data: Path) -> int:
 
 
 def _recover(options: argparse.Namespace, data: Path) -> int:
+    """Make a new cluster from the files of one surviving server, for when a majority is lost for good."""
     _require_new_cluster_flag(options)
     with OfflineFolder(data) as offline:
         survey = survivor(offline, options.survivor)
@@ -137,6 +145,7 @@ def _recover(options: argparse.Namespace, data: Path) -> int:
 
 
 def _reset(options: argparse.Namespace, data: Path) -> int:
+    """Wipe the named servers, or the whole folder, after a warning that says what will be lost."""
     with OfflineFolder(data) as offline:
         names = [folder.name for folder in chosen_folders(offline, options.names)]
         refuse_too_few(offline, options.names)
@@ -162,6 +171,7 @@ def _reset(options: argparse.Namespace, data: Path) -> int:
                 )
                 warning = f"{warning} {copy_notice}"
         confirm(options, warning, "reset")
+        # A script may wipe the wrong folder, so then the last copy of the data is only set aside.
         is_confirmed_by_person = not options.yes and sys.stdin.isatty()
         wiped_names, copy = reset(offline, options.names, keeps_last_copy=not is_confirmed_by_person)
         remaining_contents = None if offline.is_single or not options.names else read_contents(offline.cluster)
@@ -180,6 +190,7 @@ def _move_log(options: argparse.Namespace, data: Path) -> int:
             raise CommandError(_("Only the log of `coreto up` can be moved: this folder belongs to a single server."))
         to_disk = options.to == ("disk",)
         is_on_disk = not offline.cluster.stream.exists()
+        # The log is already where the user wants it.
         if to_disk == is_on_disk:
             if to_disk:
                 summary = _(

@@ -1,4 +1,8 @@
-"""`coreto erase`: removes texts from every file of a stopped cluster."""
+"""`coreto erase`: removes texts from every file of a stopped cluster.
+
+A log cannot be changed in place, so the result is a new cluster, made from the most complete log in the folder (that of
+`best_server`) without the selected texts. Earlier copies of the data and the histories of typed lines are deleted too.
+"""
 
 from __future__ import annotations
 
@@ -41,6 +45,7 @@ def run_erase(options: argparse.Namespace) -> int:
         count, preview_lines = _preview(best_server, selects)
         if offline.cluster.has_finished_erasing:
             say(_("An interrupted `coreto erase` was finished: the old files in {folder} are deleted.", folder=data))
+            # The user has repeated the interrupted command, and nothing is left to erase.
             if not count:
                 names = [voter.name for voter in best_server.config.voters]
                 report = _json_report(data, 0, best_server.bootstrap_record.cluster, names, best_server.last.index, [])

@@ -1,6 +1,10 @@
 """Points a command at its cluster: the one that runs on a data folder, or the one that a server on `--host` belongs to.
 
 A cluster may listen at one address only (`--listen`), or on other ports because the usual ones were busy.
+
+A *lab* is a cluster on several machines. Its *first machine* runs the broker, the proxy and the reference, and any
+server can tell where that is. A `Directory` remembers such answers. If another machine has replaced this one as the
+first, that is its *successor*. The *teacher* is the user who runs the cluster, and may moderate it.
 """
 
 from __future__ import annotations
@@ -111,6 +115,7 @@ def live_servers(
 def teacher_chat(folder: DataFolder, info: dict[str, Any], context: Context | None = None) -> NetworkChat:
     """Connect to the cluster that runs on a folder, with the teacher's rights. `info`: its reply to `Info`."""
     servers = {server["name"]: server["address"] for server in info["servers"]}
+    # `near`, in a lab, has the addresses for programs on this computer.
     endpoints = msgspec.convert(info.get("near") or info | {"servers": servers}, Endpoints)
     directory = Directory.of_servers(endpoints.servers)
     directory.successor = lambda: info.get("successor", {})

@@ -1,4 +1,7 @@
-"""`coreto members`, `promote` and `remove`: list and change the voters and learners through the coordinator."""
+"""`coreto members`, `promote` and `remove`: list and change the voters and learners through the coordinator.
+
+*Voters* are the servers that count for a majority. A *learner* copies the log, but has no vote until it is promoted.
+"""
 
 from __future__ import annotations
 
@@ -43,6 +46,8 @@ def _run_command(membership: Membership, options: argparse.Namespace) -> tuple[R
         members = membership.members()
         return members_table(members), {**_as_data(members), "members": member_rows(members)}
     if options.command == "promote":
+        # `coreto up` stops a server of its own that has lost its vote. If it runs on this computer, let it start that
+        # server again.
         if has_address(options.host):
             with suppress(UnreachableError):  # the servers may run without `coreto up`
                 ControlClient(DataFolder(cluster_folder(options.data)).control).wake(options.server)

@@ -1,4 +1,9 @@
-"""`coreto check client --by-hand`: the user operates the client, and the checker prints the instructions."""
+"""`coreto check client --by-hand`: the user operates the client, and the checker prints the instructions.
+
+The checker plays the servers for a student's chat client. Usually an *operator* types into that client and reads its
+output. `PersonOperator` has the same methods, but asks a person, and records the answers as if the client had printed
+them.
+"""
 
 from __future__ import annotations
 
@@ -40,6 +45,7 @@ class PersonOperator:
     def operate_until(
         self, goal: Goal, text: str, is_reached: Callable[[ProgramRecord], object], seconds: float
     ) -> bool:
+        """Tell the user what to do, and return whether it happened in time. `seconds` is too short for a person."""
         instructions = {
             "login": _("Start your client and log in. The broker is on port 5555, the proxy on port 5558."),
             "join": _("In your client, join a channel (for example: geral)."),
@@ -70,6 +76,7 @@ class PersonOperator:
         return count != "0"
 
     def wait_for_complaint(self, reason: str) -> None:
+        """Ask whether the client reported a refusal, and if so, record `reason` as its output."""
         yes = _("y")
         no = _("n")
         question = _("Did your client say that this message was refused? {yes} or {no}:", yes=yes, no=no)

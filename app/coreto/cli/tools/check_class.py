@@ -1,4 +1,12 @@
-"""`coreto check system` and `coreto check folder`: a group's whole system, and a whole class."""
+"""`coreto check system` and `coreto check folder`: a group's whole system, and a whole class.
+
+A *group* of students hands in a *system*: a Docker Compose project. The check runs it and saves a *record* of what
+happened. It then *judges* the record by the rules of an *edition*, the assignment of one year. A saved record can be
+judged again without running anything.
+
+The *reading* is the check's guess of what each kind of message means, and *corrections* overrule it. A *question* is a
+verdict that the teacher must decide. The `Gradebook` combines results and decisions into tables and pages.
+"""
 
 from __future__ import annotations
 
@@ -178,6 +186,7 @@ def _judge_again(path: Path, options: argparse.Namespace) -> tuple[GroupResults,
         prepare_results(results_folder)
     corrections = read_corrections(path)
     report = _judge_and_save(record, results_folder, edition, corrections)
+    # Report each correction that matches nothing as an error in its file.
     if (path / CORRECTIONS_FILE).is_file():
         file = read_toml_file(path / CORRECTIONS_FILE)
         problem = _("the reading has no such row, or the row cannot have this meaning")
@@ -209,6 +218,7 @@ def _judge_and_save(
 
 
 def _member_count(name: str, options: argparse.Namespace) -> int | None:
+    """Return the number of students in the group whose folder or archive has this name, or None if it is unknown."""
     return read_members(options.members).of(name[: len(name) - len(archive_ending(Path(name)))])
 
 

@@ -1,4 +1,10 @@
-"""`coreto check`: tests programs that somebody else wrote, and explains the rules."""
+"""`coreto check`: tests programs that somebody else wrote, and explains the rules.
+
+This module has the subcommands for single programs. It turns the flags into a `CheckJob`, and prints the report, which
+has a *verdict* for each rule. A *recipe* says how to start the program under test. An *edition* is the assignment of
+one year, and a *dialect* translates the program's message fields. The subcommands have different flags, hence
+`getattr`.
+"""
 
 from __future__ import annotations
 
@@ -36,6 +42,7 @@ from coreto.wire.dialect import PLAIN, DialectError
 
 def run_one(options: argparse.Namespace) -> int:
     """Check one program. Return 0 if it passes, 1 if not, and 3 if a rule got no verdict."""
+    # This is the isolated process that `run_enclosed` has started for the job.
     if options.prepared:
         run_prepared(Path(options.prepared))
         return DONE
@@ -80,6 +87,7 @@ def shared_job(options: argparse.Namespace) -> CheckJob:
     except DialectError as error:
         raise SubmissionError(str(error)) from None
     return CheckJob(
+        # The callers replace `kind` and `program`.
         kind="client",
         program=Recipe(()),
         seed=options.seed,

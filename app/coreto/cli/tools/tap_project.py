@@ -1,4 +1,8 @@
-"""`coreto tap FOLDER`: builds and starts a compose project, and shows it on the page and at a prompt."""
+"""`coreto tap FOLDER`: builds and starts a compose project, and shows it on the page and at a prompt.
+
+The *tap* watches the ZeroMQ traffic between the project's containers, and turns it into events. Each event goes to all
+*sinks*: the *spool* (which keeps them for saving), the journal file, the prompt, and the web *page*.
+"""
 
 from __future__ import annotations
 
@@ -56,6 +60,7 @@ def run(options: argparse.Namespace) -> int:
 
 
 def _run(options: argparse.Namespace, stack: ExitStack) -> int:
+    """Build, start and show the project; return the exit status. `stack` undoes each step at the end."""
     path = Path(options.place)
     folder, file = (path, options.file) if path.is_dir() else (path.parent, path.name)
     title = folder.resolve().name
@@ -98,6 +103,7 @@ def _run(options: argparse.Namespace, stack: ExitStack) -> int:
     stop_interrupting()
     project_run.finish()
     print_summary(tap.summary(), options.json)
+    # `ended` is set if the run stopped by itself, before the user left.
     return status or (FAILED if project_run.ended.is_set() else DONE)
 
 
@@ -113,7 +119,10 @@ def _compose_file(folder: Path, file: str | None) -> Path:
 
 
 def _start(project_run: ProjectRun, options: argparse.Namespace) -> int:
-    """A container that does not start is what the user came to see, so the others run on."""
+    """Start the containers; return `FAILED` if only some start. Raise `ComposeError` if none does.
+
+    A container that does not start is what the user came to see, so the others run on.
+    """
     say(_("Starting the containers: {count}", count=len(project_run.containers)))
     status = DONE
     try:
@@ -188,6 +197,7 @@ class _ProgressLines:
 
 
 def _save(spool: Spool, title: str, path: Path) -> list[str]:
+    """Save the run as a web page or as a journal, by the file's extension. Return the lines for the user."""
     notices: list[str] = []
     try:
         if path.suffix.lower() in PAGE_ENDINGS:

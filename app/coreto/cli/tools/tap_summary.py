@@ -1,4 +1,9 @@
-"""Prints what the tap found in a capture or in a running project."""
+"""Prints what the tap found in a capture or in a running project.
+
+The *tap* reads the ZeroMQ traffic of somebody else's system. The summary has four parts: the *hosts* (its programs),
+what was inferred (format, Lamport field, coordinator), the *findings* (probable mistakes, each with a `cure`), and the
+*coverage* (what could be examined). A guess is marked with ≈, unless the user has `corrected` it.
+"""
 
 from __future__ import annotations
 
@@ -105,7 +110,7 @@ def _inference_lines(summary: Summary) -> Iterator[str]:
 
 
 def _announcement_lines(summary: Summary) -> Iterator[str]:
-    """List those that say something new."""
+    """Yield a line for each announcement of a coordinator that differs from the one before it."""
     announcements = summary.announcements
     changes = [
         announcement
@@ -129,6 +134,7 @@ def _finding_lines(summary: Summary) -> Iterator[str]:
     count_by_code: Counter[str] = Counter()
     for finding in summary.findings:
         count_by_code[finding.code] += 1
+        # Beyond the limit, one line at the last finding of a kind stands for all the rest.
         if count_by_code[finding.code] > FINDINGS_PER_KIND_MAX and finding.code != "exited":
             same_kind = [other for other in summary.findings if other.code == finding.code]
             if finding is same_kind[-1]:

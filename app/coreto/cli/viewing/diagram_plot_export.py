@@ -1,4 +1,9 @@
-"""`coreto diagram`, `plot` and `export`: convert a journal into a picture, or into the format of another program."""
+"""`coreto diagram`, `plot` and `export`: convert a journal into a picture, or into the format of another program.
+
+A *journal* is a file of events that a cluster recorded. A *capture* (network packets of any ZeroMQ system) is converted
+into one, and several files are merged. A `Window` is the period to show, and a *lane* is the line of one program in a
+diagram. The output path "-" means standard output.
+"""
 
 from __future__ import annotations
 
@@ -135,6 +140,7 @@ def _export(header: Header, events: Sequence[Event], options: argparse.Namespace
         warn_if_truncated(shown_events, say)
         return _write_parts(page_parts(shown_events, Path(options.files[0]).stem), Path(options.output or "-"))
     filters = _filters(events, options, whole_window(events), max_events=len(events))
+    # A diagram leaves out heartbeats by default, but an export has every category.
     if not filters.kinds and not filters.entry and not filters.channel:
         filters = msgspec.structs.replace(filters, kinds=(*CATEGORIES,))
     history = select_events(events, filters).history
@@ -178,6 +184,7 @@ def _require_among(names: Sequence[str], choices: Sequence[str]) -> None:
 
 
 def _window(events: Sequence[Event], options: argparse.Namespace, fallback_window: Window) -> Window:
+    """Return the period that the flags choose, or `fallback_window` if they choose none."""
     whole_journal = whole_window(events)
     if options.around:
         window = window_around(events, options.around)
@@ -194,6 +201,7 @@ def _window(events: Sequence[Event], options: argparse.Namespace, fallback_windo
 
 
 def _parse_time(text: str, journal_start: float) -> float:
+    """Return a time in Unix seconds. One that begins with + counts from the start of the journal."""
     return journal_start + read_jump(text) if text.startswith("+") else read_moment(text)
 
 

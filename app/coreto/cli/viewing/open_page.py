@@ -68,6 +68,7 @@ def _serve_journal(path: Path, options: argparse.Namespace) -> int:
             open_browser(address)
         if first_events:
             deadline = time.monotonic() + HEAD_START_SECONDS
+            # Give the browser time to connect and load the beginning.
             while not server.streams and time.monotonic() < deadline:
                 time.sleep(0.02)
             events = _read(path, options)

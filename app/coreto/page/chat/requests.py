@@ -1,4 +1,13 @@
-"""The requests of the browser's chat. Each function runs in a thread of its tab, and may raise `ClientError`."""
+"""The requests of the browser's chat. Each function runs in a thread of its tab, and may raise `ClientError`.
+
+Each request class is followed by the function that answers it, with a JSON object. `tab.chat` is the tab's client for
+writes, and `tab.chat.background` its client for reads.
+
+- A *place* is a conversation: a channel's name, or `@ana` for the direct messages with ana.
+- A *name code* is the password of a *protected* user name. A user who has lost it can *claim* the name from the
+  *teacher*, who runs the cluster.
+- A message's `seq` is its number in its channel, and its `index` is its position in the log.
+"""
 
 from __future__ import annotations
 
@@ -65,6 +74,7 @@ def log_in(tab: TabSession, request: LoginRequest) -> JsonObject:
 
 
 def _refuse_stray_code(text: str, own_code: str) -> None:
+    """Refuse a text that looks like a name code, which the user has probably pasted into the wrong field."""
     if has_stray_code(text, (code_in(own_code),)):
         raise RefusedError(
             _(
@@ -80,6 +90,7 @@ class ClaimRequest(ChatRequest):
 
 
 def claim_name(tab: TabSession, request: ClaimRequest) -> JsonObject:
+    """Ask the teacher for a name. The reply has the digits that identify the request, and the seconds it stays open."""
     name_request = tab.chat.claim(request.user, request.name_code)
     return {key: name_request[key] for key in ("user", "digits", "seconds")}
 
@@ -107,6 +118,7 @@ def list_conversations(tab: TabSession, request: ConversationsRequest) -> JsonOb
         for conversation in overview.places
         if conversation.joined and not conversation.place.startswith("@")
     }
+    # The topic with the user's own name carries the direct messages to that user.
     tab.follow(request.user, {**channels, request.user: last_direct_messages[-1].seq if last_direct_messages else 0})
     conversations = [conversation for conversation in overview.places if conversation.joined or conversation.unread]
     return {

@@ -1,4 +1,13 @@
-"""The routes of the browser's chat, and the updates that it sends to each tab."""
+"""The routes of the browser's chat, and the updates that it sends to each tab.
+
+A browser posts JSON to a route, and a function of `requests` answers it. It runs in one of its tab's two *lanes*:
+threads, for writes and for reads, so that a read never waits for a write. Updates go the other way, as lines of the
+tab's *stream*: new messages, the state that all tabs share ("lobby"), and small notices such as `{"hidden": true}`,
+which tell a tab that what it shows is out of date.
+
+A *place* is a channel, or `@ana` for direct messages. A *name code* is the password of a protected name. The *access
+level* of a browser is chat, watch or teach.
+"""
 
 from __future__ import annotations
 
@@ -50,6 +59,7 @@ class ChatRoutes(ServerPart):
         self._shared_state = SharedState(connect(""), self._tabs)
         self._journal_thread = ThreadPoolExecutor(1, "coreto-journeys")
         """One thread, because reading the journal takes time from the servers."""
+        # `_period` only changes the cache's key, so that a path is read again after `PATH_CACHE_SECONDS`.
         self._cached_path = lru_cache(PATH_CACHE_SIZE)(
             lambda index, _period: message_path(journal.events(index=index), index)
         )
@@ -80,6 +90,7 @@ class ChatRoutes(ServerPart):
         if call.access_level == "teach":
             sources.append(lines_on_change("name_requests", lambda: shared_state.name_requests))
         while True:
+            # The shared state polls the cluster only while some stream asks for it.
             shared_state.state_requested_at = time.monotonic()
             if call.access_level != "chat":
                 shared_state.texts_requested_at = shared_state.state_requested_at
@@ -103,6 +114,9 @@ class ChatRoutes(ServerPart):
         answer: Callable[[TabSession, RequestType], JsonObject],
         min_access_level: AccessLevel = "chat",
     ) -> Route:
+        """Return the route `/chat/NAME`, which decodes a `request_type` and runs `answer` in a lane of the sender's
+        tab."""
+
         def answer_with_code(tab: TabSession, request: RequestType) -> JsonObject:
             tab.use_code(lane, request.user, request.name_code)
             return answer(tab, request)
@@ -174,7 +188,7 @@ class ChatRoutes(ServerPart):
 
 
 async def _new_code(_call: RouteCall) -> Answer:
-    """The browser stores a code before it uses it, so a lost reply cannot lose a name."""
+    """Return a new name code. The browser stores it before it uses it, so a lost reply cannot lose a name."""
     return {"name_code": new_code()}
 
 

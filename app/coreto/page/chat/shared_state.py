@@ -1,4 +1,9 @@
-"""Reads what is the same for all tabs, once for all of them: health, the class's rules, channels, and who is here."""
+"""Reads what is the same for all tabs, once for all of them: health, the class's rules, channels, and who is here.
+
+The *tabs* are the browser tabs that have the chat open. The *rules* are the teacher's moderation: who is muted, slow
+mode, and whether the class is *closed* to new users. A *protected* name needs a password. The *lenses* are the views of
+the page that draw the cluster; they get `texts` because the journal has no message texts.
+"""
 
 from __future__ import annotations
 
@@ -80,6 +85,7 @@ class SharedState:
             self._poll_requested.wait(POLL_SECONDS)
 
     def _poll(self) -> None:
+        """Read the cluster's status. Read channels, users and texts too, but only if they may have changed."""
         try:
             status = best_status(self._chat.background).data
         except ClientError:
@@ -92,11 +98,13 @@ class SharedState:
         self.name_requests = status.get("requests", [])
         cluster_state = {"health": _health(status), "voters": status.get("voters", []), "here": self._online_users()}
         state = self.state = self.state | cluster_state | {"rules": rules | muted_authors}
+        # A first viewer counts as a change, because the texts have not been read for anybody yet.
         has_viewers = time.monotonic() < self.texts_requested_at + ONLINE_SECONDS
         log_position = status.get("cluster"), status.get("applied"), has_viewers
         if log_position != self._last_log_position:
             with suppress(ClientError):  # the next poll tries again
                 channel_page = self._chat.background.ask("channels", limit=CHANNELS_MAX)
+                # The list of users is needed only while the class is closed; the other fields come with any limit.
                 users = self._chat.background.ask("users", limit=USERS_MAX if rules["closed"] else 1)
                 self._visible_users = set(users["users"]) if rules["closed"] else None
                 names = {key: users.get(key, []) for key in ("protected", "teachers", "admitted")}

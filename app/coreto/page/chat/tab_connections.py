@@ -1,4 +1,12 @@
-"""The connections of each browser tab to the cluster."""
+"""The connections of each browser tab to the cluster.
+
+A browser cannot speak ZeroMQ, so the web server keeps a chat client for each tab. Requests run in one of the tab's two
+*lanes*, which are threads. What arrives waits until the tab's *stream* (its open HTTP response) takes it, and that also
+shows that the tab is still there.
+
+A *topic* is a channel, or the user's name for direct messages. A *code* is the password of a protected name. `machine`
+is the address of the browser's computer, or empty for the teacher's browser.
+"""
 
 from __future__ import annotations
 
@@ -113,6 +121,7 @@ class TabSession:
             if isinstance(arrival, ChannelChange):
                 updates.append(msgspec.to_builtins(arrival))
                 self._apply_channel_change(arrival)
+            # A publication that no server has stored is not shown.
             elif arrival.confirmed:
                 updates.append({"message": message_data(arrival, self.user)})
         return updates + [self._notifications.popleft() for _number in range(len(self._notifications))]
@@ -125,6 +134,7 @@ class TabSession:
                 self._topics.add(channel_change.text)
 
     def give_up(self) -> None:
+        """Cancel the requests in progress in both lanes, and all later ones."""
         self.chat.cancel_background()
         self.chat.give_up(for_good=True)
 
@@ -139,7 +149,7 @@ class TabSessions:
     """The sessions of all tabs; may be used from any thread."""
 
     def __init__(self, connect: Callable[[str], NetworkChat]) -> None:
-        """`connect` creates a client for the browser on a computer (see `Call.machine`)."""
+        """`connect` creates a client for the browser on a computer (see `RouteCall.machine`)."""
         self._connect = connect
         self._sessions: dict[tuple[str, str], TabSession] = {}
         self._evicted: list[TabSession] = []
@@ -178,6 +188,7 @@ class TabSessions:
                 for key, session in tuple(self._sessions.items())
                 if session.last_seen_at <= cutoff
             ]
+        # Cancel all before closing any, because closing waits for a session's threads.
         for session in idle_sessions:
             session.give_up()
         for session in idle_sessions:

@@ -1,4 +1,9 @@
-"""Shows a journal on the page: from a web server, or as a single HTML file."""
+"""Shows a journal on the page: from a web server, or as a single HTML file.
+
+The *page* is Coreto's web interface, and a *journal* is a file of recorded events. The page plays it as *frames*, each
+a summary of a tenth of a second, and offers its notable moments as *chapters*. An exported file has, as one JSON array,
+the lines that a server would send. A *tapped* system is somebody else's, whose traffic `coreto tap` captured.
+"""
 
 from __future__ import annotations
 
@@ -52,11 +57,13 @@ def page_parts(events: Sequence[Event], title: str = "") -> Iterator[str]:
     events = retimed(events)
     replay = Replay(events, title)
     recording = replay.recording
+    # The first line of a server's stream: the access level "watch", no live cluster, and no scenario.
     hello = {"right": "watch", "live": False, "play": "", "show": 0}
     first_lines = [{"hello": hello}, {"drawings": draw_chapters(events, recording.chapters)}, {"recording": recording}]
     script, style = bundle("main.js"), bundle("main.css")
     head = standalone_head(script, style)
     yield html_start(f"{recording.title} · Coreto" if recording.title else "Coreto", head, lang="en", translate=False)
+    # The array stays open, so that the frames can be appended block by block.
     open_list = msgspec.json.encode(first_lines).removesuffix(b"]")
     yield f'<script type="application/json" id="recording">{as_script_data(open_list)}\n'
     for block in replay.blocks():
@@ -98,6 +105,7 @@ def _details(events: Sequence[Event]) -> TappedDetails:
 
 
 def as_script_data(json: bytes) -> str:
+    """Return JSON in a form that is safe inside a `<script>` element."""
     # In a script element only `<` can end the data or start a comment.
     return json.replace(b"<", b"\\u003c").decode()
 

@@ -3,6 +3,10 @@
 Theory of operation. Python runs only one thread of a process at a time, so many browsers would slow down the servers.
 So a separate process serves the page (see `page.hosting.server_process`). It starts when the first browser connects:
 until then, this process only holds the port.
+
+The *page* is Coreto's web interface. For each *frame* that it draws, its process sends a `Fetch` through a pipe, and
+gets the new events. *State events* are all events except those about messages. A *key* in the page's address gives an
+access level: chat, watch or teach. To *share* the page is to let other computers, such as phones, reach it.
 """
 
 from __future__ import annotations
@@ -75,6 +79,7 @@ class LivePage:
         try:
             self._listeners = [listen(host, addresses.base_port + PAGE)]
         except OSError:
+            # The usual port is busy, so let the system choose one.
             self._listeners = [listen(host, 0)]
         port = self._listeners[0].getsockname()[1]
         if addresses.with_loopback:
@@ -83,6 +88,7 @@ class LivePage:
         self._report_error = report_error
         self._cluster = cluster
         self._setup = Setup(
+            # The sockets are filled in when the page's process is known.
             (),
             self._keys,
             public_host=addresses.advertised_host if addresses.is_open else "",
@@ -122,7 +128,7 @@ class LivePage:
         """Open the page in the browser on this computer. With `share`, make it available to other computers instead.
 
         Return the addresses of the page. With `share`, there are more: `phones` and the shorter `typed` allow only
-        chatting, and `watch_address` allows only watching. With `lesson`, the browser begins that lesson.
+        chatting, and `screens` allows only watching. With `lesson`, the browser begins that lesson.
         """
         if not self._thread.is_alive():
             raise RequestRefusedError("page_closed")
@@ -168,6 +174,7 @@ class LivePage:
                 error = str(start_error)
             if self._closed.is_set():
                 return
+            # `admit` refuses another restart after too many crashes.
             if not self._crashes.admit("page", time.monotonic()):
                 break
             if error:

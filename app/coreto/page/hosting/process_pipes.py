@@ -5,6 +5,9 @@ Theory of operation. The page's process first writes its process id, and reads a
 no work for it. An open page costs the cluster one reply per frame, for any number of browsers.
 
 The page's process stops at the end of its input.
+
+A *frame* is one update of the web page. *State events* are all events except `Traffic`: messages, applied entries, and
+*snapshots*, which report a server's log or timer and replace the previous report of the same subject.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""The process that serves the page of a running cluster. `page.hosting.live_page` starts it."""
+"""The process that serves the page of a running cluster. `page.hosting.live_page` starts it.
+
+The *page* is Coreto's web interface. This process gets the cluster's events through two pipes, its standard input and
+output, and a `Feed` turns them into *frames* for the browsers. For the chat, it is an ordinary client of the cluster,
+with one *inbox* (a subscriber) that the students' tabs share. The *teacher* is the user who runs the cluster.
+"""
 
 from __future__ import annotations
 
@@ -108,6 +113,7 @@ def serve_live(folder: Path, requests: IO[bytes], answers: IO[bytes]) -> None:
 def _follow_network_access(
     server: PageServer, control: ControlClient, directory: Directory, ended: threading.Event
 ) -> None:
+    """Ask the cluster every second how other computers reach it, and update the invitation for phones."""
     while not ended.is_set():
         with suppress(ClientError):
             network_access = control.open()
@@ -125,6 +131,7 @@ def _connect(setup: Setup, context: Context, inbox: InboxWorker, machine: str) -
         reference=setup.endpoints.reference,
         context=context,
         key=ControlClient(Path(setup.control)).key,
+        # The routing id tells the broker for which computer a request is sent. `bytes` gives an empty id.
         name=partial(OwnerSecret(setup.owner).new_routing_id, machine) if setup.owner else bytes,
         # The teacher's browser reads direct messages without a code, so it shares no requests with the others.
         inbox=inbox if machine else None,

@@ -1,4 +1,9 @@
-"""Divides a finished journal into chapters, and chooses the one at which its page opens."""
+"""Divides a finished journal into chapters, and chooses the one at which its page opens.
+
+The *page* is the web interface that replays a journal (a file of events). A *chapter* is a moment to jump to: a fault,
+a restart, a new coordinator, or a broken rule. A *tapped* system is somebody else's, whose traffic `coreto tap`
+captured; its *findings* (probable mistakes) are chapters too.
+"""
 
 from __future__ import annotations
 
@@ -31,6 +36,7 @@ class Chapter(msgspec.Struct, frozen=True):
 
     time: float
     words: dict[str, str]
+    """Its title, by language."""
     tab: str
 
 
@@ -80,6 +86,7 @@ def _describe_tapped(sorted_events: Sequence[Event], end: float, title: str, fra
         for finding in findings_of(sorted_events)
         if finding.finding != "exited"  # the end of its container is a chapter already
     ]
+    # Alternate the two kinds, so that the limit below cuts both alike.
     other_chapters = [
         other_chapter for pair in zip_longest(elections, findings) for other_chapter in pair if other_chapter
     ]

@@ -1,4 +1,8 @@
-"""Follows the elections of a journal, and explains each one as `/why coordinator` does."""
+"""Follows the elections of a journal, and explains each one as `/why coordinator` does.
+
+The web page shows each explanation as a *story*: the events from the cause to the winner. A coordinator is
+*established* when it has won and may serve. *State events* are all events except those about messages.
+"""
 
 from __future__ import annotations
 
@@ -49,9 +53,11 @@ class ElectionExplanations:
         self._events.append(event)
         self._has_new_events = True
         if _is_established(event):
+            # Keep the events from the previous election on: the cause of the latest one lies after it.
             epoch_starts = [index for index, stored_event in enumerate(self._events) if _is_established(stored_event)]
             del self._events[: epoch_starts[-2] if len(epoch_starts) > 2 else 0]
         if len(self._events) > EVENTS_MAX:
+            # Drop one event from the middle. If that is the win of an election, drop the next one instead.
             middle = EVENTS_MAX // 2
             del self._events[middle + _is_established(self._events[middle])]
 

@@ -8,6 +8,10 @@ Frames older than a minute are compressed, because only a new browser needs them
 
 A new browser needs the state before its first frame, but the events that caused it have been dropped. So for each role
 and each fault, the latest dropped state event of each kind is kept (`standing`), and sent first.
+
+A *frame* summarises the events of about a tenth of a second, for the web page; `told` is its list of state events. A
+frame without any is a *summary*, and may be skipped. Frames move from `_recent_frames` to the compressed `_blocks`;
+when a block is dropped, its state events move to `_standing`.
 """
 
 from __future__ import annotations
@@ -142,6 +146,8 @@ class Feed:
         try:
             while True:
                 newest_number = self._recent_frames[-1].number if self._recent_frames else 0
+                # Summaries up to `last_skippable` are left out. If the newest frame is 1000, a new browser skips them
+                # up to 400, and a slow one up to 980. A new browser with `has_all` skips none.
                 needs_all = has_all and not last_sent
                 last_skippable = 0 if needs_all else newest_number - (BEHIND_MAX if last_sent else RECENT_FRAMES)
                 chunk = bytearray()
@@ -166,6 +172,7 @@ class Feed:
         they have state events."""
         count = min(len(self._recent_frames), self._recent_frames[-1].number - last_sent) if self._recent_frames else 0
         recent_frames = [self._recent_frames[index] for index in range(-count, 0)]
+        # The blocks matter only if the browser lacks all recent frames.
         blocks = tuple(self._blocks) if count == len(self._recent_frames) else ()
         for block in blocks:
             if block.last > last_sent:
@@ -184,6 +191,7 @@ class Feed:
     def _keep_standing(self, described_event: DescribedEvent) -> None:
         key = _subject(described_event)
         self._standing.pop(key, None)
+        # An event that ends a fault only removes the one that began it.
         if described_event.event.get("on", True):
             self._standing[key] = described_event
         if len(self._standing) > STANDING_MAX:

@@ -10,6 +10,13 @@ lost if its receipt is not reported within `LOST_SECONDS`.
 
 For the lenses, a frame also has the servers' logs and timers (`page.timeline.server_states`), the explanation of an
 election (`page.timeline.election_explanations`), and some messages with the times at which they left and arrived.
+
+- A *lens* is a tab of the web page that draws the cluster. A *lane* is the name of the role that recorded an event.
+- `work` is a batch of requests from the broker to a server, and `answers` is that server's reply.
+- A *tapped* system is somebody else's, whose traffic `coreto tap` captured. Only its messages have a `pattern`.
+
+Sender and receiver report independently, so either report may come first. A send waits in `_in_flight` for its receipt,
+and a receipt in `_early_receipts` for its send.
 """
 
 from __future__ import annotations
@@ -108,6 +115,7 @@ class DescribedEvent(msgspec.Struct, frozen=True):
 
     event: dict[str, Any]
     words: dict[str, str]
+    """The sentence, by language."""
     cure: str = ""
     """The prompt command that ends an active fault."""
 
@@ -120,11 +128,13 @@ class Frame(msgspec.Struct, frozen=True, omit_defaults=True):
     time: float
     """End of the frame in Unix seconds."""
     ways: list[MessageFlow]
+    """The messages, counted by sender, receiver and kind."""
     clocks: dict[str, int]
     """The newest Lamport value of each role that reported."""
     applied: dict[str, int]
     """The latest log entry that each server has applied."""
     told: list[DescribedEvent]
+    """The state events."""
     reports: list[Snapshot] = []
     """The servers' logs and timers."""
     heard: dict[str, float] = {}
@@ -184,6 +194,7 @@ class FrameBuilder:
         self._number += 1
         totals = _FrameTotals()
         self._add_all(events, totals)
+        # Limit each table by dropping its oldest items.
         for table in (self._in_flight, self._early_receipts, self._originals, self._acknowledged):
             for key in list(islice(table, max(0, len(table) - IN_FLIGHT_MAX))):
                 del table[key]
@@ -261,6 +272,7 @@ class FrameBuilder:
             self._acknowledged[event.lane] = position
         elif kind == "work":
             self._recent_work.append(event)
+        # Without `last`, the answers acknowledge no write.
         elif kind == "answers" and not event.last and self._refuses_message(event):
             totals.refused = event.time
         flow = totals.ways.get((event.lane, event.peer, kind)) or totals.flow(event.lane, event.peer, kind)
@@ -271,6 +283,11 @@ class FrameBuilder:
             self._in_flight[message] = event, kind
 
     def _refuses_message(self, answers: Sent) -> bool:
+        """Whether these answers refuse a chat message for lack of a majority.
+
+        An answer's item has only the request's number (`who`) and the outcome, so look the request up in the recent
+        work.
+        """
         refused_clients = {item.who for item in answers.items if item.service == "no_quorum"}
         requests = (item for work in reversed(self._recent_work) for item in work.items)
         return bool(refused_clients) and any(

@@ -2,6 +2,9 @@
 
 A browser may miss frames, so the latest snapshots of a running cluster are repeated. An older journal has no snapshots:
 its logs are rebuilt from the entries that each server applied.
+
+A *frame* is one update of the web page. A *snapshot* is an event that reports the end of a server's log, or its
+election timer. It replaces the previous snapshot with the same *subject*: the same server and kind of report.
 """
 
 from __future__ import annotations
@@ -35,6 +38,7 @@ class ServerStates:
         self._new_snapshots: list[Snapshot] = []
         self._latest_by_subject: dict[object, Snapshot] = {}
         self._has_logs = False
+        """Whether a server has reported its log. From then on, none is rebuilt."""
         self._applied: dict[str, list[ev.Applied]] = {}
         """What each server has applied in this frame, while no log has been reported."""
         self._epochs: list[ev.RoleChanged] = []
@@ -62,6 +66,7 @@ class ServerStates:
 
     def take(self, now: float) -> list[Snapshot]:
         """Return the snapshots for the frame that ends `now`, in Unix seconds."""
+        # What a server applied beyond `REBUILT_MAX` events becomes one last snapshot.
         for applied in self._applied.values():
             if len(applied) > REBUILT_MAX and not self._has_logs:
                 self._add_snapshot(self._rebuild_log(_joined(applied[REBUILT_MAX:][-ENTRIES_MAX:])))
@@ -86,9 +91,11 @@ class ServerStates:
             del self._latest_by_subject[next(iter(self._latest_by_subject))]
 
     def _rebuild_log(self, event: ev.Applied) -> LogChanged:
+        """Return the snapshot that applied entries imply: they are in the log, on disk, and committed."""
         last_index = event.first + len(event.entries) - 1
         applied_entries = event.entries[-ENTRIES_MAX:]
         first_index = last_index - len(applied_entries) + 1
+        # Usually all entries have the same epoch, and two look-ups are enough.
         epochs = [self._epoch_at(first_index)] * len(applied_entries)
         if epochs and self._epoch_at(last_index) != epochs[0]:
             epochs = list(map(self._epoch_at, range(first_index, last_index + 1)))

@@ -1,6 +1,11 @@
 """The HTML of the teacher's page of decisions: the reports of a class, with a form on each verdict.
 
 An element with `data-part` is replaced when a decision changes it. The others stay, with what is being typed in them.
+
+`coreto check` judges the project of each *group* of students, with a *verdict* for each rule. A *card* shows one
+verdict with its form. A *question* is a verdict that is open, or that the teacher has decided (then `verdict.checked`
+is set). The *reading* is a table of the check's guesses of what each kind of message means; a row's `basis` says who
+stated it. The *head* is the bar at the top, with the progress.
 """
 
 from __future__ import annotations
@@ -55,12 +60,14 @@ def group_view(gradebook: Gradebook, group: GroupResults) -> list[str]:
 
 
 def changed_parts(gradebook: Gradebook, name: str, rules: Sequence[str]) -> list[str]:
+    """Return the elements to replace after a decision about these rules of the group `name`."""
     group = next(group for group in gradebook.groups if group.name == name)
     cards = [_card(gradebook, group, verdict, report) for verdict, report in _verdicts(group) if verdict.rule in rules]
     return [_head(gradebook), _table(gradebook), _heading(gradebook, group), *cards]
 
 
 def _verdicts(group: GroupResults) -> list[tuple[AnyVerdict, Report | None]]:
+    """Return each verdict of a group with its report; with None for a rule that was not tried."""
     reported = [(verdict, report) for report in group.every_report() for verdict in report.verdicts]
     return [*reported, *((verdict, None) for verdict in group.untried)]
 
@@ -148,6 +155,7 @@ def _reading(group: GroupResults) -> str:
 
 
 def _choices(group: GroupResults, row: ReadingRow) -> str:
+    """Return a button for each meaning that the teacher can give a row of the reading."""
     row_attributes = f'data-group="{escape(group.name)}" data-row="{escape(row.key)}"'
     is_set = row.basis == "teacher"
     buttons = [
@@ -181,7 +189,7 @@ def _decision_attributes(group: GroupResults, rules: Sequence[str]) -> str:
 
 
 def _image(svg: str) -> str:
-    """The page's policy allows no style sheet inside it, which a picture has."""
+    """Return a picture as an `<img>`. Inline, its style sheet would violate the page's Content-Security-Policy."""
     alt_text = _("The messages at the moment of this verdict")
     source = f"data:image/svg+xml;base64,{b64encode(svg.encode()).decode()}"
     return f'<img src="{source}" alt="{escape(alt_text)}">'

@@ -2,6 +2,10 @@
 
 They travel as lines `{"tapped": {"messages": …, "lines": …}}` of the stream, so a running project, a journal and an
 exported file all look the same to the browser (`files/tap/store.js`).
+
+A *tapped* system is somebody else's, whose traffic `coreto tap` captured. A *frame* is the page's summary of a tenth of
+a second, and the *stream* is the HTTP response that carries the updates to a browser. Rows are kept in numbered blocks,
+so that the oldest can be dropped together.
 """
 
 from __future__ import annotations
@@ -57,6 +61,7 @@ class TappedDetails(ServerPart):
             key = "messages"
             is_forwarded = event.forwarded or (event.pattern == "subscription" and event.role == "proxy")
             stamp = event.stamp if event.stamp or event.stamp_field else None
+            # The browser reads the fields of a row by position.
             row = (
                 event.time,
                 event.lane,
@@ -93,16 +98,19 @@ class TappedDetails(ServerPart):
     def stream_updates(self, call: RouteCall) -> Iterator[bytes]:
         if call.access_level == "chat":
             return
+        # This browser's position: the block that it is reading, and how many rows of it were sent.
         block_number = 0
         rows_sent = {"messages": 0, "lines": 0}
         while True:
             with self._lock:
                 oldest_number = self._block_count - len(self._blocks)
+                # Its block has been dropped.
                 if block_number < oldest_number:
                     block_number = oldest_number
                     rows_sent = dict.fromkeys(rows_sent, 0)
                 block = self._blocks[block_number - oldest_number] if self._blocks else {}
                 new_rows = {key: rows[rows_sent[key] :] for key, rows in block.items()}
+                # Only the last block can still grow.
                 if block_number < self._block_count - 1:
                     block_number += 1
                     rows_sent = dict.fromkeys(rows_sent, 0)

@@ -1,4 +1,8 @@
-"""Limits the connections to the web server."""
+"""Limits the connections to the web server.
+
+aiohttp has no such limit. So each new connection first goes to a `_NewConnection`, which asks
+`ConnectionLimiter.admit`; only then is it handed to aiohttp's own protocol object.
+"""
 
 from __future__ import annotations
 

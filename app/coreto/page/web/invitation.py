@@ -1,4 +1,10 @@
-"""How phones reach the page: the address in the QR code, and a short one to type."""
+"""How phones reach the page: the address in the QR code, and a short one to type.
+
+The page listens only on loopback until the *teacher*, who runs the cluster, invites phones (`/share`), or the whole
+cluster is *open* to other computers (`/open`). The QR code has the long address with the key for chatting (`phone`).
+The short address (`typed`) ends with a code of six characters, and redirects to the long one. `NetworkAccess`, also
+called the *room*, is the cluster's report of whether and where other computers reach it.
+"""
 
 from __future__ import annotations
 
@@ -68,6 +74,7 @@ class Invitation(ServerPart):
             self._hosts = own_addresses()
             current_host = self.host_and_port.rpartition(":")[0]
             host = network_access.host if network_access.is_open else room_host(network_access.host or current_host)
+            # Without a network, this computer has no address that a phone could reach.
             if not network_access.is_open and host != current_host and (is_loopback(host) or not is_address(host)):
                 self.host_and_port = ""
                 return {"error": "no_network"}
@@ -106,6 +113,7 @@ class Invitation(ServerPart):
         request = call.body(ShareRequest)
         if self._share is None:
             raise StatusError(400)
+        # There is no cluster to ask, and the page is shared already.
         if self.control is None and self.host_and_port:
             return {"phone": self.phone, "typed": self.short_address}
         self.is_wanted = True

@@ -1,6 +1,10 @@
 """A prompt in each browser tab, behind the route `/run`: for faults, questions about the cluster, and scripts.
 
 A line from a browser is executed like a line at the prompt, in the language of the browser.
+
+The *prompt* is Coreto's terminal, with commands such as `/kill s3`. A tab's *access level* (chat, watch or teach)
+decides which it may use. Its `Lanes` are the threads that execute its lines. The *teacher* is the user who runs the
+cluster.
 """
 
 from __future__ import annotations
@@ -76,7 +80,7 @@ class TabPrompts:
     async def run(
         self, tab: str, access_level: AccessLevel, line: str, lang: str, number: str, machine: str = ""
     ) -> dict[str, Any]:
-        """Execute a line for a browser tab. Return the result or the error as data (`prompt.data`).
+        """Execute a line for a browser tab. Return the result or the error as data (`output.json_data`).
 
         `machine`: the address of the browser's computer, or an empty string for the teacher's browser. `number`: a line
         that is sent again with the same number is executed only once.
@@ -129,7 +133,7 @@ class TabPrompts:
     def sync_tabs(self) -> None:
         """Synchronize the read positions of all browser tabs with the servers, and close the prompts of inactive tabs.
 
-        Call this every `SHARE_SECONDS`, from a separate thread.
+        Call this every `SYNC_SECONDS`, from a separate thread.
         """
         with self._sync_lock:
             for tab, prompt in tuple(self._prompts.items()):

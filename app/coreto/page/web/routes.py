@@ -1,4 +1,9 @@
-"""What a part of the page's server is made of: routes, and updates for the streams. Parts know nothing about HTTP."""
+"""What a part of the page's server is made of: routes, and updates for the streams. Parts know nothing about HTTP.
+
+The *page* is Coreto's web interface. A *stream* is the HTTP response that stays open, and carries updates to one
+browser tab as lines of JSON; the server sends them in rounds, called *frames*. The key in a request gives its *access
+level*: chat, watch, or teach (for the *teacher*, who runs the cluster).
+"""
 
 from __future__ import annotations
 
@@ -104,7 +109,7 @@ def json_line(data: Mapping[str, Any]) -> bytes:
 
 
 def lines_on_change(name: str, get_value: Callable[[], object]) -> Iterator[bytes]:
-    """Yield the line `{name: current()}` at first and after each change of the value, and `b""` otherwise."""
+    """Yield the line `{name: get_value()}` at first and after each change of the value, and `b""` otherwise."""
     sent_value: object = object()  # equal to no value, so the first one is always sent
     while True:
         value = get_value()

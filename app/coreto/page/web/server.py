@@ -2,6 +2,14 @@
 
 This module runs the event loop, and the stream of updates to each tab. `request_filter` checks every request, and the
 routes belong to the server's parts (see `routes`).
+
+The *page* is Coreto's web interface. Each browser tab keeps one request to `/live` open: its *stream*, which carries
+lines of JSON. About ten times a second, `_send_frames` fetches the cluster's new events, lets the `Feed` summarise them
+in a *frame*, and pushes to every stream what it lacks.
+
+A tab's key gives its *access level*: "chat" (phones) gets no frames, "watch" gets them, and "teach" (the user who runs
+the cluster) may also inject faults. While a *scenario* plays, the page shows that scenario's own cluster, with another
+feed. aiohttp is imported inside the methods, because it is slow to load.
 """
 
 from __future__ import annotations
@@ -311,6 +319,7 @@ class PageServer:
             headers={**HEADERS, "Content-Type": "application/x-ndjson", "X-Accel-Buffering": "no"}
         )
         await response.prepare(request)
+        # `right` is the access level, `play` the running scenario, and `show` changes when the feed does.
         hello = {
             "right": call.access_level,
             "live": self._prompts is not None,
@@ -323,6 +332,7 @@ class PageServer:
         stream = Stream(request.transport, updates, is_chunked=request.version >= (1, 1))
         self._streams[stream] = call.access_level
         if call.access_level == "teach":
+            # Call it only once.
             on_first_teacher, self._on_first_teacher = self._on_first_teacher, lambda: None
             on_first_teacher()
         try:
@@ -339,6 +349,7 @@ class PageServer:
         sources: list[Iterator[bytes]] = []
         first_line = b""
         if call.access_level != "chat":
+            # `standing`: the state from before the oldest frame that the feed still has.
             first_line = json_line({"standing": feed.standing()})
             sources.append(feed.read(has_all=call.access_level == "teach"))
         if call.access_level == "teach":
@@ -350,14 +361,19 @@ class PageServer:
             yield b"".join([first_line, *updates, json_line({"messages": messages}) if messages else b""])
             first_line = b""
         if feed is not self._view_routes.feed:
+            # Tell the browser to connect again, for the new feed.
             yield json_line({"again": True})
 
     def _audience(self) -> dict[str, Any]:
+        """Return who is connected, and the addresses for others, for the teacher's page."""
         streams = self.streams
         addresses = self.invitation.state()
         return {"phones": streams["chat"], "screens": streams["watch"], "bots": self.bots, **addresses}
 
 
 def seconds_to_next_frame(cost: float) -> float:
-    """Return the seconds until the next frame. `cost`: the processor seconds that the last frame took."""
+    """Return the seconds until the next frame. `cost`: the processor seconds that the last frame took.
+
+    A cost of 5 ms gives the minimum of 0.1 s, 20 ms give 0.2 s, and 50 ms the maximum of 0.3 s.
+    """
     return min(max(FRAME_SECONDS, cost / PROCESSOR_SHARE), FRAME_SECONDS_MAX)

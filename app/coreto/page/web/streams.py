@@ -47,7 +47,10 @@ class Stream:
             if chunk or self._drained_at > self._written_at + QUIET_SECONDS:
                 chunk = chunk or ALIVE
                 self._written_at = self._drained_at
+                # This writes past aiohttp, so it adds HTTP's chunk framing itself: the length in hexadecimal, then the
+                # data.
                 self._transport.write(b"%x\r\n%b\r\n" % (len(chunk), chunk) if self._is_chunked else chunk)
+            # A short chunk means that nothing more is waiting.
             if len(chunk) < SEND_BYTES:
                 return
         if time.monotonic() > self._drained_at + WRITE_SECONDS:
