@@ -196,7 +196,7 @@ class LoadGenerator:
         """Handle the replies that have arrived for one client. Without a `rate`, send a new request for each of
         them."""
         for frames in receive_all(socket, self._window):
-            self._judge(frames[0], frames[-1])
+            self._count_reply(frames[0], frames[-1])
             if not self._rate:
                 self._send(socket, time.perf_counter())
 
@@ -213,7 +213,7 @@ class LoadGenerator:
         self._sent_at[token] = moment
         send(socket, (token, DELIMITER, body))
 
-    def _judge(self, token: bytes, raw: bytes) -> None:
+    def _count_reply(self, token: bytes, raw: bytes) -> None:
         """Count a reply as successful, refused, or unasked."""
         sent = self._sent_at.pop(token, None)
         if sent is None:
@@ -556,8 +556,8 @@ class _Run:
         load = LoadGenerator(
             self._context, job.broker, bodies, clients=job.clients, window=job.window, total=job.messages, rate=job.rate
         )
-        values = self._timed(load) if not job.messages else _counted(load)
-        return Sample(values, self._judge(load) or self._why_invalid(client, load.answered))
+        values = self._measure_for_seconds(load) if not job.messages else _measure_all_requests(load)
+        return Sample(values, self._reply_error(load) or self._why_invalid(client, load.answered))
 
     def _read(self, client: Client) -> Sample:
         job = self._job
@@ -567,8 +567,10 @@ class _Run:
         middle = max(job.messages // 2 - PAGE, 0)
         pages = repeated("history", channel=self._channel, after=middle, limit=PAGE)
         load = LoadGenerator(self._context, job.broker, pages, clients=job.clients, window=job.window)
-        values = self._timed(load)
-        return Sample(values, self._judge(fill) or self._judge(load) or self._why_invalid(client, fill.answered))
+        values = self._measure_for_seconds(load)
+        return Sample(
+            values, self._reply_error(fill) or self._reply_error(load) or self._why_invalid(client, fill.answered)
+        )
 
     def _fan_out(self, client: Client) -> Sample:
         job = self._job
@@ -581,7 +583,7 @@ class _Run:
     def _why_invalid(self, client: Client, answered: Sequence[SuccessfulRequest]) -> str:
         return why_invalid(client, self._channel, self._job.size, answered) if self._job.checked else ""
 
-    def _timed(self, load: LoadGenerator) -> dict[str, float]:
+    def _measure_for_seconds(self, load: LoadGenerator) -> dict[str, float]:
         """Run the load for the warm-up and the measured seconds; return the figures of the latter."""
         start_time = time.perf_counter() + self._job.warmup
         end_time = start_time + self._job.seconds
@@ -590,7 +592,7 @@ class _Run:
             load.run()
         return load.figures(start_time, end_time)
 
-    def _judge(self, load: LoadGenerator) -> str:
+    def _reply_error(self, load: LoadGenerator) -> str:
         """Return why the replies make the run invalid, or an empty string if they do not."""
         if load.refused:
             refusals = ", ".join(f"{count} {code}" for code, count in load.refused.items())
@@ -604,7 +606,7 @@ class _Run:
         return "" if load.answered else _("no request was answered")
 
 
-def _counted(load: LoadGenerator) -> dict[str, float]:
+def _measure_all_requests(load: LoadGenerator) -> dict[str, float]:
     """Run a load with a fixed number of requests; return the figures from the first reply to the last."""
     load.run()
     if len(load.answered) < 2:

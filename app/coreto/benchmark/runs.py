@@ -216,13 +216,20 @@ def _sample(benchmark: Benchmark, case: Case, target: Target | None) -> Sample:
 def rows(figures: Sequence[Figure]) -> list[dict[str, object]]:
     """Return a spreadsheet row for each run."""
     return [
-        {"work": figure.work, **figure.case, "run": number, **run.values, **_flat(run.machine), "void": run.void}
+        {
+            "work": figure.work,
+            **figure.case,
+            "run": number,
+            **run.values,
+            **_machine_columns(run.machine),
+            "void": run.void,
+        }
         for figure in figures
         for number, run in enumerate(figure.runs, 1)
     ]
 
 
-def _flat(state: MachineState) -> dict[str, object]:
+def _machine_columns(state: MachineState) -> dict[str, object]:
     return msgspec.structs.asdict(state)
 
 
@@ -407,15 +414,15 @@ Loader = Callable[[Job], Sample]
 def measure_startup(options: ClusterOptions) -> Sample:
     """Start a cluster; return the seconds until it was ready, and its memory usage."""
     with own_cluster(options) as target:
-        return Sample({"ready_s": target.ready_seconds, **_memory("mib", target)})
+        return Sample({"ready_s": target.ready_seconds, **_memory_usage("mib", target)})
 
 
 def measure_memory(options: ClusterOptions, messages: int, load: Loader) -> Sample:
     """Start a cluster, publish the given number of messages, and return the memory usage before and after."""
     with own_cluster(options) as target:
-        before = _memory("before_mib", target)
+        before = _memory_usage("before_mib", target)
         done = load(Job("publish", target.broker, window=512, messages=messages))
-        return Sample({**before, **_memory("after_mib", target), "rate": done.values.get("rate", 0.0)}, done.void)
+        return Sample({**before, **_memory_usage("after_mib", target), "rate": done.values.get("rate", 0.0)}, done.void)
 
 
 def measure_failover(target: Target) -> Sample:
@@ -433,7 +440,7 @@ def measure_failover(target: Target) -> Sample:
             client.create_channel(channel)
             load = LoadGenerator(context, target.broker, publications(USER, channel, TEXT_BYTES))
             with _running(load):
-                name, epoch = _coordinator(client)
+                name, epoch = _wait_for_coordinator(client)
                 start_time = time.perf_counter()
                 control.ask(Kill(name))
                 seconds = _seconds_until_newer_epoch(load, epoch, start_time)
@@ -453,7 +460,7 @@ def _running(load: LoadGenerator) -> Iterator[None]:
         thread.close(None)
 
 
-def _coordinator(client: Client) -> tuple[str, int]:
+def _wait_for_coordinator(client: Client) -> tuple[str, int]:
     """Wait until the cluster has a coordinator (its elected leader); return its name and its epoch (its term)."""
     deadline = time.perf_counter() + FAILOVER_SECONDS
     while time.perf_counter() < deadline:
@@ -481,7 +488,7 @@ def _seconds_until_newer_epoch(load: LoadGenerator, epoch: int, start_time: floa
     )
 
 
-def _memory(name: str, target: Target) -> dict[str, float]:
+def _memory_usage(name: str, target: Target) -> dict[str, float]:
     """Return `{name: MiB}` for all processes of the cluster together, or nothing if the system does not report it."""
     assert target.control is not None, "only our own cluster has processes that we know"
     pids = [target.pid, *ControlClient(target.control).info().get("processes", {}).values()]

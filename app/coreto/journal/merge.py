@@ -75,8 +75,8 @@ def _pairwise_offsets(journals: Sequence[Sequence[Event]]) -> _ClockOffsets:
             if not estimates:
                 # The upper and the lower bound. The median of two values is their midpoint.
                 estimates = [
-                    *_fastest(sent[first], received[second]),
-                    *(-back for back in _fastest(sent[second], received[first])),
+                    *_shortest_transit(sent[first], received[second]),
+                    *(-back for back in _shortest_transit(sent[second], received[first])),
                 ]
             if estimates:
                 offsets[first, second] = median(estimates)
@@ -92,7 +92,7 @@ def _times_of(events: Sequence[Event], kind: type[Message]) -> dict[str, float]:
     return times
 
 
-def _fastest(sent: Mapping[str, float], received: Mapping[str, float]) -> list[float]:
+def _shortest_transit(sent: Mapping[str, float], received: Mapping[str, float]) -> list[float]:
     """Return the smallest difference between a message's receipt and its send, as a list of one; empty if none
     matches."""
     times = [received[name] - sent[name] for name in sent.keys() & received.keys()]

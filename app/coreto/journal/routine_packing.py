@@ -115,8 +115,8 @@ def _packed(events: Sequence[Sent | Received]) -> Routine | None:
     ahead_column = []
     number_column = []
     previous_by_run: dict[str, tuple[int, int]] = {}
-    times = _bits([event.time for event in events])
-    app_times = _bits([event.app or event.time for event in events])
+    times = _floats_as_integers([event.time for event in events])
+    app_times = _floats_as_integers([event.app or event.time for event in events])
     for event, time, app_time in zip(events, times, app_times, strict=True):
         numbered_id = _NUMBERED.fullmatch(event.id)
         if not numbered_id or min(time, app_time) < 0 or not _has_packable_counters(event):
@@ -197,7 +197,7 @@ def _events(columns: _Columns) -> Iterator[Event]:
         numbers.append(number)
     clocks = accumulate(columns.clock)
     stamps = accumulate(columns.stamp)
-    rows = zip(shapes, _floats(times), _floats(app_times), numbers, clocks, stamps, strict=True)
+    rows = zip(shapes, _integers_as_floats(times), _integers_as_floats(app_times), numbers, clocks, stamps, strict=True)
     for shape, event_time, app_time, number, clock, stamp in rows:
         yield replace(
             shape,
@@ -214,12 +214,12 @@ def _differences(numbers: Sequence[int]) -> list[int]:
     return [number - previous for previous, number in pairwise((0, *numbers))]
 
 
-def _bits(times: list[float]) -> Sequence[int]:
+def _floats_as_integers(times: list[float]) -> Sequence[int]:
     """Reinterpret floats as 64-bit integers, whose differences have no rounding error."""
     return array("q", array("d", times).tobytes())
 
 
-def _floats(bits: list[int]) -> Sequence[float]:
+def _integers_as_floats(bits: list[int]) -> Sequence[float]:
     times = array("d", array("q", bits).tobytes())
     if not all(map(math.isfinite, times)):
         raise ValueError("a time is not a number")

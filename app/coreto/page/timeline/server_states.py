@@ -69,7 +69,7 @@ class ServerStates:
         # What a server applied beyond `REBUILT_MAX` events becomes one last snapshot.
         for applied in self._applied.values():
             if len(applied) > REBUILT_MAX and not self._has_logs:
-                self._add_snapshot(self._rebuild_log(_joined(applied[REBUILT_MAX:][-ENTRIES_MAX:])))
+                self._add_snapshot(self._rebuild_log(_merge_consecutive(applied[REBUILT_MAX:][-ENTRIES_MAX:])))
         self._applied.clear()
         snapshots, self._new_snapshots = self._new_snapshots, []
         if now >= self._next_repeat:
@@ -126,7 +126,7 @@ def _without_names(entry: LoggedEntry) -> LoggedEntry:
     return msgspec.structs.replace(entry, user="", topic="") if entry.kind == DIRECT_MESSAGE else entry
 
 
-def _joined(applied: list[ev.Applied]) -> ev.Applied:
+def _merge_consecutive(applied: list[ev.Applied]) -> ev.Applied:
     """Return the last event, with the entries of those that directly precede it in the log."""
     joined = applied[-1]
     for event in reversed(applied[:-1]):

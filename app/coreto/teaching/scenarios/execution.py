@@ -180,7 +180,7 @@ class ScenarioRun:
                 step.coordinator,
                 _("a majority follows the same coordinator"),
                 REQUEST_POLL_SECONDS,
-                self._has_coordinator,
+                self._look_up_coordinator,
             ),
             (step.settled, _("every server has every acknowledged message"), REQUEST_POLL_SECONDS, self._is_settled),
         ]
@@ -239,13 +239,13 @@ class ScenarioRun:
         if self._are_names_used or not any(name in line for line in step.do for name in FIXED_PLACEHOLDERS):
             return
         self._are_names_used = True
-        if self._has_coordinator(AGREE_SECONDS):
+        if self._look_up_coordinator(AGREE_SECONDS):
             self.names = servers_by_placeholder(self._scenario.servers, self.names["coordinator"])
 
     def _run_step_command(self, number: int, line: str) -> None:
         if "{coordinator}" in line:
             # Called for its side effect: it updates the name that `{coordinator}` stands for.
-            self._has_coordinator()
+            self._look_up_coordinator()
         line = fill_placeholders(line, self.names)
         try:
             self._run_command(line)
@@ -261,7 +261,7 @@ class ScenarioRun:
             is not None
         )
 
-    def _has_coordinator(self, seconds: float = REQUEST_POLL_SECONDS) -> bool:
+    def _look_up_coordinator(self, seconds: float = REQUEST_POLL_SECONDS) -> bool:
         """Whether a majority agrees on a coordinator within `seconds`. If so, store its name in `names`."""
         try:
             self.names["coordinator"] = self._stage.coordinator(seconds)
@@ -298,14 +298,14 @@ class ScenarioRun:
 
     def _observe_applied(self) -> None:
         deadline = self._meter.deadline(END_SECONDS)
-        state = self._wait_until(self._have_all_applied, deadline, REQUEST_POLL_SECONDS)
+        state = self._wait_until(self._read_and_check_applied, deadline, REQUEST_POLL_SECONDS)
         if state == "too_slow":
             self.evidence.slow.append(_("The machine was too slow to tell whether every server had caught up."))
             # Count every server as caught up, so that the slow computer is not blamed on the cluster.
             newest = self.evidence.newest
             self.evidence.applied = {name: max(newest, applied) for name, applied in self.evidence.applied.items()}
 
-    def _have_all_applied(self) -> bool:
+    def _read_and_check_applied(self) -> bool:
         """Store how far each server has applied the log; return whether all have every acknowledged message."""
         self.evidence.applied = self._stage.applied()
         return all(applied >= self.evidence.newest for applied in self.evidence.applied.values())
@@ -315,11 +315,11 @@ class ScenarioRun:
         if not within:
             return
         deadline = self._meter.deadline(END_SECONDS)
-        state = self._wait_until(lambda: self._clocks_agree(within), deadline, REQUEST_POLL_SECONDS)
+        state = self._wait_until(lambda: self._read_and_check_clocks(within), deadline, REQUEST_POLL_SECONDS)
         if state == "too_slow":
             self.evidence.slow.append(_("The machine was too slow to compare clocks."))
 
-    def _clocks_agree(self, within: float) -> bool:
+    def _read_and_check_clocks(self, within: float) -> bool:
         """Store a reading of all clocks; return whether they differ by at most `within` seconds."""
         self.evidence.clocks = self._stage.clocks()
         return bool(self.evidence.clocks) and clocks_too_far_apart(self.evidence.clocks, within) is None

@@ -153,13 +153,15 @@ def _window(part: PicturePart, events: Sequence[Event], names: Mapping[str, str]
     since = everything.since
     until = everything.until
     if part.begin:
-        since = _moment(part.begin, events, names, since)
+        since = _time_of_first_match(part.begin, events, names, since)
     if part.end:
-        until = _moment(part.end, events, names, since)
+        until = _time_of_first_match(part.end, events, names, since)
     return Window(since - part.before, until + part.after)
 
 
-def _moment(pattern: Mapping[str, Any], events: Sequence[Event], names: Mapping[str, str], since: float) -> float:
+def _time_of_first_match(
+    pattern: Mapping[str, Any], events: Sequence[Event], names: Mapping[str, str], since: float
+) -> float:
     """Return the time of the first event at or after `since` that matches the pattern."""
     filled_pattern = fill_placeholders(dict(pattern), names)
     times = [event.time for event in events if event.time >= since and matches_event(filled_pattern, event)]

@@ -102,7 +102,7 @@ class ScenarioCluster:
         self._language = language
         self._log = log
         self._sink = sink
-        self._monitor = Monitor(self._violated)
+        self._monitor = Monitor(self._record_violation)
         self._cluster: Cluster | None = None
         self._folder = Path()
         self._applied: dict[str, int] = {}
@@ -214,7 +214,7 @@ class ScenarioCluster:
         self._sink(event)
         self._monitor.record(event)
 
-    def _violated(self, violation: Violated) -> None:
+    def _record_violation(self, violation: Violated) -> None:
         self.violations.append(violation)
         self.state_events.record(violation)
         self._sink(violation)

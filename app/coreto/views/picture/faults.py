@@ -48,7 +48,7 @@ def faults_of(events: Iterable[Event]) -> list[FaultPeriod]:
     periods: list[FaultPeriod] = []
     network_groups: list[tuple[list[ev.FaultChanged], float]] = []
     """Network faults that began and ended together, and their end time."""
-    for event, key, end in sorted(_fault_times(events), key=lambda span: span.first_event.time):
+    for event, key, end in sorted(_fault_spans(events), key=lambda span: span.first_event.time):
         kind, lane, *_link = key
         if not isinstance(event, ev.FaultChanged) or not event.source:
             periods.append(FaultPeriod(kind, lane, event.time, _finite_or_none(end), describe_event(event)))
@@ -128,7 +128,7 @@ def _senders_and_receivers(links: set[tuple[str, str]]) -> tuple[list[str], list
     return sorted(sources), sorted(targets)
 
 
-def _fault_times(events: Iterable[Event]) -> Iterator[_FaultSpan]:
+def _fault_spans(events: Iterable[Event]) -> Iterator[_FaultSpan]:
     """Pair the start of each fault with its end. The time from a role's end to its next start is the fault "down"."""
     open_faults: dict[tuple[str, ...], Event] = {}
     for event in events:
