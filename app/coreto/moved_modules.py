@@ -501,6 +501,7 @@ RENAMED = {
         "OwnerSecret": "net.owner_secret:OwnerSecret",
         "ask_for": "require_key",
         "has_proof": "net.owner_secret:has_proof",
+        "is_open": "is_network_address",
         "show": "present_key",
     },
     "net.sockets": {"bind_soon": "bind_with_retries"},

@@ -90,7 +90,9 @@ def test_one_wrong_clock_does_not_make_the_others_wrong(drawn, lie, leads):
     others = [(other, *ways[number % len(ways)]) for number, other in enumerate(asked)]
     current = held(others)
     corrected(own, others, current)
-    left_out = {one.name for one in current.polls if one.excluded_reason} | ({"own"} if current.own_excluded_reason else set())
+    left_out = {one.name for one in current.polls if one.excluded_reason} | (
+        {"own"} if current.own_excluded_reason else set()
+    )
     assert left_out == ({"own"} if leads else {"s0"})
     done = NOW + 1.0 + 2 * STEP_FROM / SLEW_RATE
     assert all(abs(one.read(done) - UNIX - done) <= 0.05 for one in honest)
