@@ -15,12 +15,12 @@ HOME, OTHER = "10.0.0.7", "10.0.0.8"
 
 def writes(limit, now, machine=HOME, count=int(MACHINE_BURST) + 1):
     """Write once from each of many new connections; return how many writes are admitted."""
-    return sum(limit.admits(f"{machine} {now} {number}".encode(), now, machine) for number in range(count))
+    return sum(limit.take_token(f"{machine} {now} {number}".encode(), now, machine) for number in range(count))
 
 
 def test_rate_of_one_request_a_second_is_a_limit():
     limit = RateLimit(1.0)
-    assert sum(limit.admits(b"ana", 0.0) for _ in range(100)) == BURST
+    assert sum(limit.take_token(b"ana", 0.0) for _ in range(100)) == BURST
 
 
 def test_each_machine_may_write_one_whole_burst():
@@ -38,15 +38,15 @@ def test_refused_connection_may_use_only_half_of_its_machines_burst():
     limit = RateLimit(8.0)
     limit.delay_refusal(b"flood", "", 0.0)
     writes(limit, 1.0, count=int(MACHINE_BURST / 2))
-    assert [limit.admits(b"flood", 1.0, HOME) for _ in range(2)] == [True, False]
-    assert limit.admits(b"ana", 1.0, HOME)
+    assert [limit.take_token(b"flood", 1.0, HOME) for _ in range(2)] == [True, False]
+    assert limit.take_token(b"ana", 1.0, HOME)
 
 
 def test_connection_stops_counting_as_a_flood_some_seconds_after_its_last_refusal():
     limit = RateLimit(8.0)
     limit.delay_refusal(b"flood", "", 0.0)
     writes(limit, REFUSAL_DELAY_MIN + FLOOD_SECONDS, count=int(MACHINE_BURST) - 1)
-    assert limit.admits(b"flood", REFUSAL_DELAY_MIN + FLOOD_SECONDS, HOME)
+    assert limit.take_token(b"flood", REFUSAL_DELAY_MIN + FLOOD_SECONDS, HOME)
 
 
 def test_single_refusal_has_a_deadline():
@@ -58,7 +58,7 @@ def test_single_refusal_has_a_deadline():
 def test_no_client_is_forgotten_while_there_is_room(monkeypatch):
     monkeypatch.setattr(rate_limit, "CLIENTS_MAX", 2)
     limit = RateLimit(8.0)
-    while limit.admits(b"ana", 0.0):
+    while limit.take_token(b"ana", 0.0):
         pass
-    limit.admits(b"bia", 0.0)
-    assert not limit.admits(b"ana", 0.0)
+    limit.take_token(b"bia", 0.0)
+    assert not limit.take_token(b"ana", 0.0)

@@ -62,7 +62,7 @@ replace("adjustments to each server", ClockFollower, "on_adjust", lambda self, m
 replace("protecting a name is a decision", write_admission, "DECISION_KINDS", {"moderate"})
 replace("private messages stay with their owner", Owners, "owned_at", lambda self, user, index: True)
 replace("contested requests are not admitted", NameRequests, "_is_contested", lambda self, request, time: False)
-replace("an earlier code takes the name back", Owners, "_find_earlier_owner", lambda self, user, code_hash: None)
+replace("an earlier code takes the name back", Owners, "_find_displaced_owner", lambda self, user, code_hash: None)
 replace("the sender is warned", write_admission, "warn_about_receiver", lambda request, source, chat, log: None)
 # Read the wall clock only once, at the start of a run.
 replace("wall clock followed", ApplicationClock, "follow_wall_clock", lambda self, now, wall: 0.0)

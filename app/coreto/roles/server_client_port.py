@@ -44,7 +44,7 @@ class ServerClients:
         incoming.source = TEACHER if may_change_members and incoming.service in MEMBERSHIP_CHANGES else source
         # Writes also count against the limit of their computer, except the teacher's.
         machine = source if incoming.is_write and source != TEACHER else ""
-        if not is_client or self._rate_limit.admits(connection, now, machine):
+        if not is_client or self._rate_limit.take_token(connection, now, machine):
             self._node.on_incoming(route, incoming, now, trusted=is_trusted)
         else:
             self._rate_limit.delay_refusal(connection, (route, incoming), now)

@@ -82,8 +82,8 @@ RENAMED_FUNCTIONS = {
         "note_owner": "on_owner_wrote",
     },
     "core.chat.protected_names": {
-        "_drop_earlier": "_drop_earlier_owners",
-        "_earlier_with": "_find_earlier_owner",
+        "_drop_earlier": "_drop_displaced_owners",
+        "_earlier_with": "_find_displaced_owner",
         "_judge_hoarding": "_check_name_limits",
         "_judge_unprotected": "_check_unprotected",
         "_put": "_set_owner",

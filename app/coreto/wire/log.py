@@ -10,15 +10,7 @@ secret *code*; the log holds only its hash. A user who has lost the code can *cl
 gets four digits, by which the teacher can grant it.
 
 Entries are never rewritten, so each must be applied by the rules of the version that logged it. A new field therefore
-has a default that means "as before":
-
-| in entries before `APPLY_VERSION` | |
-|---|---|
-| 2 | commands are `OldCommand` |
-| 5 | `ChannelCommand.keeps_creator` is false |
-| 8 | `uses_ids` is false; `ModerateCommand.text` is the address of the user's computer |
-| 9 | `RequestKey.is_from_broker` is always true |
-| 10 | `pins` and `hides_newcomers` are false; a login or protect has no `target` |
+has a default that means "as before". The table after `Entry` lists these fields.
 """
 
 from __future__ import annotations
@@ -77,8 +69,12 @@ class RequestKey(NamedTuple):
 
     @property
     def is_from_broker(self) -> bool:
-        """A broker sends only unanswered writes, so its `first_unanswered` is at most `seq`. A write that a client has
-        sent directly to a server is logged only once, so its key counts it as answered already: `seq` + 1."""
+        """Whether the write came through a broker, and not directly from a client to a server.
+
+        A broker sends only unanswered writes. `seq=7, first_unanswered=5` says: "this is write 7; I may still send
+        5, 6 and 7 again, so keep their results". A direct write is logged only once, and no result need be kept. So
+        its key counts it as answered already: `seq=7, first_unanswered=8`.
+        """
         return self.first_unanswered <= self.seq
 
 
@@ -108,7 +104,8 @@ class Command(msgspec.Struct, frozen=True, array_like=True, tag=3):
     | protect | protects a name | the name | (*) | the hash of the code |
     | claim | asks the teacher for a name | the name | | the hash of the new code |
 
-    (*) The user again, if the user may take the name of a former channel.
+    (*) Usually empty. If a channel `bob` was renamed or deleted, a login as `bob` has "bob" here too, which permits the
+    user to take that name. Old entries lack the permission, and so are refused again when the log is replayed.
 
     The kinds `place`, `change_channel` and `moderate` have subclasses, below.
     """
@@ -133,8 +130,11 @@ class SourcedCommand(Command, frozen=True, array_like=True, tag=7):
 
 
 class MarkedCommand(SourcedCommand, frozen=True, array_like=True, tag=8):
-    """A command that protects a name, or a message with two flags. They are logged with it because the protection of a
-    name can end, and the message must stay private, or the teacher's."""
+    """A command that protects a name, or a message that is the teacher's or private.
+
+    For example, Ana writes to Bia, whose name is protected: `is_private` is true. Later the teacher frees the name, and
+    somebody else takes it. The flag in the log still keeps the text from that person.
+    """
 
     by_teacher: bool = False
     """Whether the name `user` belongs to the teacher."""
@@ -227,6 +227,17 @@ class Entry(msgspec.Struct, frozen=True, array_like=True):
         | ModerateCommand
         | Config
     )
+
+
+# What the entries of an old log lack:
+#
+# | written before `APPLY_VERSION` | difference |
+# |---|---|
+# | 2 | commands are `OldCommand` |
+# | 5 | `ChannelCommand.keeps_creator` is false |
+# | 8 | `uses_ids` is false; `ModerateCommand.text` is the address of the user's computer |
+# | 9 | `RequestKey.is_from_broker` is always true |
+# | 10 | `pins` and `hides_newcomers` are false; a login or protect has no `target` |
 
 
 class Batch(msgspec.Struct, frozen=True, array_like=True):

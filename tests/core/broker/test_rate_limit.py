@@ -24,7 +24,7 @@ def rate_limit():
 
 
 def admitted(rate_limit, count, now, client=b"ana"):
-    return sum(rate_limit.admits(client, now) for _ in range(count))
+    return sum(rate_limit.take_token(client, now) for _ in range(count))
 
 
 def test_burst_of_requests_is_allowed(rate_limit):
@@ -43,7 +43,7 @@ def test_client_can_send_at_most_one_burst_after_a_pause(rate_limit):
 
 def test_each_client_has_its_own_limit(rate_limit):
     admitted(rate_limit, 1000, 0.0)
-    assert rate_limit.admits(b"bia", 0.0)
+    assert rate_limit.take_token(b"bia", 0.0)
 
 
 def test_requests_are_not_limited_if_no_rate_is_set():
@@ -86,8 +86,8 @@ def test_refusals_are_sent_immediately_if_too_many_are_waiting(rate_limit):
 def test_least_recently_active_client_is_removed_first(rate_limit):
     admitted(rate_limit, 1000, 0.0)
     for number in range(CLIENTS_MAX):
-        rate_limit.admits(str(number).encode(), 0.0)
-    assert rate_limit.admits(b"ana", 0.0)
+        rate_limit.take_token(str(number).encode(), 0.0)
+    assert rate_limit.take_token(b"ana", 0.0)
 
 
 def written(rate_limit, clients, seconds, each=2):
@@ -97,7 +97,7 @@ def written(rate_limit, clients, seconds, each=2):
         now = moment / 10
         for client in clients:
             for _ in range(each):
-                if rate_limit.admits(client, now, "10.0.0.7"):
+                if rate_limit.take_token(client, now, "10.0.0.7"):
                     count += 1
                 else:
                     rate_limit.delay_refusal(client, "", now)
@@ -112,23 +112,23 @@ def test_writes_of_all_connections_from_one_machine_are_limited_together(rate_li
 def test_connections_from_one_machine_have_separate_limits_for_reads(rate_limit):
     clients = [str(number).encode() for number in range(50)]
     written(rate_limit, clients, 20)
-    assert rate_limit.admits(b"ana", 20.0)
+    assert rate_limit.take_token(b"ana", 20.0)
 
 
 def test_client_can_write_while_others_on_its_machine_exceed_the_rate_limit(rate_limit):
     clients = [str(number).encode() for number in range(50)]
     written(rate_limit, clients, 20)
-    assert all(rate_limit.admits(b"ana", 20 + second, "10.0.0.7") for second in range(10))
+    assert all(rate_limit.take_token(b"ana", 20 + second, "10.0.0.7") for second in range(10))
 
 
 def test_refused_connection_may_write_again_after_a_pause(rate_limit):
     clients = [str(number).encode() for number in range(50)]
     written(rate_limit, clients, 20)
     rested = 20 + REFUSAL_DELAY_MAX + FLOOD_SECONDS
-    assert rate_limit.admits(clients[0], rested, "10.0.0.7")
+    assert rate_limit.take_token(clients[0], rested, "10.0.0.7")
 
 
 def test_each_machine_has_its_own_limit(rate_limit):
     clients = [str(number).encode() for number in range(50)]
     written(rate_limit, clients, 20)
-    assert rate_limit.admits(b"bia", 20.0, "10.0.0.8")
+    assert rate_limit.take_token(b"bia", 20.0, "10.0.0.8")

@@ -18,7 +18,7 @@ class Role:
 
     def hear(self, cluster, *, was_served=False):
         """Return what becomes of a server that sends a heartbeat."""
-        if self.machine.admits(cluster, self.now, was_served=was_served):
+        if self.machine.on_heartbeat(cluster, self.now, was_served=was_served):
             return "served"
         return "stops" if self.machine.must_stop(cluster) else "waits"
 

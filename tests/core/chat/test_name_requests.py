@@ -86,7 +86,7 @@ def test_admitted_device_gets_the_earlier_messages_once_it_is_confirmed(room):
 
 
 def test_first_code_outlasts_any_number_of_admissions(room, monkeypatch):
-    monkeypatch.setattr(protected_names, "EARLIER_OWNERS_MAX", 2)
+    monkeypatch.setattr(protected_names, "DISPLACED_OWNERS_MAX", 2)
     for code in (OTHER, THIRD, new_code()):
         room.admit(code)
     assert room.protect("ana", OTHER) == "name_protected"

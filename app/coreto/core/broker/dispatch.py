@@ -122,7 +122,7 @@ class Dispatch:
         connection = route[0]
         is_write = incoming.is_write
         writing_machine = source if is_write and source != TEACHER else ""
-        if not self._rate_limit.admits(connection, now, writing_machine):
+        if not self._rate_limit.take_token(connection, now, writing_machine):
             self._rate_limit.delay_refusal(connection, (route, incoming), now)
         elif isinstance(incoming.request, Refused):
             self._reply(route, incoming, refusal_data(incoming.request, self._catalogue) | self._epoch_data(), now)
@@ -466,7 +466,7 @@ class Dispatch:
     def _check_cluster(self, link: bytes, ready: Ready, now: float) -> bool:
         """Return whether the sender of a heartbeat belongs to the cluster that is served from now on."""
         previous_cluster = self._served.cluster
-        if not self._served.admits(ready.cluster, now, was_served=ready.was_served):
+        if not self._served.on_heartbeat(ready.cluster, now, was_served=ready.was_served):
             if self._served.must_stop(ready.cluster):
                 self._refuse_server(link, ready)
             return False

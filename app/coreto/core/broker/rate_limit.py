@@ -66,8 +66,8 @@ class RateLimit(Generic[Refusal]):
         """A heap, by the time at which they are due."""
         self._tie_breakers = itertools.count()
 
-    def admits(self, client: bytes, now: float, writing_machine: str = "") -> bool:
-        """Return whether to accept a client's request. If so, take a token for it. `writing_machine`: the client's
+    def take_token(self, client: bytes, now: float, writing_machine: str = "") -> bool:
+        """Take a token for a request; return False if there is none for it. `writing_machine`: the client's
         computer, if the request is a write."""
         if self._rate <= 0:
             return True

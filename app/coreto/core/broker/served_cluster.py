@@ -1,17 +1,25 @@
 """Decides which cluster a broker or a reference serves: only one at a time (rule M7 of docs/design/replication.md).
 
-A broker that gave requests to two clusters would lose messages: each cluster stores only its own. `coreto up` tells its
-broker and its reference the id of its cluster. Any other broker or reference serves the first cluster that it hears
-from. It serves a different one only after all servers of the first have been silent for `REPLACE_AFTER` seconds. So a
-cluster can be replaced without restarting the broker and the reference.
+A broker that gave requests to two clusters would lose messages: each cluster stores only its own. `coreto up` gives its
+broker and its reference (the registry of servers) the id of its cluster, which is then fixed. Any other broker or
+reference learns its cluster from the servers' heartbeats, by three rules. In the examples, `heartbeat_timeout` is 2 s.
 
-After a restart, a broker may hear a new cluster before the one that it served until then. So every heartbeat says
-whether its sender has been served since it started. If it has, its cluster is served immediately, otherwise only after
-`heartbeat_timeout` seconds.
+1. A cluster can be replaced without restarting the broker, once it has been silent for `REPLACE_AFTER` seconds.
 
-A server of another cluster should stop, and tell its user why. But if the served cluster was stopped a moment ago, the
-other one is probably its replacement, and must wait. So its servers are told to stop only if the served cluster is
-still alive `heartbeat_timeout` seconds after they arrived.
+        0 s  The last heartbeat of A, which is served.
+        3 s  The first heartbeat of B. It waits.
+       10 s  B is served.
+
+2. A broker that has restarted prefers the cluster that it served before. So each heartbeat says whether its sender has
+   been served since it started (`was_served`). If not, its cluster must wait for `heartbeat_timeout` seconds.
+
+        0 s  The broker restarts, and hears the new cluster B first. B waits.
+        1 s  A heartbeat of A, with `was_served`. A is served at once. Without A, B would have been served at 2 s.
+
+3. The servers of a waiting cluster must stop, and tell their user why, if the served cluster proves to be alive.
+
+        0 s  The first heartbeat of B. It waits: A may have been stopped a moment ago, and B be its replacement.
+        2 s  Another heartbeat of A. Both have been alive for `heartbeat_timeout` seconds, so B must stop.
 """
 
 from __future__ import annotations
@@ -51,15 +59,22 @@ class ServedCluster:
         """The id of the cluster, or an empty string if none is served yet."""
         return self._cluster
 
-    def admits(self, cluster: str, now: float, *, was_served: bool) -> bool:
-        """Handle a heartbeat from a server of `cluster`, and return whether this cluster is served."""
-        if cluster != self._cluster and not self.is_free_for(cluster, now, was_served=was_served):
-            return False
-        self.serve(cluster, now)
-        return True
+    def on_heartbeat(self, cluster: str, now: float, *, was_served: bool) -> bool:
+        """Handle a heartbeat from a server of `cluster`, and return whether this cluster is served from now on."""
+        if cluster == self._cluster or self.on_waiting_heartbeat(cluster, now, was_served=was_served):
+            self.serve(cluster, now)
+            return True
+        return False
 
-    def is_free_for(self, cluster: str, now: float, *, was_served: bool) -> bool:
-        """Record a heartbeat of `cluster`, which is not served yet, and return whether it may be served from now on."""
+    def on_waiting_heartbeat(self, cluster: str, now: float, *, was_served: bool) -> bool:
+        """Record a heartbeat of `cluster`, which is not served yet, and return whether its wait is over."""
+        waiting = self._record_waiting(cluster, now)
+        is_served_cluster_gone = not self._is_fixed and now - self._last_heartbeat_at >= REPLACE_AFTER  # rule 1
+        has_waited_long_enough = was_served or now - waiting.since >= self._heartbeat_timeout  # rule 2
+        return is_served_cluster_gone and has_waited_long_enough
+
+    def _record_waiting(self, cluster: str, now: float) -> WaitingCluster:
+        """Note that a cluster still waits. If its heartbeats had stopped, its wait begins again."""
         waiting = self._waiting.get(cluster)
         if waiting is None or now - waiting.last_heartbeat_at > self._heartbeat_timeout:
             self._waiting.pop(cluster, None)
@@ -68,16 +83,15 @@ class ServedCluster:
                 del self._waiting[oldest]
             waiting = self._waiting[cluster] = WaitingCluster(since=now, last_heartbeat_at=now)
         waiting.last_heartbeat_at = now
-        is_served_cluster_gone = not self._is_fixed and now - self._last_heartbeat_at >= REPLACE_AFTER
-        has_waited_long_enough = now - waiting.since >= self._heartbeat_timeout
-        return is_served_cluster_gone and (was_served or has_waited_long_enough)
+        return waiting
 
     def serve(self, cluster: str, now: float) -> None:
+        """Make `cluster` the served one, and note that it is alive."""
         self._cluster = cluster
         self._last_heartbeat_at = now
 
     def must_stop(self, cluster: str) -> bool:
-        """Return whether the servers of `cluster`, which is waiting, must stop."""
+        """Return whether the servers of `cluster`, which is waiting, must stop (rule 3)."""
         if self._is_fixed:
             return True
         seconds_both_were_alive = self._last_heartbeat_at - self._waiting[cluster].since

@@ -5,9 +5,15 @@ to a channel is stored under its *id*, the log index at which it was created. Th
 to the current name.
 
 A *conversation* (`place`, in the protocol) is a channel, or a user with @ in front. The empty name means all of them.
+The table `places` says how far each user has read each conversation. The *topic* of a channel is the line of text that
+describes it. For example, the channel `a` is created at log index 7, and renamed to `b`:
 
-Each command in the log has the version of the rules by which it is applied. Those before version 8 stored read
-positions under names, and an old log still has them. The first command that uses ids moves all these rows.
+    channels      "a" -> gone, renamed to "b"        "b" -> its creator and topic; its messages stay under "a"
+    channel_ids   7 -> "b"
+    places        ("ana", _ID_PREFIX + "7") -> how far Ana has read
+
+Old logs. Each command in the log is applied by the rules of the version that wrote it. Those before version 8 stored
+read positions under the names of channels. The first command that uses ids moves all these rows (`begin_using_ids`).
 """
 
 from __future__ import annotations
@@ -31,8 +37,8 @@ class ChannelRow(NamedTuple):
 
     creator: str
     """Empty if the channel belongs to everybody."""
-    about: str
-    """The topic of the channel; or its new name, if it was renamed."""
+    topic_or_new_name: str
+    """The topic while the channel exists. Once it is gone, see `renamed_to`."""
     messages_key: str
     """The key of its messages in the table `messages`; empty if the channel was renamed or deleted."""
 
@@ -45,17 +51,23 @@ class ChannelRow(NamedTuple):
         """Whether the channel was renamed or deleted."""
         return not self.messages_key
 
+    @property
+    def renamed_to(self) -> str:
+        """The name that the channel got next; empty if it still has this one, or was deleted."""
+        return self.topic_or_new_name if self.is_gone else ""
+
 
 class ChannelIdentity(NamedTuple):
     """A row of the table `channel_ids`."""
 
     name: str
     """The current name, or an empty string if the channel was deleted."""
-    renamed: int = 0
+    renamed_at: int = 0
     """The log index of the latest change of name, or 0."""
-    author: str = ""
-    """The user who set the topic at the log index `position`, if known."""
-    position: int = 0
+    topic_author: str = ""
+    """The user who set the topic, if known."""
+    topic_set_at: int = 0
+    """The log index at which the topic was set, or 0."""
 
 
 class ReadPosition(NamedTuple):
@@ -77,7 +89,7 @@ def has_channel_row(tables: Tables, name: str) -> bool:
 def channel_row(tables: Tables, name: str) -> ChannelRow:
     """Return the row of a name. A channel from an old log has none, and gets the defaults."""
     value = tables.get("channels", (name,))
-    return ChannelRow.decode(value) if value else ChannelRow(creator="", about="", messages_key=name)
+    return ChannelRow.decode(value) if value else ChannelRow(creator="", topic_or_new_name="", messages_key=name)
 
 
 def unique_messages_key(name: str, index: int) -> str:
@@ -92,13 +104,22 @@ def identity_of(tables: Tables, channel_id: int, name: str) -> ChannelIdentity:
 
 
 def place_key(tables: Tables, conversation: str) -> str:
-    """Return the key of an existing conversation in the table `places`."""
-    topic = None if conversation.startswith("@") else find_channel(tables, conversation)
-    if topic is None:
-        return conversation
-    if tables.get("channel_ids", (topic.created,)) is None:
-        tables.put("channel_ids", (topic.created,), ChannelIdentity(conversation))
-    return f"{_ID_PREFIX}{topic.created}"
+    """Return the key of an existing conversation in the table `places`: the id of a channel, or else the name."""
+    channel_id = _channel_id(tables, conversation)
+    return conversation if channel_id is None else f"{_ID_PREFIX}{channel_id}"
+
+
+def ensure_identity(tables: Tables, conversation: str) -> None:
+    """Give a channel its row in `channel_ids`, unless it has one, so that its `place_key` leads back to its name."""
+    channel_id = _channel_id(tables, conversation)
+    if channel_id is not None and tables.get("channel_ids", (channel_id,)) is None:
+        tables.put("channel_ids", (channel_id,), ChannelIdentity(conversation))
+
+
+def _channel_id(tables: Tables, conversation: str) -> int | None:
+    """Return None if the conversation is not a channel."""
+    channel = None if conversation.startswith("@") else find_channel(tables, conversation)
+    return None if channel is None else channel.created
 
 
 def read_positions(tables: Tables, rows: Iterable[tuple[Key, Value]]) -> dict[str, ReadPosition]:
@@ -109,7 +130,7 @@ def read_positions(tables: Tables, rows: Iterable[tuple[Key, Value]]) -> dict[st
         if conversation is None:
             continue
         position = ReadPosition._make(map(int, value))
-        # Before version 8, a renamed channel may have two rows.
+        # Before version 8, a user who read a channel before and after its renaming got a row for each name. Merge them.
         other = positions.get(conversation, ReadPosition())
         newest = other if other.changed > position.changed else position
         positions[conversation] = newest._replace(read=max(other.read, position.read))
@@ -128,6 +149,7 @@ def begin_using_ids(tables: Tables) -> None:
         tables.put("places", key, None)
     for user, rows in rows_by_user.items():
         for conversation, position in read_positions(tables, rows).items():
+            ensure_identity(tables, conversation)
             tables.put("places", (user, place_key(tables, conversation)), position)
 
 
@@ -140,8 +162,6 @@ def _current_name(tables: Tables, key: str) -> str | None:
         return identity_of(tables, channel_id, "").name or None
     # The key is a name from before version 8: follow the chain of renamings.
     name = key
-    row = channel_row(tables, name)
-    while row.is_gone and row.about:
-        name = row.about
-        row = channel_row(tables, name)
+    while new_name := channel_row(tables, name).renamed_to:
+        name = new_name
     return name if channel_exists(tables, name) else None

@@ -25,6 +25,7 @@ from coreto.core.chat.channels import (
     ChannelRow,
     begin_using_ids,
     channel_row,
+    ensure_identity,
     has_channel_row,
     identity_of,
     place_key,
@@ -95,7 +96,7 @@ class Chat:
         row = self.tables.get("channels", (topic,))
         if row is None:
             return topic
-        _creator, _about, key = row  # a `ChannelRow`; making one would slow down every message
+        _creator, _topic_or_new_name, key = row  # a `ChannelRow`; making one would slow down every message
         return str(key)
 
     def _execute(self, index: int, entry: Entry, command: Command) -> Outcome:
@@ -107,8 +108,8 @@ class Chat:
             return outcome
         if isinstance(command, _COMMANDS_WITH_MACHINE) and command.machine:
             self._record_machine(command.user, command.machine, is_login=command.kind == "login")
-        if command.user in self.owners.requests.by_user:
-            self.owners.requests.on_owner_wrote(command.user)
+        if command.user in self.owners.claims.by_user:
+            self.owners.claims.on_owner_wrote(command.user)
         return outcome
 
     def _execute_other(self, index: int, entry: Entry, command: Command) -> Outcome:
@@ -163,7 +164,11 @@ class Chat:
                 return refused("user_unknown", index)
         elif conversation and not channel_exists(self.tables, conversation):
             return refused("channel_unknown", index)
-        key = (command.user, place_key(self.tables, conversation) if command.uses_ids else conversation)
+        if command.uses_ids:
+            ensure_identity(self.tables, conversation)
+            key = (command.user, place_key(self.tables, conversation))
+        else:
+            key = (command.user, conversation)
         read_index, joined_index, _changed_index = self.tables.get("places", key) or (0, 0, 0)
         if command.joined is not None:
             joined_index = index if command.joined else 0
@@ -242,7 +247,8 @@ class Chat:
         if isinstance(command, ChannelCommand):
             is_name_reused = has_channel_row(self.tables, channel)
             key = unique_messages_key(channel, index) if is_name_reused else channel
-            self.tables.put("channels", (channel,), ChannelRow(creator=command.user, about="", messages_key=key))
+            row = ChannelRow(creator=command.user, topic_or_new_name="", messages_key=key)
+            self.tables.put("channels", (channel,), row)
         return succeeded(index)
 
     def _name_conflict(self, name: str) -> str:
@@ -257,10 +263,10 @@ class Chat:
         """Change or delete a channel. The messages of a renamed channel stay under the key of its old name."""
         channel = command.target
         user = command.user
-        topic = find_channel(self.tables, channel)
+        topic_row = find_channel(self.tables, channel)
         if not user_exists(self.tables, user):
             return refused("sender_unknown", index)
-        if topic is None:
+        if topic_row is None:
             return refused("channel_unknown", index)
         row = channel_row(self.tables, channel)
         if row.creator not in ("", user) and not command.by_teacher:
@@ -268,26 +274,36 @@ class Chat:
         if not command.keeps_creator:
             row = row._replace(creator=user)
         if command.change == "topic":
-            return self._set_channel_topic(index, command, topic.created, row)
-        if not row.creator and not command.by_teacher:
-            return refused("channel_of_all", index)
-        if not command.by_teacher and self.owners.is_admitted(user) and not self.owners.owned_at(user, topic.created):
-            return refused("not_creator", index)  # an earlier owner of the name created the channel
+            return self._set_channel_topic(index, command, topic_row.created, row)
+        return self._rename_or_remove_channel(index, command, topic_row, row)
+
+    def _rename_or_remove_channel(
+        self, index: int, command: ChannelCommand, topic_row: TopicRow, row: ChannelRow
+    ) -> Outcome:
+        channel = command.target
+        channel_id = topic_row.created
+        new_name = command.text  # empty for a removal
+        if not command.by_teacher:
+            if not row.creator:
+                return refused("channel_of_all", index)
+            # The teacher has passed the creator's name to this device unchecked, after the channel was created.
+            if self.owners.is_admitted(command.user) and not self.owners.owned_at(command.user, channel_id):
+                return refused("not_creator", index)
         if command.change == "rename":
-            if rule := self._name_conflict(command.text):
+            if rule := self._name_conflict(new_name):
                 return refused(rule, index)
-            self.tables.put("topics", ("channel", command.text), topic)
-            self.tables.put("channels", (command.text,), row)
+            self.tables.put("topics", ("channel", new_name), topic_row)
+            self.tables.put("channels", (new_name,), row)
         self.tables.put("topics", ("channel", channel), None)
-        self.tables.put("channels", (channel,), ChannelRow(creator="", about=command.text, messages_key=""))
-        self._update_identity(index, command, topic.created)
+        self.tables.put("channels", (channel,), ChannelRow(creator="", topic_or_new_name=new_name, messages_key=""))
+        self._update_identity(index, command, channel_id)
         return succeeded(index)
 
     def _set_channel_topic(self, index: int, command: ChannelCommand, channel_id: int, row: ChannelRow) -> Outcome:
         is_pinned = self.tables.get("pinned_topics", (channel_id,)) is not None
         if is_pinned and not command.by_teacher:
             return refused("topic_pinned", index)
-        self.tables.put("channels", (command.target,), row._replace(about=command.text))
+        self.tables.put("channels", (command.target,), row._replace(topic_or_new_name=command.text))
         self._update_identity(index, command, channel_id)
         if command.pins:
             self.tables.put("pinned_topics", (channel_id,), (index,))
@@ -301,7 +317,7 @@ class Chat:
             return
         identity = identity_of(self.tables, channel_id, command.target)
         if command.change == "topic":
-            identity = identity._replace(author=command.user, position=index)
+            identity = identity._replace(topic_author=command.user, topic_set_at=index)
         else:
-            identity = identity._replace(name=command.text, renamed=index)
+            identity = identity._replace(name=command.text, renamed_at=index)
         self.tables.put("channel_ids", (channel_id,), identity)

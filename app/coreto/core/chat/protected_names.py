@@ -1,23 +1,27 @@
 """Protected names: who may write and read as a user (replication.md §7, "Protected names").
 
-A user *protects* a name with a secret *code*, and is its *owner* from then on. The *teacher*, who runs the cluster, can
-give the name a new code, pass it to a device that has asked for it (a *claim*), or *free* it, so that it has no owner.
+A user *protects* a name with a secret *code*, and is its *owner* from then on. A device that lacks the code can *claim*
+the name with a new one (a `NameRequest`), and shows four digits. The *teacher*, who runs the cluster, *confirms* one
+claim by its digits, or *admits* claims without comparing them. The teacher can also make a new code, or *free* a name.
 
-Theory of operation. The table `owners` has the hash of the code of each protected name. It changes only through the
-log. `Owners.check` is the one guard: a server calls it before it answers a read, and the coordinator before a write
-enters the log. `core.server.teacher_decisions` makes sure that the table is current then.
+                  protect                admit
+    UNPROTECTED ----------> PROTECTED ---------> ADMITTED
+                <----------           <---------
+                   free                confirm, a new code, or `protect` by the original owner
 
-A direct message to a protected name is marked as private in the log. Its text is shown only to a sender or receiver who
-owned their name already when it was written. So the next owner of a freed name does not get it.
-
-A device that the teacher has *admitted* without comparing its digits (see `name_requests`) counts as such a next owner.
-The one before it is kept in `earlier_owners`, and takes the name back with `protect`. An older code beats a newer one,
-until the teacher confirms a device or makes a new code. (Such an *earlier* owner is not a *former* one: that is who had
-a name when it was freed.) For example:
+An admitted device might be an impostor. So the owner before it is only *displaced*, and can take the name back with the
+old code. If several owners were displaced in turn, the oldest is the *original* owner, and an older code always wins.
 
     index 10  Ana protects "ana" with the code A.
     index 50  The teacher admits a device with the code B. It can use the name, but not read older private messages.
     index 60  Ana sends `protect` with A. The name is hers again, and B is refused.
+
+A direct message to a protected name is marked as private in the log. Its text is shown only to a sender or receiver who
+owned their name already when it was written. So the next owner of a freed name does not get it.
+
+The table `owners` has the hash of the code of each protected name, and changes only through the log. `Owners.check` is
+the one guard: a server calls it before it answers a read, and the coordinator before a write enters the log.
+`core.server.teacher_decisions` makes sure that the table is current then.
 
 Wrong codes are not counted, because a classmate could use such a count to lock the owner out. A code is too long to be
 guessed.
@@ -40,7 +44,7 @@ NAMES_MAX = 2_000
 """Maximum protected names. The teacher can protect more."""
 NAMES_PER_MACHINE = 10
 """Maximum names that are protected from one computer."""
-EARLIER_OWNERS_MAX = 40
+DISPLACED_OWNERS_MAX = 40
 """Maximum codes that can take one name back: the first one, and the latest ones."""
 
 
@@ -51,6 +55,7 @@ class Owner(NamedTuple):
     since: int
     """The log index at which this person protected the name. A new code does not change it."""
     machine: str = ""
+    """The address of the computer from which they did."""
     is_teacher: int = 0
     """1 if one of the teacher's programs protected the name. They all can use it without the code."""
 
@@ -63,11 +68,11 @@ class Owners:
         self._owners = {str(user): Owner._make(row) for (user,), row in tables.resident("owners").items()}
         self._lookalikes: Lookalikes | None = None
         """Finds names that look like a protected one. Built when needed, and dropped when the owners change."""
-        self._earlier_owners: dict[str, list[Owner]] = {}
-        """The owners before each admitted device, the first one first."""
+        self._displaced_owners: dict[str, list[Owner]] = {}
+        """The displaced owners of each admitted name, the original owner first. Stored in `earlier_owners`."""
         for (user, since), (code_hash, machine) in sorted(tables.resident("earlier_owners").items()):
-            self._earlier_owners.setdefault(str(user), []).append(Owner(code_hash, int(since), machine))
-        self.requests = NameRequests(tables)
+            self._displaced_owners.setdefault(str(user), []).append(Owner(code_hash, int(since), machine))
+        self.claims = NameRequests(tables)
 
     def names(self) -> list[str]:
         return sorted(self._owners)
@@ -88,15 +93,15 @@ class Owners:
 
     def is_admitted(self, user: str) -> bool:
         """Whether a name is with a device that the teacher has admitted, but not confirmed."""
-        return user in self._earlier_owners
+        return user in self._displaced_owners
 
     def was_freed(self, user: str) -> bool:
         """Whether a name was freed, and its owner of that time does not have it again."""
-        former_owner = self._former_owner(user)
-        return former_owner is not None and former_owner.since != self.since(user)
+        owner_when_freed = self._owner_when_freed(user)
+        return owner_when_freed is not None and owner_when_freed.since != self.since(user)
 
-    def _former_owner(self, user: str) -> Owner | None:
-        """Return who had a name when it was last freed."""
+    def _owner_when_freed(self, user: str) -> Owner | None:
+        """Return who had a name when it was last freed, or None if it never was."""
         row = self._tables.get("former_owners", (user,))
         if row is None:
             return None
@@ -109,38 +114,46 @@ class Owners:
         """Raise `RefusalError` if a request may not use the name of its user."""
         service = incoming.service
         if service not in USER_FIELDS:
-            return
+            return  # this kind of request acts for no user
         user = getattr(incoming.request, USER_FIELDS[service])
         owner = self._owners.get(user)
-        if owner is None:
-            if user:
-                self._check_unprotected(user, incoming)
-            return
-        if compare_digest(owner.code_hash, incoming.code_hash):
-            return
-        if self._find_earlier_owner(user, incoming.code_hash):
-            if service != "protect":  # which takes the name back
-                raise RefusalError("name_admitted", user=user)
-            return
-        is_teacher_using_own_name = owner.is_teacher and incoming.source == TEACHER
-        if not is_teacher_using_own_name or service == "protect":
-            raise RefusalError("name_protected", user=user)
+        if owner is not None:
+            self._check_protected(user, owner, incoming)
+        elif user:
+            self._check_unprotected(user, incoming)
 
-    def _find_earlier_owner(self, user: str, code_hash: str) -> Owner | None:
-        for owner in self._earlier_owners.get(user, ()):
+    def _check_protected(self, user: str, owner: Owner, incoming: Incoming) -> None:
+        """Allow the owner; a displaced owner who takes the name back; and the teacher under the teacher's own name."""
+        has_current_code = compare_digest(owner.code_hash, incoming.code_hash)
+        if has_current_code:
+            return
+        is_protect = incoming.service == "protect"
+        if self._find_displaced_owner(user, incoming.code_hash):
+            is_allowed = is_protect
+            rule = "name_admitted"
+        else:
+            is_teacher_using_own_name = bool(owner.is_teacher) and incoming.source == TEACHER
+            is_allowed = is_teacher_using_own_name and not is_protect
+            rule = "name_protected"
+        if not is_allowed:
+            raise RefusalError(rule, user=user)
+
+    def _find_displaced_owner(self, user: str, code_hash: str) -> Owner | None:
+        for owner in self._displaced_owners.get(user, ()):
             if compare_digest(owner.code_hash, code_hash):
                 return owner
         return None
 
     def _check_unprotected(self, user: str, incoming: Incoming) -> None:
-        # Somebody who uses a name already keeps it, whatever names others protect.
+        """Refuse a new name that looks like a protected one, a `protect` beyond the limits, and an obsolete code."""
+        # Only new users are compared: somebody who uses a name already keeps it, whatever names others protect.
         if self._owners and incoming.is_write and not user_exists(self._tables, user):
             self._lookalikes = self._lookalikes or Lookalikes(self._owners)
             if similar_name := self._lookalikes.of(user):
                 raise RefusalError("name_similar", user=user, other=similar_name)
         if incoming.service == "protect":
             self._check_name_limits(incoming.source)
-        elif incoming.code_hash:  # the sender must not go on believing that the name is protected
+        elif incoming.code_hash:  # the sender has a code, and so has not noticed that the name was freed
             raise RefusalError("name_freed", user=user)
 
     def _check_name_limits(self, source: str) -> None:
@@ -154,23 +167,26 @@ class Owners:
     # Applying the log.
 
     def protect(self, index: int, command: MarkedCommand) -> None:
-        """Give a name its owner, unless it has one. Its last owner gets their private messages back."""
-        if earlier_owner := self._find_earlier_owner(command.user, command.text):
-            self._drop_earlier_owners(command.user, from_index=earlier_owner.since)
-            self._set_owner(command.user, earlier_owner)
-        if command.user in self._owners:
-            return
-        former_owner = self._former_owner(command.user)
-        since = former_owner.since if former_owner and former_owner.code_hash == command.text else index
-        self._set_owner(command.user, Owner(command.text, since, command.machine, int(command.by_teacher)))
+        """Apply a `protect`. If the name has an owner, only a displaced owner changes anything."""
+        user = command.user
+        code_hash = command.text
+        displaced_owner = self._find_displaced_owner(user, code_hash)
+        if displaced_owner is not None:  # takes the name back; all newer codes become void
+            self._drop_displaced_owners(user, from_index=displaced_owner.since)
+            self._set_owner(user, displaced_owner)
+        elif user not in self._owners:
+            # Whoever protects a freed name again with the same code gets their private messages back.
+            owner_when_freed = self._owner_when_freed(user)
+            since = owner_when_freed.since if owner_when_freed and owner_when_freed.code_hash == code_hash else index
+            self._set_owner(user, Owner(code_hash, since, command.machine, int(command.by_teacher)))
 
     def claim(self, index: int, time: float, command: SourcedCommand) -> int:
-        """Store a request for a name, and return its digits. Raise `RefusalError` if it is not allowed."""
+        """Store a claim, and return its digits. Raise `RefusalError` if it is not allowed."""
         if command.user not in self._owners:
             raise RefusalError("request_needless")
         if self.is_teacher(command.user):
             raise RefusalError("request_teacher")
-        return self.requests.add(index, time, command)
+        return self.claims.add(index, time, command)
 
     def apply_decision(self, index: int, time: float, command: ModerateCommand) -> None:
         """Carry out a decision of the teacher, if it is about names. Raise `RefusalError` if it is not possible."""
@@ -180,13 +196,13 @@ class Owners:
         elif command.action == "code":
             self._set_owner(user, Owner(command.text, index))
         elif command.action == "confirm":
-            request = self.requests.find(user, command.number, time)
-            if request is None:
+            claim = self.claims.find(user, command.number, time)
+            if claim is None:
                 raise RefusalError("request_unknown")
-            self._confirm(user, request.code_hash)
+            self._confirm(user, claim.code_hash)
         elif command.action == "admit":
-            for request in self.requests.uncontested(time):
-                self._admit(index, request)
+            for claim in self.claims.uncontested(time):
+                self._admit(index, claim)
         elif command.action == "free" and user in self._owners:
             self._free(user)
         elif command.action == "free_all":
@@ -194,36 +210,38 @@ class Owners:
                 if not self.is_teacher(name):
                     self._free(name)
 
-    def _admit(self, index: int, request: NameRequest) -> None:
-        user = request.user
+    def _admit(self, index: int, claim: NameRequest) -> None:
+        """Pass a name to the device that claims it, and displace its owner."""
+        user = claim.user
         owner = self._owners[user]
-        if request.code_hash == owner.code_hash or self._find_earlier_owner(user, request.code_hash):
-            return  # this device has the name, or can take it: it asks to be confirmed
-        earlier_owners = self._earlier_owners.setdefault(user, [])
-        if len(earlier_owners) >= EARLIER_OWNERS_MAX:
-            dropped = earlier_owners.pop(1)  # the first owner always stays
+        if claim.code_hash == owner.code_hash or self._find_displaced_owner(user, claim.code_hash):
+            return  # this device has the name, or can take it back; its claim stays open for a `confirm`
+        displaced_owners = self._displaced_owners.setdefault(user, [])
+        if len(displaced_owners) >= DISPLACED_OWNERS_MAX:
+            dropped = displaced_owners.pop(1)  # the original owner always stays
             self._tables.put("earlier_owners", (user, dropped.since), None)
-        earlier_owners.append(owner)
+        displaced_owners.append(owner)
         self._tables.put("earlier_owners", (user, owner.since), (owner.code_hash, owner.machine))
-        self._set_owner(user, Owner(request.code_hash, index, request.machine))
-        self.requests.close(user)
+        self._set_owner(user, Owner(claim.code_hash, index, claim.machine))
+        self.claims.close(user)
 
     def _confirm(self, user: str, code_hash: str) -> None:
         """Give a name, with all its messages, the only code that works from now on."""
-        first_owner = self._end_disputes(user)
-        self._set_owner(user, first_owner._replace(code_hash=code_hash))
+        original_owner = self._end_disputes(user)
+        self._set_owner(user, original_owner._replace(code_hash=code_hash))
 
     def _end_disputes(self, user: str) -> Owner:
-        """End all requests for a name and all rights to take it back; return its first owner."""
-        first_owner = self._earlier_owners[user][0] if self.is_admitted(user) else self._owners[user]
-        self._drop_earlier_owners(user, from_index=0)
-        self.requests.close(user)
-        return first_owner
+        """Close all claims to a name, and forget its displaced owners. Return its original owner."""
+        original_owner = self._displaced_owners[user][0] if self.is_admitted(user) else self._owners[user]
+        self._drop_displaced_owners(user, from_index=0)
+        self.claims.close(user)
+        return original_owner
 
-    def _drop_earlier_owners(self, user: str, *, from_index: int) -> None:
-        for owner in self._earlier_owners.pop(user, ()):
+    def _drop_displaced_owners(self, user: str, *, from_index: int) -> None:
+        """Forget the displaced owners who got the name at this log index or later."""
+        for owner in self._displaced_owners.pop(user, ()):
             if owner.since < from_index:
-                self._earlier_owners.setdefault(user, []).append(owner)
+                self._displaced_owners.setdefault(user, []).append(owner)
             else:
                 self._tables.put("earlier_owners", (user, owner.since), None)
 

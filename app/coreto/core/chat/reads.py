@@ -146,15 +146,15 @@ def _channel_topics(after: str, last: str, chat: Chat) -> dict[str, dict[str, An
     rows_with_text: list[tuple[str, ChannelRow]] = []
     for (name,), value in rows:
         row = ChannelRow.decode(value)
-        if row.about and (row.is_gone or _visible_topic(str(name), chat)):
+        if row.renamed_to or (row.topic_or_new_name and _visible_topic(str(name), chat)):
             rows_with_text.append((str(name), row))
-    fitting = _count_fitting(row.about for _name, row in rows_with_text)
+    fitting = _count_fitting(row.topic_or_new_name for _name, row in rows_with_text)
     answer: dict[str, dict[str, Any]] = {}
     for name, row in rows_with_text[:fitting]:
-        if row.is_gone:
-            answer.setdefault("renamed", {})[name] = row.about
+        if row.renamed_to:
+            answer.setdefault("renamed", {})[name] = row.renamed_to
         else:
-            answer.setdefault("topics", {})[name] = row.about
+            answer.setdefault("topics", {})[name] = row.topic_or_new_name
             answer.setdefault("authors", {})[name] = _topic_author(name, chat)
     return answer
 
@@ -168,7 +168,7 @@ def _existing_channel(channel: str, chat: Chat) -> TopicRow:
 def _topic_author(channel: str, chat: Chat) -> dict[str, Any]:
     """Return who set the topic of a channel that has one."""
     channel_id = _existing_channel(channel, chat).created
-    author = identity_of(chat.tables, channel_id, channel).author or channel_row(chat.tables, channel).creator
+    author = identity_of(chat.tables, channel_id, channel).topic_author or channel_row(chat.tables, channel).creator
     is_pinned = chat.tables.get("pinned_topics", (channel_id,)) is not None
     return {"user": author, "by_teacher": is_pinned}
 
@@ -176,14 +176,15 @@ def _topic_author(channel: str, chat: Chat) -> dict[str, Any]:
 def _visible_topic(channel: str, chat: Chat) -> str:
     """Return the topic of an existing channel, or an empty string if it has none, or if it was erased or is hidden."""
     row = channel_row(chat.tables, channel)
-    topic = find_channel(chat.tables, channel)
-    if not row.about or topic is None:
+    text = row.topic_or_new_name
+    existing_channel = find_channel(chat.tables, channel)
+    if not text or existing_channel is None:
         return ""
-    identity = identity_of(chat.tables, topic.created, channel)
-    # Before version 8 the author was not stored, but only the creator could be it.
-    author = identity.author or row.creator
-    index = identity.position or topic.created
-    return "" if is_withheld(chat.tables, index, author, row.about) else row.about
+    identity = identity_of(chat.tables, existing_channel.created, channel)
+    # Logs before version 8 stored no author of a topic. Then only the creator of a channel could set it.
+    author = identity.topic_author or row.creator
+    index = identity.topic_set_at or existing_channel.created
+    return "" if is_withheld(chat.tables, index, author, text) else text
 
 
 # What the teacher learns in the reply to a decision.
@@ -264,7 +265,7 @@ def _channel_history(
 
 def _renaming_author(request: History, chat: Chat, log: ReplicatedLog) -> dict[str, str]:
     """Return the `author` of the latest renaming or of the removal of a channel, if it is known."""
-    index = identity_of(chat.tables, request.created, request.channel).renamed
+    index = identity_of(chat.tables, request.created, request.channel).renamed_at
     command = log.entries_in_batch_of(index)[index].body if index else None
     return {"author": command.user} if isinstance(command, Command) else {}
 

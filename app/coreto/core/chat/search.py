@@ -208,4 +208,4 @@ class _Search:
         if topic is None:
             return False
         original_name = self._chat.messages_key(channel).partition("\n")[0]  # see `unique_messages_key`
-        return original_name != channel or identity_of(self._tables, topic.created, channel).renamed > 0
+        return original_name != channel or identity_of(self._tables, topic.created, channel).renamed_at > 0

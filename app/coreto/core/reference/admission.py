@@ -45,7 +45,7 @@ class Admission:
     def check_cluster(self, request: RankRequest | Heartbeat, cluster: str, now: float) -> None:
         """Raise `RefusalError` if the sender's `cluster` is not served."""
         was_served = isinstance(request, Heartbeat)  # a server sends heartbeats only after it got a rank
-        if self.served.admits(cluster, now, was_served=was_served):
+        if self.served.on_heartbeat(cluster, now, was_served=was_served):
             return
         if not self.served.must_stop(cluster):
             raise RefusalError("no_coordinator")  # the server will ask again

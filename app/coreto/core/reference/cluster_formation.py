@@ -47,7 +47,7 @@ class ClusterFormation:
         """If another cluster is served, return the reply that tells the server to wait or to give up; else None."""
         if replica in self._initial_voters:
             return None
-        if self._served.is_free_for(_UNFORMED_CLUSTER, now, was_served=not self._initial_voters):
+        if self._served.on_waiting_heartbeat(_UNFORMED_CLUSTER, now, was_served=not self._initial_voters):
             return None
         if self._served.must_stop(_UNFORMED_CLUSTER):
             return {"status": "OK", "genesis": []}  # the server is not among the voters

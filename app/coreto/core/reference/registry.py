@@ -117,7 +117,7 @@ class Registry:
             address = _reachable_address(incoming.request.address, machine)
             incoming.request = msgspec.structs.replace(incoming.request, address=address)
 
-        if external and not self._admission.rate_limit.admits(external, now):
+        if external and not self._admission.rate_limit.take_token(external, now):
             self._admission.rate_limit.delay_refusal(external, (route, incoming), now)
             return
         rule = self._admission.silencing_rule(machine) if external else ""

@@ -186,7 +186,7 @@ class AdminRequests:
     def _name_request_status(self, now: float, *, for_teacher: bool) -> dict[str, Any]:
         """Return how many users wait for the teacher to give them a protected name, if any do. The teacher also gets
         their requests."""
-        requests = self._chat.owners.requests
+        requests = self._chat.owners.claims
         listed = requests.list_open(self._clock.read(now)) if requests.by_user else []
         if not listed:
             return {}

@@ -250,7 +250,7 @@ class JoinedServers(Worker):
             request = _request_decoder.decode(payload)
         except (UnframedError, *MALFORMED):
             return
-        if self._rate_limit.admits(route[0], now):
+        if self._rate_limit.take_token(route[0], now):
             self._requests.append((socket, route, request))
 
     def _answer_next(self, now: float) -> None:
