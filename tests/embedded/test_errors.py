@@ -5,8 +5,18 @@ import pickle
 import pytest
 
 import coreto
-from coreto import ArgumentError, Client, ClientError, ClosedError, LocalCluster, TimedOutError, UnreachableError
+from coreto import (
+    ArgumentError,
+    Client,
+    ClientError,
+    ClosedError,
+    LocalCluster,
+    RefusedError,
+    TimedOutError,
+    UnreachableError,
+)
 from coreto.client.chat import NetworkChat
+from coreto.core.client.session import Session
 from coreto.embedded.advice import with_arguments_for_flags
 from coreto.prompt.written_files import write_parts
 from tests.embedded.programs import run_python
@@ -56,6 +66,10 @@ def test_invalid_argument_of_a_method_is_named_and_the_client_goes_on(local, ana
         ("user", lambda: ana.protect(7)),
         ("limit", lambda: ana.history(channel=room, limit=-1)),
         ("after", lambda: ana.history(channel=room, after="3")),
+        ("id", lambda: ana.publish("ana", room, "oi", id=7)),
+        ("channel", lambda: ana.history(channel=[room])),
+        ("peer", lambda: ana.history(user="ana", peer=["bia"])),
+        ("user", lambda: ana.subscribe(user=["ana", "bia"])),
         ("progress", lambda: ana.search("ana", "oi", progress=True)),
         ("timeout", lambda: ana.subscribe(channel=room).receive("1")),
         ("command", lambda: local.execute(None)),
@@ -66,6 +80,29 @@ def test_invalid_argument_of_a_method_is_named_and_the_client_goes_on(local, ana
         assert isinstance(caught.value, ClientError)
     ana.publish("ana", room, "oi")
     assert len(ana.history(channel=room, after=0.0, limit=None)) == 1
+
+
+@pytest.mark.parametrize("service", ["publish", "message"])
+def test_unconfirmed_message_repeated_with_the_id_of_its_error_is_stored_once(ana, room, monkeypatch, service):
+    target = room if service == "publish" else "ana"
+    conversation = {"channel": room} if service == "publish" else {"user": "ana"}
+    send = getattr(ana, service)
+    on_answer = Session.on_answer
+
+    def lose_confirmation(session, token, _data, now, **options):
+        on_answer(
+            session, token, {"status": "erro", "code": "unknown", "rule": "unknown", "final": True}, now, **options
+        )
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Session, "on_answer", lose_confirmation)
+        with pytest.raises(RefusedError) as caught:
+            send("ana", target, room)
+    error = caught.value
+    assert error.code == "unknown"
+    assert f"repeat the call with `id={error.id!r}`" in str(error)
+    send("ana", target, room, id=error.id)
+    assert [message.id for message in ana.history(**conversation) if message.message == room] == [error.id]
 
 
 def test_unreachable_cluster_advises_an_argument_to_a_program_and_flags_at_the_prompt(monkeypatch):

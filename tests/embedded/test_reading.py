@@ -97,6 +97,11 @@ def test_limit_above_the_maximum_of_a_reply_is_kept(ana, room):
         assert texts_of(ana.search("ana", "w", places=[room], limit=limit)) == texts[-limit:]
 
 
+def test_history_after_a_seq_past_the_end_is_empty(ana, room):
+    ana.publish("ana", room, "oi")
+    assert ana.history(channel=room, after=2) == []
+
+
 @pytest.fixture
 def between_pages(ana, room, monkeypatch):
     """Fill two pages of the room's history. Return a list of functions to call when the first has been read."""

@@ -71,6 +71,12 @@ def check_callable(argument: str, value: object) -> None:
         raise ArgumentError(_("`{name}` must be a function; it is {value}.", name=argument, value=repr(value)))
 
 
+def check_one_name(argument: str, value: object) -> None:
+    """Reject a collection where one name is expected. The servers check the name itself."""
+    if isinstance(value, list | tuple | set | frozenset | dict):
+        check_type(argument, value, str)
+
+
 def whole_number(argument: str, value: object) -> int:
     """Return a number that is 0 or more. Like the servers, accept 3.0 for 3."""
     if isinstance(value, float) and value.is_integer():

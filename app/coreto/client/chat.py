@@ -138,6 +138,7 @@ class NetworkChat(Client):
         self._admin_lock = threading.Lock()
         for client in (self, self._poll_client, self.background, self._admin):
             client.is_command_line = is_command_line
+            client.serves_chat = True
             client.lists_all_conversations = False  # a prompt or a tab subscribes to each of them
         self._membership = Membership(shared_context, self._live_servers, timestamp, self._ask_as_admin)
         self._skips_reference_until = -math.inf

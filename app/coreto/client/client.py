@@ -163,6 +163,8 @@ class Client:
         """The server at whose own port the latest reply arrived, or an empty string for the broker."""
         self.is_command_line = False
         """Whether errors advise the flags of Coreto's commands, and not the arguments of this class."""
+        self.serves_chat = False
+        """Whether the client belongs to a prompt or a tab, whose user cannot choose the arguments of its methods."""
         self.lists_all_conversations = True
         """If not, `places` returns only the conversations that fit into one reply."""
         self.codes = Codes()
@@ -240,17 +242,31 @@ class Client:
         """Return the names of all channels, sorted."""
         return self._pager().names("channels")
 
-    def publish(self, user: str, channel: str, text: str) -> dict[str, Any]:
-        """Publish a message to a channel; return the `seq`, `index` and `id` of the message."""
+    def publish(self, user: str, channel: str, text: str, *, id: str = "") -> dict[str, Any]:  # noqa: A002 -- as on the wire
+        """Publish a message to a channel; return the `seq`, `index` and `id` of the message. Calls with the same `id`
+        and content store it only once, so after an error it is safe to repeat the call with `id=error.id`."""
         arguments.check_type("text", text, str, bytes, bytearray)
-        return self.ask("publish", user=user, channel=channel, message=text)
+        return self._send_message("publish", id, {"user": user, "channel": channel, "message": text})
 
-    def message(self, src: str, dst: str, text: str, *, warn: bool = False) -> dict[str, Any]:
+    def message(self, src: str, dst: str, text: str, *, warn: bool = False, id: str = "") -> dict[str, Any]:  # noqa: A002 -- as on the wire
         """Send a direct message; return the `seq`, `index` and `id` of the message. With `warn`, it is refused if the
-        name `dst` may have changed hands since the last message from `src` to it."""
+        name `dst` may have changed hands since the last message from `src` to it. `id` is as in `publish`."""
         arguments.check_type("text", text, str, bytes, bytearray)
         warning = {"warn": True} if warn else {}
-        return self.ask("message", src=src, dst=dst, message=text, **warning)
+        return self._send_message("message", id, {"src": src, "dst": dst, "message": text, **warning})
+
+    def _send_message(self, service: str, request_id: str, data: dict[str, Any]) -> dict[str, Any]:
+        """Send a message with the given id, or with a new one. An error carries the id."""
+        arguments.check_type("id", request_id, str)
+        request_id = request_id or new_request_id()
+        try:
+            return self.ask(service, id=request_id, **data)
+        except ClientError as error:
+            error.id = request_id
+            is_unconfirmed = isinstance(error, TimedOutError) or error.rule == "unknown"
+            if is_unconfirmed and self._serves_script:
+                error.args = (self._safe_retry_text(request_id),)
+            raise
 
     def history(
         self,
@@ -266,9 +282,13 @@ class Client:
         channel, those sent to one user, or those between two users (`user` and `peer`). `after` and `before` are a
         `seq`, or with `peer` an `index`. Fewer than `limit` means that there are no more.
 
-        If a channel has fewer messages than `after`, it counts as deleted and created again, and is read from its
-        beginning.
+        With `channel`, `user` and `peer` are ignored. A `limit` of 0 or None means 100. If `after` is past the last
+        message, the list is empty.
         """
+        arguments.check_one_name("channel", channel)
+        if not channel:
+            arguments.check_one_name("user", user)
+            arguments.check_one_name("peer", peer)
         query: dict[str, Any] = {}
         for argument, name in (("channel", channel), ("user", user), ("peer", peer)):
             if name not in ("", None):
@@ -276,19 +296,26 @@ class Client:
         for argument, position in (("after", after), ("before", before)):
             if position is not None and str(position) != "":
                 query[argument] = arguments.whole_number(argument, position)
-        return self._pager().history(query, arguments.whole_number("limit", limit or HISTORY_ROWS_DEFAULT))
+        messages = self._pager().history(query, arguments.whole_number("limit", limit or HISTORY_ROWS_DEFAULT))
+        if channel and query.get("after") and self._serves_script:
+            # Asked past the end, a server assumes that the channel was deleted and created again, and starts at seq 1.
+            return [message for message in messages if not message.seq or message.seq > query["after"]]
+        return messages
 
     def subscribe(
         self, *, channel: str | Iterable[str] = "", user: str = "", after: int | Mapping[str, int] | None = None
     ) -> Subscription:
         """Return the messages that are stored from now on in one or several channels, or sent to a user: each once,
         and in order within its channel. With `after`, begin after the message with that `seq`; 0 gives the whole
-        history. For several channels, `after` is 0 or a dictionary from names to seqs."""
+        history. For several channels, `after` is 0 or a dictionary from names to seqs; a channel that it omits begins
+        now."""
         channels = arguments.names(channel)
         if bool(channels) == bool(user):
             raise ArgumentError(_("Subscribe either to a channel or to a user: give one of the two."))
         if len(channels) > CHANNELS_MAX:
             raise ArgumentError(_("`channel` can name at most {limit} channels.", limit=CHANNELS_MAX))
+        if user:
+            arguments.check_one_name("user", user)
         names = {stored_name(str(name)): name for name in channels or [user]}
         start_seqs = arguments.start_seqs(after, list(names))
         ask = self._begin_operation()
@@ -429,6 +456,11 @@ class Client:
                 driver.close()  # so that the request is not sent later
                 cancellation.check(token, self._lifetime_token)
 
+    @property
+    def _serves_script(self) -> bool:
+        """Whether the caller is a user's own program, and not one of Coreto's."""
+        return not self.is_command_line and not self.serves_chat
+
     def _cluster_id(self) -> str:
         """Return the id of the cluster, or an empty string if none has answered this client or shared its list."""
         server_list = self._directory.latest
@@ -513,6 +545,14 @@ class Client:
                 "you try again."
             )
         return TimedOutError(_(error_text, address=self.address), "unknown")
+
+    def _safe_retry_text(self, request_id: str) -> str:
+        return _(
+            "{address} did not confirm in time. The request may have been carried out, or may still be: repeat the "
+            "call with `id={id}` (the error's `id`), so that the message is stored only once.",
+            address=self.address,
+            id=repr(request_id),
+        )
 
     def _no_reply_text(self) -> str:
         return _(
