@@ -26,7 +26,7 @@ from typing import Any, Protocol, Self, get_args, runtime_checkable
 import zmq
 
 from coreto.client import arguments
-from coreto.client.connections import ConnectionConfig, Connections
+from coreto.client.connections import NO_ROUTING_ID, ConnectionConfig, Connections
 from coreto.client.conversations import PlacesState
 from coreto.client.directory import Directory, log_warning
 from coreto.client.errors import (
@@ -122,7 +122,7 @@ class Client:
         context: Context | None = None,
         settings: Settings = DEFAULTS,
         timestamp: TimestampKind = "float",
-        name: Callable[[], bytes] = bytes,
+        name: Callable[[], bytes] = NO_ROUTING_ID,
         through: Through = "either",
         reference: str = "",
         directory: Directory | None = None,

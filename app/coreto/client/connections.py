@@ -5,11 +5,22 @@ The *endpoint* is where requests go: "broker" or "server". The state machine `En
 that only tests whether an endpoint works. Each request begins with a *token*, a frame that comes back with its reply.
 ZeroMQ reports the events of a connection on a second socket, its *monitor*.
 
-The teacher's own programs prove who they are with their ZeroMQ routing id (`proves_identity`). The proof is a secret,
-so such a client is careful about where it connects.
+The *teacher* is the user who runs the cluster. That user's programs prove who they are with their ZeroMQ routing id.
+This *proof* is a secret, so such a client is careful about where it connects (`_may_connect_to`).
 
-After a take-over, the broker runs on another computer. The `Directory`, which the clients of a process share, has its
-new address (`successor`, `moved_roles`).
+Addresses change. Replies carry a *server list*: the addresses of the servers, the broker and the proxy. All clients of
+a process share what they learn through one `Directory`. Its list, `directory.latest`, is the one that counts;
+`endpoint_choice.server_list` is this client's working copy, and `_share_server_list` keeps the two equal.
+
+The broker moves in a *take-over*: its computer A has failed, and B runs a new one. For a client that began with A:
+
+1. It connects to `config.broker`, on A. Its first reply brings a server list.
+2. A fails. The client sends its requests to a server from that list.
+3. B takes over. The server's next list names the broker on B, and the client copies that to `directory.moved_roles`.
+4. `_broker_address` now returns the address on B, so the client connects there.
+
+If A comes back, its own programs are told about B by the process that runs A's servers: `directory.successor()`. So the
+broker's address is taken from `successor()`, or else from `moved_roles`, or else from `config.broker`.
 """
 
 from __future__ import annotations
@@ -53,6 +64,9 @@ _HANDSHAKE = int(zmq.EVENT_HANDSHAKE_SUCCEEDED)
 _DISCONNECTED = int(zmq.EVENT_DISCONNECTED)
 _RETRIED = int(zmq.EVENT_CONNECT_RETRIED)
 
+NO_ROUTING_ID: Callable[[], bytes] = bytes
+"""The default of `Client(name=…)`, for a client without a proof. `bytes()` is empty, so ZeroMQ chooses the id."""
+
 
 class ConnectionConfig(NamedTuple):
     """How a client reaches its cluster (see `Client`)."""
@@ -62,15 +76,18 @@ class ConnectionConfig(NamedTuple):
     through: Through
     timestamp: TimestampKind
     directory: Directory
-    name: Callable[[], bytes] = bytes
-    """Returns the routing id of a new connection. `bytes` returns an empty one, so ZeroMQ chooses."""
+    new_routing_id: Callable[[], bytes] = NO_ROUTING_ID
+    """Returns the routing id, with the teacher's proof, for a new connection."""
 
     @property
     def proves_identity(self) -> bool:
-        """Whether the client's routing id proves who it is to the cluster on this computer."""
-        has_routing_ids = self.name is not bytes  # the default, `bytes`, makes empty ids
-        is_machine_replaced = has_routing_ids and bool(self.directory.successor())
-        return has_routing_ids and not is_machine_replaced
+        """Whether the client shows the teacher's proof when it connects."""
+        if self.new_routing_id is NO_ROUTING_ID:
+            return False
+        # A broker accepts the proof only from its own computer. If another one has taken over from ours, we are an
+        # ordinary client there.
+        is_this_computer_replaced = bool(self.directory.successor())
+        return not is_this_computer_replaced
 
 
 class Reply(NamedTuple):
@@ -130,7 +147,7 @@ class _TimedRequest(NamedTuple):
 
 
 class RoundTripTimer:
-    """Measures the round trips of one connection to another computer."""
+    """Measures the round trips of one connection to another computer, so that timeouts can suit a slow network."""
 
     def __init__(self, round_trips: RoundTrips, now: float) -> None:
         self._round_trips = round_trips
@@ -140,10 +157,11 @@ class RoundTripTimer:
         """The unanswered requests, by token."""
 
     def on_event(self, event: int, now: float) -> None:
+        """Take note of a monitor's event. The first attempt to connect takes one round trip, if it succeeds."""
         if event == _CONNECTED and self._connecting_since is not None:
             self._round_trips.add(now - self._connecting_since)
         self._connecting_since = None
-        if event == _HANDSHAKE:  # the requests have waited for it
+        if event == _HANDSHAKE:  # earlier requests leave only now, so their time starts again
             self._has_handshake = True
             self._pending = {token: _TimedRequest(now, request.is_write) for token, request in self._pending.items()}
 
@@ -156,7 +174,7 @@ class RoundTripTimer:
         request = self._pending.pop(token, None)
         if request is None or not self._has_handshake:
             return
-        if request.is_write:
+        if request.is_write:  # its time includes replication and the disks, so the network alone is faster
             self._round_trips.add_upper_bound(now - request.sent_at)
         else:
             self._round_trips.add(now - request.sent_at)
@@ -176,22 +194,25 @@ class Connections:
         self._config = config
         self._lamport = lamport
         self._round_trips = config.directory.round_trips
-        # A server that has joined on the teacher's computer does not recognise the teacher.
+        # The teacher's client uses only the servers with which it began. Others, even on this computer, would not
+        # recognise its proof.
         allowed_servers = config.directory.own_servers if config.proves_identity else None
         self.endpoint_choice = EndpointChoice(
             settings, config.through, config.reference, self._may_connect_to, self._round_trips, allowed_servers
         )
         self._timers: dict[Endpoint, RoundTripTimer] = {}
-        self._shared_server_list = self.endpoint_choice.server_list
+        self._last_shared_list = self.endpoint_choice.server_list
+        """The server list as `_share_server_list` left it. If `endpoint_choice` has another, a reply brought that."""
         self._connections: dict[Endpoint, Connection] = {}
         self._server_generation = 0
-        """The `EndpointChoice.generation` for which the connection to a server was opened."""
+        """`EndpointChoice.generation` changes whenever the connection to a server must be replaced. This is its value
+        when that was last done."""
         self._active: Connection | None = None
         """The connection to the current endpoint."""
         self._reopen_at = inf
         """When to connect to the broker again; infinity unless that connection was lost."""
         self._last_checked: tuple[ServerList, Mapping[str, str]] | None = None
-        """The list of servers and the successor that the connection to the broker was last compared with."""
+        """The server list and `directory.successor()` at the latest `_reconnect_if_broker_moved`."""
         self.is_broker_far_and_silent = False
         """Whether the broker is on another computer, which has neither accepted nor refused our connection."""
         self.was_connected = False
@@ -236,17 +257,19 @@ class Connections:
             for frames in receive_all(connection.socket, DRAIN_MAX):
                 yield from self._parse_reply(endpoint, frames, now)
             if _DISCONNECTED in events:
-                self._on_connection_lost(endpoint, now, has_reconnected=events[-1] == _HANDSHAKE)
+                has_reconnected = events[-1] == _HANDSHAKE
+                self._on_connection_lost(endpoint, now, is_reachable=has_reconnected)
             elif connection.address.startswith("inproc:") and not connection.socket.poll(0, zmq.POLLOUT):
-                self._on_connection_lost(endpoint, now, has_reconnected=False)  # inside one process there are no events
+                self._on_connection_lost(endpoint, now, is_reachable=False)  # inside one process there are no events
 
     def update_endpoint(self, now: float, *, is_idle: bool) -> bool:
         """Open and close connections as `EndpointChoice` decides. Return whether the endpoint has changed; then open
-        requests must be sent again."""
+        requests must be sent again. `is_idle`: whether a change would disturb no request that is under way."""
         choice = self.endpoint_choice
         self._share_server_list(now)
         has_new_addresses = (choice.server_list, self._config.directory.successor()) != self._last_checked
-        if has_new_addresses and (is_idle or not choice.has_broker):
+        may_replace_broker = is_idle or not choice.has_broker  # `has_broker`: it works, as far as we know
+        if has_new_addresses and may_replace_broker:
             self._reconnect_if_broker_moved(now)
         if now >= self._reopen_at:
             self._open_broker(is_reopening=True)
@@ -275,11 +298,12 @@ class Connections:
         """Give a new list of servers to the other clients of this process, or take the one that they have learnt."""
         choice = self.endpoint_choice
         directory = self._config.directory
-        if choice.server_list is not self._shared_server_list:
+        has_received_new_list = choice.server_list is not self._last_shared_list
+        if has_received_new_list:
             directory.learn(choice.server_list, self._broker_address())
-        previous_cluster = self._shared_server_list.cluster
+        previous_cluster = self._last_shared_list.cluster
         choice.server_list = directory.latest or choice.server_list
-        self._shared_server_list = choice.server_list
+        self._last_shared_list = choice.server_list
         if previous_cluster not in ("", choice.server_list.cluster):
             choice.on_other_cluster(now)
 
@@ -306,7 +330,7 @@ class Connections:
             self.endpoint_choice.on_connected()
 
     def _reconnect_if_broker_moved(self, now: float) -> None:
-        """Connect again if the broker has a new address."""
+        """Connect again if the broker has a new address (steps 3 and 4 above)."""
         config = self._config
         choice = self.endpoint_choice
         self._last_checked = choice.server_list, config.directory.successor()
@@ -317,7 +341,7 @@ class Connections:
             config.directory.moved_roles = {} if stays_on_this_host else roles
         connection = self._connections.get("broker")
         if connection and connection.address != self._broker_address():
-            self._on_connection_lost("broker", now, has_reconnected=True)  # so it is opened again without a pause
+            self._on_connection_lost("broker", now, is_reachable=True)  # as we expect, at its new address
 
     def _broker_address(self) -> str:
         address = self._config.directory.address_of("broker", self._config.broker)
@@ -357,19 +381,21 @@ class Connections:
             self.endpoint_choice.on_reply(endpoint, data, now)
             yield Reply(token, data, is_direct=endpoint == "server")
 
-    def _on_connection_lost(self, endpoint: Endpoint, now: float, *, has_reconnected: bool) -> None:
-        # A socket that connects again by itself would deliver its old requests, however late. And the broker ignores a
-        # routing id that it still knows from the lost connection.
+    def _on_connection_lost(self, endpoint: Endpoint, now: float, *, is_reachable: bool) -> None:
+        """Close a connection, and plan a new one to the broker. `is_reachable`: whether we expect that to succeed. Then
+        it is opened without a pause, and gets a moment before requests go to a server."""
+        # ZeroMQ could reconnect the same socket. But that would deliver its old requests, however late. And the broker
+        # ignores a routing id that it still knows from the lost connection.
         self._close(endpoint)
-        self.endpoint_choice.on_lost(endpoint, now, has_reconnected=has_reconnected)
+        self.endpoint_choice.on_lost(endpoint, now, has_reconnected=is_reachable)
         if endpoint == "broker":
-            self._reopen_at = now if has_reconnected else now + REOPEN_SECONDS
+            self._reopen_at = now if is_reachable else now + REOPEN_SECONDS
 
     def _open_broker(self, *, is_reopening: bool = False) -> None:
         self._reopen_at = inf
         try:
             self._open("broker", self._broker_address())
-        except AddressError:  # a server may have named an address that is none
+        except AddressError:  # the address from a server list may be malformed
             self._open("broker", self._config.broker)
         connection = self._connections["broker"]
         self.is_broker_far_and_silent = connection.is_remote
@@ -387,7 +413,7 @@ class Connections:
         if is_remote:
             events |= _CONNECTED | _HANDSHAKE | _RETRIED
         sends_proof = self._config.proves_identity and address != self._config.reference
-        routing_id = self._config.name() if sends_proof else b""
+        routing_id = self._config.new_routing_id() if sends_proof else b""
         self._connections[endpoint] = Connection(self._context, zmq.DEALER, address, events, routing_id)
         if is_remote:
             self._timers[endpoint] = RoundTripTimer(self._round_trips, time.monotonic())

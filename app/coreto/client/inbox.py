@@ -23,7 +23,7 @@ from collections.abc import Callable
 
 import msgspec
 
-from coreto.client.connections import Connection, ConnectionConfig, Connections, Reply
+from coreto.client.connections import NO_ROUTING_ID, Connection, ConnectionConfig, Connections, Reply
 from coreto.client.directory import Directory, log_warning
 from coreto.client.name_codes import Codes
 from coreto.client.proxy_connection import ProxyConnection
@@ -109,7 +109,7 @@ class InboxWorker(Worker):
         timestamp: TimestampKind = "float",
         reference: str = "",
         directory: Directory | None = None,
-        name: Callable[[], bytes] = bytes,
+        name: Callable[[], bytes] = NO_ROUTING_ID,
     ) -> None:
         """For `timestamp`, `reference`, `directory` and `name`, see `Client`."""
         super().__init__("inbox", context)

@@ -3,7 +3,11 @@
 A *voter* counts for majorities; a *learner* only copies the log. Only the coordinator can change who votes. So each
 request asks the *reference*, the registry of live servers, for the coordinator, and goes directly to that server.
 During an election there is none, so the lookup is repeated a few times. Users name a server by its name, or by its
-*rank*, the number that the reference has given it.
+*rank*, the number that the reference has given it. An *external* server is one that somebody else wrote, such as a
+student: it may be on the reference's list, but is no member.
+
+A change has three steps: find the member (`find`), let the coordinator notice servers that have just died
+(`_wait_for_fresh_liveness`), and send the request, again if the refusal is temporary.
 """
 
 from __future__ import annotations
@@ -34,7 +38,7 @@ CHANGE_SECONDS = 5.0
 """Maximum wait for a learner that is catching up, or for the end of another change."""
 TEMPORARY_REFUSALS = ("learner_behind", "learner_unknown", "change_under_way")
 """Refusals after which a change is repeated. A running learner is unknown for a moment if one of its replies is late,
-or if a new coordinator has not got its JOIN yet."""
+or if it has not yet introduced itself to a new coordinator."""
 
 ListServers = Callable[[], Sequence[ListedServer]]
 """Returns the reference's list of live servers."""
@@ -136,15 +140,20 @@ class Membership:
         try:
             return self._ask_coordinator(service, name=name)
         except RefusedError as error:
-            if error.rule != "teacher_only" or self._ask_broker is None:
+            is_only_for_teacher = error.rule == "teacher_only"  # the broker can tell whether we are the teacher
+            if not is_only_for_teacher or self._ask_broker is None:
                 raise
         return _parse_members(self._ask_broker(service, name=name), self._list_servers())
 
     def _wait_for_fresh_liveness(self, members: Members) -> None:
         """Wait until each server has either answered the coordinator since now, or counts as down there.
 
-        A server that was killed a moment ago still counts as alive, and a change that relies on it would leave no
-        majority (rule M3 of replication.md).
+        A server that was killed a moment ago still counts as alive, and a change that relies on it could leave no
+        majority (rule M3 of replication.md). Say that we have waited 0.3 s, and `quorum_timeout` is 1 s:
+
+            silent for 0.1 s   alive: it has answered since we began
+            silent for 0.5 s   in doubt: it may have died just before we began, so we go on waiting
+            silent for 1.2 s   down, and the coordinator knows that
         """
         coordinator = next((server for server in members.listed if server.name == members.coordinator), None)
         if coordinator is None:
@@ -156,9 +165,7 @@ class Membership:
             except ClientError:
                 return  # the request for the change reports it
             silences = status.get("silences", ())  # seconds since each server last answered the coordinator
-            # Such a server has not answered since we began to wait, but does not count as down yet.
-            is_any_in_doubt = any(elapsed <= silence < DEFAULTS.quorum_timeout for silence in silences)
-            if not is_any_in_doubt:
+            if not any(_is_in_doubt(silence, seconds_waited=elapsed) for silence in silences):
                 return
             cancellation.sleep(DEFAULTS.heartbeat)
 
@@ -166,20 +173,26 @@ class Membership:
         """Look up a member by name or rank; return its name and all members. Raise `RefusedError` if there is no such
         member."""
         for attempt in range(LOOKUPS_MAX):
-            if attempt:
+            is_retry = attempt > 0
+            if is_retry:
                 cancellation.sleep(RETRY_SECONDS)
             members = self.members()
             if name := members.find(name_or_rank):
                 return name, members
-            # Right after an election, the coordinator does not know its learners yet, but the reference lists them.
-            # A server that has only just started is not even there.
+            # A server that the reference lists gets all attempts: a new coordinator needs a moment to meet its
+            # learners. Any other name gets one retry, in case that server has only just started.
             is_listed = any(name_or_rank in (server.name, str(server.rank)) for server in members.listed)
-            if attempt > 0 and not is_listed:
+            if is_retry and not is_listed:
                 break
-        if not members.coordinator and any(server.name == name_or_rank for server in members.listed):
-            raise _refusal_with_code(self._why_no_coordinator(members.listed) or "no_coordinator")
+        raise self._not_found_error(name_or_rank, members)
+
+    def _not_found_error(self, name_or_rank: str, members: Members) -> RefusedError:
+        """Explain why no member has this name or rank: there is no coordinator to know it, or the name is wrong."""
+        is_running = any(server.name == name_or_rank for server in members.listed)
+        if is_running and not members.coordinator:
+            return _refusal_with_code(self._why_no_coordinator(members.listed) or "no_coordinator")
         names = ", ".join(members.names)
-        raise RefusedError(
+        return RefusedError(
             _(
                 "No server in this cluster has the name or rank {name}. Its servers are: {names}.",
                 name=name_or_rank,
@@ -189,11 +202,11 @@ class Membership:
         )
 
     def _ask_coordinator(self, service: str, **data: str) -> Members:
-        """Find the coordinator, and send it a request."""
-        unreachable: dict[str, UnreachableError] = {}
+        """Find the coordinator, and send it a request. While no server acts as one, look again a few times."""
+        unreachable_coordinators: dict[str, UnreachableError] = {}  # by address
         live_servers: Sequence[ListedServer] = ()
         for attempt in range(LOOKUPS_MAX):
-            if attempt:
+            if attempt > 0:
                 cancellation.sleep(RETRY_SECONDS)
             live_servers = self._list_servers()
             for server in _candidates(live_servers):
@@ -201,14 +214,24 @@ class Membership:
                     return _parse_members(self._ask_server(server, service, data).data, live_servers)
                 except UnreachableError as error:
                     if server.coordinator:
-                        unreachable[server.address] = error
+                        unreachable_coordinators[server.address] = error
                 except RefusedError as error:
-                    if error.rule not in ("not_coordinator", ""):  # external servers name no rule
+                    is_wrong_server = error.rule in ("not_coordinator", "")  # external servers name no rule
+                    if not is_wrong_server:
                         raise translated_refusal(error, data.get("name", "")) from None
-        code = self._why_no_coordinator([server for server in live_servers if server.address not in unreachable])
-        if unreachable and not code:
-            raise next(iter(unreachable.values()))
-        raise _refusal_with_code(code or "no_coordinator")
+        raise self._no_coordinator_error(live_servers, unreachable_coordinators)
+
+    def _no_coordinator_error(
+        self, live_servers: Sequence[ListedServer], unreachable_coordinators: Mapping[str, UnreachableError]
+    ) -> ClientError:
+        """Explain why no coordinator has answered: with the reason that the other servers give, or else with our own
+        failure to reach it."""
+        other_servers = [server for server in live_servers if server.address not in unreachable_coordinators]
+        if code := self._why_no_coordinator(other_servers):
+            return _refusal_with_code(code)
+        if unreachable_coordinators:
+            return next(iter(unreachable_coordinators.values()))
+        return _refusal_with_code("no_coordinator")
 
     def _why_no_coordinator(self, servers: Sequence[ListedServer]) -> str:
         """Ask the servers why there is no coordinator. Return the error code, or an empty string if none of them gives
@@ -225,6 +248,13 @@ class Membership:
 
     def _ask_server(self, server: ListedServer, service: str, data: dict[str, Any]) -> Answer:
         return ask_direct(self._context, server.address, service, timestamp=self._timestamp, **data)
+
+
+def _is_in_doubt(silence: float, *, seconds_waited: float) -> bool:
+    """Whether a server that has not answered the coordinator for `silence` seconds may be dead without its knowing."""
+    has_answered_meanwhile = silence < seconds_waited
+    counts_as_down = silence >= DEFAULTS.quorum_timeout
+    return not has_answered_meanwhile and not counts_as_down
 
 
 def _refusal_with_code(code: str) -> RefusedError:

@@ -4,8 +4,19 @@ A ZeroMQ socket may be used by one thread at a time, and not at all after a fork
 message, or with a request that it would deliver later. And if the garbage collector finds a context together with its
 sockets, pyzmq waits for them for ever.
 
-So threads take turns, and after a fork or an interruption the sockets are replaced. Whatever must outlast that, such as
-a reader's position, is kept by the owner.
+So a `SocketGuard` lets threads take turns, and after a fork or an interruption it replaces the sockets. Whatever must
+outlast that, such as a reader's position, is kept by the guard's *owner*: a `Client` or a `Subscription`.
+
+The sockets are opened in the first of these ZeroMQ contexts that is available:
+
+| context | comes from | is destroyed |
+|---|---|---|
+| given | the program, through the constructor; forgotten after a fork | never by the guard |
+| shared | the argument `shared` of `use` | when the last guard has closed its sockets |
+| private | the guard itself: a `SharedContext` with one user | when this guard closes its sockets |
+
+The private one is the safest. If Ctrl-C interrupts the opening of a socket, no variable refers to that socket, and only
+destroying its whole context is sure to close it.
 """
 
 from __future__ import annotations
@@ -38,7 +49,8 @@ class SharedContext:
     """A ZeroMQ context that exists while at least one guard uses it. Any thread may call the methods."""
 
     def __init__(self) -> None:
-        self._lock = threading.RLock()  # a finalizer may release the context at any line
+        # Reentrant: the garbage collector may run a guard's finalizer, and so `release`, while we hold the lock.
+        self._lock = threading.RLock()
         self._users: set[object] = set()
         self._context: Context | None = None
         self._pid = os.getpid()
@@ -74,7 +86,7 @@ class SocketGuard(Generic[Sockets]):
         """Without a `context`, the guard makes its own. Neither `open_sockets` nor its result may refer to `owner`."""
         self._given_context = context
         self._held_context: SharedContext | None = None
-        """The context of the open sockets, unless one was given."""
+        """The shared or private context of the open sockets. None if they are closed, or use the given context."""
         self._open_sockets = open_sockets
         self._pid = os.getpid()
         self._lock = threading.RLock()
@@ -98,13 +110,13 @@ class SocketGuard(Generic[Sockets]):
     ) -> Result:
         """Call `work` as the only user of the sockets. If it takes long, it must call `check_open` now and then.
 
-        Raise `InUseError` if another thread keeps them for `wait_seconds`. If the sockets are not open yet, and no
-        context was given, they are opened in `shared` or else in a context of their own. Only that can be destroyed
-        together with a socket that Ctrl-C has left half open.
+        Raise `InUseError` if another thread keeps them for `wait_seconds`. `shared` matters only if the sockets are not
+        open yet (see the table above).
         """
         self._reset_after_fork()
         thread = threading.get_ident()
-        if self._using_thread == thread:
+        is_in_signal_handler = self._using_thread == thread  # only then is this thread inside `use` already
+        if is_in_signal_handler:
             raise ClientError(_("A signal handler cannot use the client that it has interrupted: use another client."))
         try:
             if not self._lock.acquire(timeout=wait_seconds):
@@ -112,7 +124,8 @@ class SocketGuard(Generic[Sockets]):
             self._using_thread = thread
             return self._run(work, shared)
         finally:
-            # Ctrl-C strikes at a call. So none comes before the release, not even that of `suppress`.
+            # Python raises KeyboardInterrupt only at certain points, such as the call of a function. A call here could
+            # thus skip the release, and leave the lock taken for ever. So there is none, not even of `suppress`.
             if self._using_thread == thread:
                 self._using_thread = None
             try:  # noqa: SIM105 -- see above
@@ -136,12 +149,12 @@ class SocketGuard(Generic[Sockets]):
     def _run(self, work: Callable[[Sockets], Result], shared: SharedContext | None) -> Result:
         try:
             self.check_open()
-            if self._is_damaged:  # a second Ctrl-C has interrupted the release
+            if self._is_damaged:  # after a fork, or if a second Ctrl-C has interrupted the closing below
                 self._close_sockets()
             return work(self.sockets or self._open(shared))
-        except ClientError:
+        except ClientError:  # an ordinary failure, which leaves the sockets usable
             raise
-        except BaseException as interruption:
+        except BaseException as interruption:  # such as Ctrl-C, perhaps in the middle of a message
             self._is_damaged = True
             _drop_locals(interruption)
             raise
@@ -176,7 +189,8 @@ class SocketGuard(Generic[Sockets]):
 
     def _reset_after_fork(self) -> None:
         if self._pid != os.getpid():
-            # The lock's holder does not exist here. Closing is safe: pyzmq leaves the parent's sockets alone.
+            # A fork copies only the calling thread, so another thread that held the lock would never release it here.
+            # The next use closes the inherited sockets. That is safe: pyzmq leaves those of the parent alone.
             self._lock = threading.RLock()
             self._using_thread = None
             self._given_context = None
@@ -185,8 +199,11 @@ class SocketGuard(Generic[Sockets]):
 
 
 def _drop_locals(error: BaseException) -> None:
-    """Free a socket that only the traceback knows, because it was being opened or closed. A notebook keeps the
-    traceback, and the context would wait for that socket."""
+    """Clear the local variables in the traceback of an error.
+
+    If Ctrl-C comes while a socket is being opened or closed, one of them may be the last reference to that socket. A
+    Jupyter notebook keeps the traceback. So the socket would stay open, and ending its context would wait for ever.
+    """
     trace = error.__traceback__
     while trace is not None:
         with suppress(RuntimeError):  # the function is still running

@@ -1,7 +1,20 @@
 """Asks the operating system for its network interfaces: their addresses, their state and their kind.
 
-`ifaddr` lists the addresses. It knows neither whether a cable is plugged in nor whether an interface is a tunnel, so
-each system is asked for that in its own way. An interface about which the system says nothing counts as connected.
+Coreto uses that to choose the address at which the other computers of a classroom can reach this one. It should belong
+to a connected network card, and not to a VPN or to containers.
+
+The library `ifaddr` lists the addresses. It knows neither whether a cable is plugged in nor whether an interface is a
+tunnel, so each system is asked for that in its own way. An interface about which it says nothing counts as connected.
+
+Linux and macOS answer an `ioctl`. Its argument is a C struct that begins with the name of the interface:
+
+    struct ifreq       { char name[16]; union { short flags; void *data; ... }; }
+    struct ifmediareq  { char name[16]; int current, mask, status; ... }              only macOS
+    struct ethtool_drvinfo  { uint32 command; char driver[32]; ... }                  only Linux; `data` points to it
+
+Windows fills a `MIB_IF_ROW2`. We use its fields at these offsets:
+
+    8  InterfaceIndex      1128  Type      1152  InterfaceAndOperStatusFlags      1156  OperStatus
 """
 
 from __future__ import annotations
@@ -17,24 +30,32 @@ _VIRTUAL_PREFIXES = (
     *("tun", "tap", "utun", "ipsec", "wg", "ppp", "tailscale", "zt", "feth"),
     *("docker", "br-", "podman", "virbr", "vboxnet", "vmnet"),
 )
-"""Names decide where the kind cannot: a bridge for containers is of the same kind as a bridge to the room."""
+"""Names of virtual interfaces. The system's flags do not reveal them all: Docker's bridge looks like a bridge to the
+local network."""
 _VIRTUAL_WORDS = ("vpn", "tunnel", "wintun", "anyconnect", "zerotier", "hamachi", "virtualbox", "virtual ethernet")
 """The same for the descriptions of Windows, where a driver may claim to be hardware. "Virtual" alone would also match
-the adapter of a hotspot, which is a room's network."""
+the adapter of a Wi-Fi hotspot, which other computers do reach."""
 
 # From <net/if.h>, <linux/sockios.h> and <linux/ethtool.h>, and from <sys/sockio.h> and <net/if_media.h> of macOS.
-_IFF_UP = 0x1
-_IFF_POINTOPOINT = 0x10
-_IFF_RUNNING = 0x40
-_LINUX_SIOCGIFFLAGS = 0x8913
-_SIOCETHTOOL = 0x8946
-_ETHTOOL_GDRVINFO = 3
-_MAC_SIOCGIFFLAGS = 0xC0206911
-_SIOCGIFMEDIA = 0xC02C6938
-_IFM_AVALID = 0x1
-_IFM_ACTIVE = 0x2
-_REQUEST_BYTES = 64
+_IFF_UP = 0x1  # flag: the interface is switched on
+_IFF_POINTOPOINT = 0x10  # flag: it is a tunnel
+_IFF_RUNNING = 0x40  # flag: on Linux, it has a cable or an access point
+_LINUX_SIOCGIFFLAGS = 0x8913  # ioctl: get the flags
+_SIOCETHTOOL = 0x8946  # ioctl: run a command of ethtool
+_ETHTOOL_GDRVINFO = 3  # that command: describe the driver
+_MAC_SIOCGIFFLAGS = 0xC0206911  # ioctl: get the flags
+_SIOCGIFMEDIA = 0xC02C6938  # ioctl: get the status of the medium (cable or radio)
+_IFM_AVALID = 0x1  # status: the next bit is meaningful
+_IFM_ACTIVE = 0x2  # status: the medium is connected
+_REQUEST_BYTES = 64  # enough for `ifreq` and for `ifmediareq`
 _DRVINFO_BYTES = 196
+
+_INTERFACE_NAME = struct.Struct("16s")
+# The three fields that may follow the name.
+_IFREQ_FLAGS = struct.Struct("H")
+_IFREQ_DATA_POINTER = struct.Struct("P")
+_IFMEDIAREQ_STATUS = struct.Struct("8xi")  # skips `current` and `mask`
+_DRVINFO_COMMAND = struct.Struct("I")
 
 # From <netioapi.h> of Windows.
 _IF_ROW2_BYTES = 1352
@@ -92,28 +113,31 @@ def _describe(name: str, index: int) -> Interface:
 
 
 def _describe_on_linux(name: str, _index: int) -> Interface:
-    (flags,) = struct.unpack_from("H", _ioctl(_LINUX_SIOCGIFFLAGS, name))
+    (flags,) = _IFREQ_FLAGS.unpack_from(_ioctl(_LINUX_SIOCGIFFLAGS, name))
     # A TAP device has the flags of an Ethernet card, and the driver of a tunnel.
     is_tunnel = bool(flags & _IFF_POINTOPOINT) or _driver_of(name) == b"tun"
     return Interface(name, is_connected=bool(flags & _IFF_RUNNING), is_software=is_tunnel)
 
 
 def _driver_of(name: str) -> bytes:
-    info = array("B", struct.pack("I", _ETHTOOL_GDRVINFO).ljust(_DRVINFO_BYTES, b"\0"))
+    """Return the name of an interface's driver on Linux, or nothing."""
+    driver_info = array("B", _DRVINFO_COMMAND.pack(_ETHTOOL_GDRVINFO).ljust(_DRVINFO_BYTES, b"\0"))
+    memory_address, _length = driver_info.buffer_info()
     try:
-        _ioctl(_SIOCETHTOOL, name, struct.pack("P", info.buffer_info()[0]))
+        _ioctl(_SIOCETHTOOL, name, _IFREQ_DATA_POINTER.pack(memory_address))  # the kernel fills `driver_info`
     except OSError:  # not every interface has a driver
         return b""
-    return info.tobytes()[4:].partition(b"\0")[0]
+    after_command = driver_info.tobytes()[_DRVINFO_COMMAND.size :]
+    return after_command.partition(b"\0")[0]  # a C string ends at its first zero
 
 
 def _describe_on_macos(name: str, _index: int) -> Interface:
-    (flags,) = struct.unpack_from("H", _ioctl(_MAC_SIOCGIFFLAGS, name))
+    (flags,) = _IFREQ_FLAGS.unpack_from(_ioctl(_MAC_SIOCGIFFLAGS, name))
     try:  # here IFF_RUNNING says nothing about the cable
-        (status,) = struct.unpack_from("8xi", _ioctl(_SIOCGIFMEDIA, name))
+        (status,) = _IFMEDIAREQ_STATUS.unpack_from(_ioctl(_SIOCGIFMEDIA, name))
     except OSError:  # a tunnel has no medium
         status = 0
-    is_unplugged = status & (_IFM_AVALID | _IFM_ACTIVE) == _IFM_AVALID
+    is_unplugged = bool(status & _IFM_AVALID) and not status & _IFM_ACTIVE
     is_connected = bool(flags & _IFF_UP) and not is_unplugged
     return Interface(name, is_connected, is_software=bool(flags & _IFF_POINTOPOINT))
 
@@ -130,12 +154,14 @@ def _ioctl(request: int, name: str, argument: bytes = b"") -> bytes:
         raise OSError
     import fcntl  # Windows has no such module
 
-    head = struct.pack("16s", os.fsencode(name))
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        return fcntl.ioctl(probe, request, (head + argument).ljust(_REQUEST_BYTES, b"\0"))[len(head) :]
+    name_field = _INTERFACE_NAME.pack(os.fsencode(name))
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:  # an ioctl needs a descriptor
+        answer = fcntl.ioctl(any_socket, request, (name_field + argument).ljust(_REQUEST_BYTES, b"\0"))
+    return answer[len(name_field) :]
 
 
 def _get_if_entry(index: int) -> bytes:
+    """Return the `MIB_IF_ROW2` of an interface on Windows."""
     if sys.platform != "win32":
         raise OSError
     import ctypes  # slow to load

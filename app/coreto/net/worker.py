@@ -6,12 +6,21 @@ iteration of the loop is called a *turn*: wait for a message or a deadline, then
     start -> `open` -> `turn`, `turn`, ... -> `close`
                        (commands arrive between two turns: pause, resume, stop, or any other for `on_message`)
 
-The thread ends in one of three ways. `stop` is a normal shutdown. `kill` imitates a crash: nothing more is stored or
-sent. An exception is kept in `failure`, and reported through `on_end` or else `on_failure`.
+| method | called by | effect |
+|---|---|---|
+| `begin` | another thread | starts the thread, and returns at once |
+| `start` | another thread | `begin`, then waits until `open` has run |
+| `stop` | another thread | asks for a normal shutdown; `join` waits for it |
+| `kill` | another thread | imitates a crash: nothing more is stored or sent |
+| `fail` | another thread | `stop`, but with an error in `failure` |
+| `abort` | the thread itself | ends it on the spot, as after `kill` |
+
+An exception also ends the thread. It is kept in `failure`, and reported through `on_end` or else `on_failure`.
 
 Each *role* of a cluster (server, broker and so on) is a worker. A *link* is a socket to another role through which
 injected network faults act. A *limiter* closes a port's surplus connections, and those that send a message that never
-ends. To *record* is to write an event to the journal, the trace that the user can watch.
+ends. To *record* is to write an event to the journal, the trace that the user can watch. `seeded_delays` is off except
+in tests, where it slows threads down at random to provoke races.
 """
 
 from __future__ import annotations
@@ -96,7 +105,8 @@ class Worker:
         self.crash_details = ""
         """If `on_end` gets an unexpected `failure`: a sentence that says where it was saved."""
         self.on_mark: Callable[[int], None] = lambda number: None
-        """Called with the number of a `Mark` command when all earlier commands have been carried out."""
+        """To learn when its commands have been carried out, an owner sends a numbered `Mark` command after them. This
+        is called with that number when the thread gets to it."""
         self.detailed = False
         """Whether to record the messages of this role, in addition to all its other events. Set this before the
         start."""
@@ -207,8 +217,12 @@ class Worker:
     def listen(self, socket: Socket, *, reports_sends: bool = False) -> Socket:
         """Call `turn` whenever a message arrives on this socket. The thread closes the socket when it stops.
 
-        `reports_sends`: True if messages leave this socket only through `send` or a link, or if it only receives. Any
-        send can hide a socket's signal for a new message, so other sockets must be checked before every wait.
+        The thread waits on a file descriptor of each socket. ZeroMQ signals there only that something has changed, and
+        a send on the same socket may consume that signal. The message that has arrived would then wake nobody. So after
+        a send, the socket must be asked directly whether it has a message.
+
+        `reports_sends=True` is a promise to send only through `send` or a link, or not at all. Then the socket is asked
+        only after those calls. Without the promise it is asked before every wait, which is slower.
         """
         self._owned_sockets.append(socket)
         self._selector.add(socket, reports_sends=reports_sends)
@@ -239,6 +253,7 @@ class Worker:
         limiter = self._limiters.get(socket)
         if limiter is None:
             return self._selector.receive(socket, limit)
+        # The suspects are connections that seem to be sending an endless message. A whole message clears its sender.
         messages = self._selector.receive(socket, limit, limiter.limits.suspects)
         limiter.messages_read += len(messages)
         return messages

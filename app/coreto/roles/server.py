@@ -10,8 +10,13 @@ The *bootstrap record* is the server's identity: its name, its replica id and it
 from the data on the disk; it begins with `Repairing` or `Serving`. The *tables* (users, channels, messages) are derived
 from the log, so wrong ones are discarded and built again. To *halt* is to stop for good, with a reason for the user.
 
-In a *lab*, a cluster on several computers, the *first machine* runs broker, proxy and reference. A `Follow` command
-tells this server which machine that is.
+`turn` is one iteration of the thread's loop. The phases are in the section "Phases" of `ServerRole`. Its last sections
+serve optional features, and can be skipped at first:
+
+- In a *lab*, a cluster on several computers, the *first machine* runs broker, proxy and reference. A `Follow` command
+  tells this server which machine that is. The *teacher* is the user who runs the cluster.
+- The log may be kept in a *stream* of NATS JetStream, an external service, which then replicates it for the servers.
+- The *journal* is the trace of events that the user can watch. A `Recorder` writes to it.
 """
 
 from __future__ import annotations
@@ -98,7 +103,7 @@ class ServerRole(Role):
         self._phase: Phase | None = None
         self._stream: StreamLink | None = None
         self._has_reported_unproven = False
-        """Whether the journal has been told of a peer that could not prove that it belongs to our user."""
+        """Whether `_report_unproven_peer` has written its one event."""
         self.status: dict[str, Any] = {}
         """The state of the server at most `STATUS_SECONDS` ago, for the program that runs this role."""
         self._next_status = 0.0
@@ -124,7 +129,7 @@ class ServerRole(Role):
         )
         self._store = ServerStore(self._folder)
         self._sockets = ServerSockets(self, self._context, self._addresses, self._shared.settings)
-        self._sockets.ports.on_unproven = self._report_unproven
+        self._sockets.ports.on_unproven = self._report_unproven_peer
         self._sockets.ports.on_teacher = self.on_teacher
         self._sockets.ports.describe_first_machine = self._describe_first_machine
         self.address = self._sockets.address
@@ -157,9 +162,9 @@ class ServerRole(Role):
         return self._phase.deadline() if self._phase is not None else super().deadline(now)
 
     def close(self) -> None:
-        # These messages are only for a normal shutdown.
-        if isinstance(self._phase, Serving) and self._stopping.is_set() and not self._killed.is_set():
-            self._phase.leave(time.monotonic())
+        is_normal_shutdown = self._stopping.is_set() and not self._killed.is_set()
+        if isinstance(self._phase, Serving) and is_normal_shutdown:
+            self._phase.leave(time.monotonic())  # says goodbye to the other servers
         if self._store is not None:
             self._store.close()
         if self._stream is not None:
@@ -197,40 +202,16 @@ class ServerRole(Role):
     def drift(self, ppm: float) -> None:
         self.clock.drift(time.monotonic(), ppm)
 
-    def _describe_first_machine(self) -> bytes:
-        command = self._follow_command
-        return encode_command(command.first) if command and command.first else b""
-
-    def _follow(self, command: Follow) -> None:
-        self._follow_command = command
-        if command.host and self._sockets is not None:
-            self._sockets.follow(command.host)
-        if isinstance(self._phase, Serving):
-            self._phase.follow(command)
-
-    def _move(self, old_host: str, host: str) -> None:
-        if self._sockets is not None:
-            self._sockets.change_host(old_host, host)
-            self.address = self._sockets.address
-            if isinstance(self._phase, Serving):
-                self._phase.node.change_address(self.address)
-
-    def _report_unproven(self, sender: str, is_older: bool) -> None:
-        """Report the first message from another user of this computer or from an older version, but no later ones."""
-        if not self._has_reported_unproven:
-            self._has_reported_unproven = True
-            sender = printable(sender)
-            self._recorder.note(ClusterRefused(role="server", name=self.name, sender=sender, other="", older=is_older))
-
     # Phases.
 
     def _advance_if_phase_ended(self, store: ServerStore, sockets: ServerSockets) -> None:
         phase = self._phase
-        if isinstance(phase, WithoutCluster) and phase.bootstrap_record is not None:  # it has found its cluster
+        if isinstance(phase, WithoutCluster) and phase.bootstrap_record is not None:  # `Founding` or `Joining` is over
             self._lamport = phase.lamport
             store.store_bootstrap_record(phase.bootstrap_record, phase.addresses)
             self._phase = self._begin_incarnation(store, sockets)
-        elif isinstance(phase, (Repairing, Serving)) and phase.done:
+        elif isinstance(phase, (Repairing, Serving)) and phase.must_reload:
+            # The disk has changed under the server: the log is repaired, or a snapshot has replaced the tables.
             self._phase = self._begin_incarnation(store, sockets)
 
     def _first_phase(self, store: ServerStore, sockets: ServerSockets) -> Phase:
@@ -247,20 +228,16 @@ class ServerRole(Role):
     def _begin_incarnation(self, store: ServerStore, sockets: ServerSockets) -> Phase:
         """Start from the data on the disk: with a repair if the end of the log is damaged, or else by serving."""
         stored = store.begin_incarnation()
-        # A log is replicated either by the servers or by a NATS stream. A start cannot switch between the two.
-        is_streamed = bool(self._addresses.stream)
-        was_streamed = stored.stream is not None
-        if is_streamed != was_streamed and not store.log.is_blank():
-            self._halt(Sentence("log_on_disk" if is_streamed else "log_in_stream"))
+        self._halt_if_log_changes_place(store, was_streamed=stored.stream is not None)
         assert self._startup is not None
         try:
-            machine = self._startup.begin(stored, self._environment(sockets), time.monotonic())
+            repair_or_node = self._startup.begin(stored, self._environment(sockets), time.monotonic())
         except WrongTablesError as tables_error:
             self._discard_tables(store, tables_error)
             return self._begin_incarnation(store, sockets)
-        if isinstance(machine, Repair):
-            return self._begin_repairing(machine, store, sockets)
-        return self._begin_serving(machine, store, sockets)
+        if isinstance(repair_or_node, Repair):
+            return self._begin_repairing(repair_or_node, store, sockets)
+        return self._begin_serving(repair_or_node, store, sockets)
 
     def _begin_serving(self, node: Node, store: ServerStore, sockets: ServerSockets) -> Phase:
         node.roles = self._addresses.roles
@@ -273,16 +250,6 @@ class ServerRole(Role):
         store.discard_tables()
         self._recorder.note(TablesDiscarded(role="server", name=self.name, reason=error.reason, table=error.table))
 
-    def _open_stream(self, node: Node) -> StreamLink | None:
-        if not self._addresses.stream:
-            return None
-        from coreto.roles.nats_stream import StreamLink  # only this needs the NATS client
-
-        if self._stream is not None:  # from before a repair
-            self._stream.close()
-        self._stream = StreamLink(self, self._context, self._addresses.stream, node.identity.cluster, node.bookmark)
-        return self._stream
-
     def _begin_repairing(self, repair: Repair, store: ServerStore, sockets: ServerSockets) -> Phase:
         """Start repairing the log; halt if no other server has a copy."""
         if not repair.has_peers:
@@ -291,7 +258,8 @@ class ServerRole(Role):
         return Repairing(repair, sockets, store, self._recorder)
 
     def _environment(self, sockets: ServerSockets) -> Environment:
-        # In a lab, the peers on this machine are not enough: after a blank disk, none of them may be running.
+        # The other servers of a lab are known only to the reference. A server that has lost its disk needs them,
+        # because those on its own computer may all be down. A cluster with a key may be a lab.
         asks_reference_for_peers = not self._addresses.peers or self._addresses.key is not None
         return Environment(
             self.clock,
@@ -322,3 +290,51 @@ class ServerRole(Role):
     def _halt(self, reason: Sentence) -> NoReturn:
         self._recorder.note(Halted(role="server", name=self.name, reason=reason.code, fields=reason.fields))
         raise HaltError(reason)
+
+    # The log in a NATS stream.
+
+    def _halt_if_log_changes_place(self, store: ServerStore, *, was_streamed: bool) -> None:
+        """A log is replicated either by the servers or by a stream. Only an empty one can switch between the two."""
+        is_streamed = bool(self._addresses.stream)
+        if is_streamed != was_streamed and not store.log.is_blank():
+            self._halt(Sentence("log_on_disk" if is_streamed else "log_in_stream"))
+
+    def _open_stream(self, node: Node) -> StreamLink | None:
+        """Connect to the stream, if there is one. Reading goes on at the *bookmark*: how far the node has read."""
+        if not self._addresses.stream:
+            return None
+        from coreto.roles.nats_stream import StreamLink  # only this needs the NATS client
+
+        if self._stream is not None:  # from before a repair
+            self._stream.close()
+        self._stream = StreamLink(self, self._context, self._addresses.stream, node.identity.cluster, node.bookmark)
+        return self._stream
+
+    # Other computers and other users.
+
+    def _describe_first_machine(self) -> bytes:
+        command = self._follow_command
+        return encode_command(command.first) if command and command.first else b""
+
+    def _follow(self, command: Follow) -> None:
+        self._follow_command = command
+        if command.host and self._sockets is not None:
+            self._sockets.follow(command.host)
+        if isinstance(self._phase, Serving):
+            self._phase.follow(command)
+
+    def _move(self, old_host: str, host: str) -> None:
+        """Adopt a new IP address of this computer."""
+        if self._sockets is not None:
+            self._sockets.change_host(old_host, host)
+            self.address = self._sockets.address
+            if isinstance(self._phase, Serving):
+                self._phase.node.change_address(self.address)
+
+    def _report_unproven_peer(self, sender: str, is_older: bool) -> None:
+        """Report, only once, that a server was ignored because it did not prove that the same user runs it. It belongs
+        to another user of this computer, or is of an older version (`is_older`), which sends no proof."""
+        if not self._has_reported_unproven:
+            self._has_reported_unproven = True
+            sender = printable(sender)
+            self._recorder.note(ClusterRefused(role="server", name=self.name, sender=sender, other="", older=is_older))

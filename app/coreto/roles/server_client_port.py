@@ -1,9 +1,16 @@
 """Admits the requests that clients send directly to a server, under the same rules as the broker.
 
 Clients do that while the broker is down (docs/design/replication.md §7). Each request gets a *source*: the address of
-the computer that sent it, or `TEACHER` for the user who runs the cluster. A sender is *trusted* if it has the cluster's
-key, or if the cluster has none. A client that exceeds its rate gets the error `overloaded`, after a delay that keeps it
-from retrying at once.
+the computer that sent it, or `TEACHER` for the user who runs the cluster. A client that exceeds its rate gets the error
+`overloaded`, after a delay that keeps it from retrying at once.
+
+A cluster that is open to the network has a *key*, a secret of its servers. That gives three kinds of senders:
+
+| sender | trusted | rate limit |
+|---|---|---|
+| a server, which has the key | yes | no |
+| a client of a cluster with a key | no | yes |
+| a client of a cluster without a key | yes, so it may add and remove voters | yes |
 """
 
 from __future__ import annotations
@@ -38,13 +45,17 @@ class ServerClients:
         route, raw = request
         incoming = read(raw)
         connection, source, is_trusted = self._sockets.ports.sender_of(route)
-        is_client = bool(connection)  # else it is a server with the key, which has no limit
-        # Without a key, every client may add or remove voters, so for those services it counts as the teacher.
-        may_change_members = is_client and is_trusted
-        incoming.source = TEACHER if may_change_members and incoming.service in MEMBERSHIP_CHANGES else source
-        # Writes also count against the limit of their computer, except the teacher's.
-        machine = source if incoming.is_write and source != TEACHER else ""
-        if not is_client or self._rate_limit.take_token(connection, now, machine):
+        is_from_server = not connection  # `sender_of` names only the connections of clients
+        if is_from_server:
+            incoming.source = source
+            self._node.on_incoming(route, incoming, now, trusted=is_trusted)
+            return
+
+        # Only the teacher may change the voters. For that purpose, a trusted client counts as the teacher.
+        counts_as_teacher = is_trusted and incoming.service in MEMBERSHIP_CHANGES
+        incoming.source = TEACHER if counts_as_teacher else source
+
+        if self._rate_limit.take_token(connection, now, _computer_to_charge(incoming, source)):
             self._node.on_incoming(route, incoming, now, trusted=is_trusted)
         else:
             self._rate_limit.delay_refusal(connection, (route, incoming), now)
@@ -59,3 +70,9 @@ class ServerClients:
 
     def deadline(self) -> float:
         return self._rate_limit.deadline()
+
+
+def _computer_to_charge(incoming: Incoming, source: str) -> str:
+    """Besides the limit of each connection, all writes from one computer share a limit. Return that computer, or an
+    empty string for a request that is exempt: a read, or one of the teacher."""
+    return source if incoming.is_write and source != TEACHER else ""

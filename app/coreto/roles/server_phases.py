@@ -61,7 +61,7 @@ SCRUB_ROWS = 32
 
 
 class Repairing:
-    """Repairs a server's log. `done` is true when the repair is complete. `turn` may raise `DiskError`."""
+    """Repairs a server's log. `turn` may raise `DiskError`."""
 
     def __init__(self, repair: Repair, sockets: ServerSockets, store: ServerStore, recorder: Recorder) -> None:
         self._repair = repair
@@ -70,7 +70,8 @@ class Repairing:
         self._recorder = recorder
 
     @property
-    def done(self) -> bool:
+    def must_reload(self) -> bool:
+        """Whether the repair is complete, so that the server must start again from its disk."""
         return self._repair.done
 
     def status(self, _now: float) -> dict[str, Any]:
@@ -143,8 +144,8 @@ class Serving:
         self._scrubbed_at = -math.inf
         self._has_written = False
         """Whether the server has written to its disk since the latest check of the files."""
-        self.done = False
-        """Whether the server must start again from its disk."""
+        self.must_reload = False
+        """Whether the server must start again from its disk, because a snapshot has replaced its tables."""
 
     def deadline(self) -> float:
         return min(self.node.deadline(), self._clients.deadline())
@@ -300,7 +301,7 @@ class Serving:
             case Halt(reason):
                 self._halt(reason)
             case Reload():
-                self.done = True
+                self.must_reload = True
             case AskReference(request, clock, timestamp):
                 self._sockets.to_reference(request, clock, timestamp)
             case AskServer(address, number, request, clock, timestamp):

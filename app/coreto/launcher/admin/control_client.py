@@ -171,9 +171,8 @@ class ControlClient(JournalClient):
     def key(self) -> ClusterKey | None:
         """Return the key that the cluster requires now, or None while only this computer can reach it."""
         info = self.info()
-        has_key = "near" in info or is_network_address(
-            info["broker"]
-        )  # with --advertise, an open cluster may name loopback
+        # With --advertise, an open cluster may name loopback.
+        has_key = "near" in info or is_network_address(info["broker"])
         return read_key(self._control_file.parent) if has_key else None
 
     def publisher_address(self) -> str:
