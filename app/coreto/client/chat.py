@@ -29,6 +29,7 @@ from coreto.client.admin import ElectionOutcome, announce_coordinator, request_e
 from coreto.client.client import Client
 from coreto.client.clocks import read_clocks, set_clock_of
 from coreto.client.cluster_state import SURVEY_MS, TIMESTAMP_KEY, ClusterStatus, SurveyedServer, best_status, survey
+from coreto.client.connections import NO_ROUTING_ID
 from coreto.client.coordinator_search import coordinator_contacts
 from coreto.client.direct_requests import ask_direct
 from coreto.client.directory import Directory
@@ -90,7 +91,7 @@ class NetworkChat(Client):
         context: Context | None = None,
         timestamp: TimestampKind = "float",
         key: Callable[[], ClusterKey | None] = lambda: None,
-        name: Callable[[], bytes] = bytes,
+        name: Callable[[], bytes] = NO_ROUTING_ID,
         inbox: InboxWorker | None = None,
         is_reference_guessed: bool = False,
         directory: Directory | None = None,
@@ -142,6 +143,7 @@ class NetworkChat(Client):
             client.lists_all_conversations = False  # a prompt or a tab subscribes to each of them
         self._membership = Membership(shared_context, self._live_servers, timestamp, self._ask_as_admin)
         self._skips_reference_until = -math.inf
+        """Until this time, `servers` does not ask the reference, because it has just failed to answer."""
         self._is_interactive = False
         self._timed_out_at = -math.inf
         """When the latest request timed out."""
@@ -155,10 +157,13 @@ class NetworkChat(Client):
     def _request_timeout(self, now: float) -> float:
         if not self._is_interactive:
             return super()._request_timeout(now)
+        # A person has typed three lines while the cluster is down. The first fails after `PERSON_SECONDS`. The others
+        # begin right after it, and should not take as long again.
         has_waited_behind_timeout = now < self._timed_out_at + CHECK_SECONDS
         return QUEUED_SECONDS if has_waited_behind_timeout else PERSON_SECONDS
 
     def _data_or_raise(self, driver: SessionDriver, result: RequestResult, *, is_write: bool) -> dict[str, Any]:
+        """Also remember a timeout, for `_request_timeout`."""
         if result.code in ("silence", "unknown", "no_coordinator"):
             self._timed_out_at = time.monotonic()
         return super()._data_or_raise(driver, result, is_write=is_write)
@@ -201,7 +206,8 @@ class NetworkChat(Client):
             return user in self._admin.protected_names()
 
     def admitted_names(self) -> list[str]:
-        """Return the names that the teacher has given to another device without checking which device has asked."""
+        """Return the protected names that the teacher has given to another device, for a user who has lost the code,
+        without checking which device has asked."""
         return list(self.ask("users", limit=1).get("admitted", ()))
 
     def has_code(self, user: str, code: str) -> bool:
@@ -251,18 +257,19 @@ class NetworkChat(Client):
     def poll_cluster(self, is_doubtful: Callable[[ClusterStatus], bool] = lambda _cluster: True) -> ClusterStatus:
         """Return the state of the cluster; raise `ClientError` if no server answers.
 
-        If `is_doubtful` is true of one server's report, each voter is asked too, for `coordinator_contacts`.
+        The state is the report of one server, with the reference's list. `is_doubtful` says whether that is not enough.
+        Then each voter is also asked whether it hears the coordinator, and the answers are in `coordinator_contacts`.
         """
         answer = best_status(self._poll_client)
-        offset = None
+        clock_offset = None  # of that server's clock; a slow reply would make it too inexact
         if answer.round_trip <= OFFSET_ROUND_TRIP_MAX:
-            offset = answer.clock_offset(TIMESTAMP_KEY)
+            clock_offset = answer.clock_offset(TIMESTAMP_KEY)
         entry_server = self._poll_client.replied_at  # empty if the reply came through the broker
-        if entry_server and self._broker_answers():
+        if entry_server and self._broker_answers():  # the broker is back, although our client still avoids it
             entry_server = ""
         server_rows = self._poll_reference(is_broker_up=not entry_server)
         cluster = ClusterStatus(
-            answer.data, server_rows, offset, entry_server=entry_server, has_proxy=self._inbox.has_proxy
+            answer.data, server_rows, clock_offset, entry_server=entry_server, has_proxy=self._inbox.has_proxy
         )
         if not is_doubtful(cluster):
             return cluster
@@ -292,6 +299,8 @@ class NetworkChat(Client):
         return True
 
     def _coordinator_contacts(self, voters: object, server_rows: object) -> dict[str, bool]:
+        """Ask each voter whether it is in contact with the coordinator. Both arguments are unchecked data of replies;
+        `server_rows` is None if the reference is down."""
         voter_names = voters if isinstance(voters, list) else []
         if server_rows is None:
             server_rows = [{"name": name, "address": address} for name, address in self.directory.servers.items()]
@@ -413,6 +422,7 @@ def ask_reference(
                 ),
                 rule=NO_REFERENCE,
             )
-        return read_reply(socket.recv_multipart()[-1])[1]
+        _service, data = read_reply(socket.recv_multipart()[-1])
+        return data
     finally:
         socket.close()

@@ -88,7 +88,8 @@ class EmbeddedCluster(Protocol):
     reference: str
     servers: dict[str, str]
 
-    def _adopt(self, client: Client) -> None: ...
+    def _adopt(self, client: Client) -> None:
+        """Register a client that was made for this cluster."""
 
 
 class Client:
@@ -412,7 +413,8 @@ class Client:
         except RefusedError as refusal:
             if refusal.rule != "name_admitted":
                 raise
-        # The teacher has let another device use the name. Our code is older, so it can take the name back.
+        # Somebody has claimed to have lost this name's code, and the teacher has given the name to their device. But we
+        # have the earlier code, which shows that the name is ours. `protect` takes it back; then we try again.
         self._ask_once(token, "protect", {"user": data.get(USER_FIELDS[service]), NAME_CODE: data.get(NAME_CODE)})
         return self._ask_once(token, service, data)
 
@@ -444,6 +446,7 @@ class Client:
                 if result.number == request_number:
                     self.replied_at = driver.replied_at or ""
                     return self._data_or_raise(driver, result, is_write=service in WRITES)
+            # The session limits the wait for a reply. An address at which nobody listens should fail sooner.
             connect_deadline = math.inf
             if not connections.was_connected:
                 connect_deadline = started_at + self._connect_timeout(connections)
@@ -502,7 +505,8 @@ class Client:
         for reference in self._subscriptions.valuerefs():
             if subscription := reference():
                 subscription.close()
-        if self._guard.given_context is not None:  # such a client connects again at its next request
+        # A client that was given a context stays usable: it connects again at its next request.
+        if self._guard.given_context is not None:
             self._guard.is_closed = False
 
     def __enter__(self) -> Self:

@@ -112,7 +112,7 @@ def ask_direct(
         _wait_connected(monitor, address, timeout_ms)  # a silent peer gets the request too
         sent_at = time.perf_counter()
         # On a slow network, the reply gets as much extra time as connecting has taken.
-        connect_ms = round(1000 * (sent_at - started_at)) if _is_remote(address) else 0
+        connect_ms = round(1000 * (sent_at - started_at)) if is_network_address(address) else 0
         cancellation.check()
         lamport_value = 1  # this is the first and only message of the socket
         socket.send_multipart((DELIMITER, write_request(service, data, lamport_value, time.time(), timestamp)))
@@ -159,11 +159,6 @@ def subscribed_socket(context: Context, address: str, topics: Sequence[str]) -> 
     return socket
 
 
-def _is_remote(address: str) -> bool:
-    """Whether the address is a TCP address other than loopback, so that a network may lie in between."""
-    return is_network_address(address)
-
-
 def _address_for_key(address: str, key: ClusterKey | None) -> str:
     """Return the address of the port for peers if there is a key, or else `address` itself."""
     try:
@@ -196,12 +191,18 @@ def _monitored_socket(
 def _wait_connected(monitor: Socket, address: str, timeout_ms: int = 0, handshake_ms: int = HANDSHAKE_MS) -> _Peer:
     """Wait for a connection, and then up to `handshake_ms` for ZeroMQ's handshake.
 
-    Raise `UnreachableError` if nobody accepts the connection, or if the other end closes it or requires a key.
+    | the monitor reports | result |
+    |---|---|
+    | a handshake | `SPEAKS_ZEROMQ` |
+    | a connection, and then nothing | `SILENT` |
+    | that the other end requires a key | `UnreachableError`, at once |
+    | a closed connection | `UnreachableError`, unless one of ZeroMQ's next attempts gets a handshake in time |
+    | nothing | `UnreachableError` |
     """
     if address.startswith("inproc:"):
         return _Peer.SPEAKS_ZEROMQ  # inside one process there is no handshake and no event
     started_at = time.monotonic()
-    is_remote = _is_remote(address)
+    is_remote = is_network_address(address)
     default_ms = REMOTE_CONNECT_MS if is_remote else CONNECT_MS
     connect_deadline = started_at + (timeout_ms or default_ms) / 1000
     deadline = connect_deadline
@@ -262,7 +263,7 @@ def _no_answer_error(address: str) -> UnreachableError:
 
 def _data_or_raise(address: str, raw: bytes) -> dict[str, Any]:
     try:
-        data = read_reply(raw)[1]
+        _service, data = read_reply(raw)
     except UndecodableError:
         raise ProtocolError(_("The program at {address} does not use Coreto's protocol.", address=address)) from None
     if data.get("status") == _FAILURE_STATUS:

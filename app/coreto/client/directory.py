@@ -42,7 +42,7 @@ class Directory:
         self.latest = latest
         self.moved_roles: Mapping[str, str] = {}
         """The new addresses of `broker`, `proxy`, `reference` and `journal`, once their machine has been replaced."""
-        self.successor: Callable[[], Mapping[str, str]] = dict
+        self.successor: Callable[[], Mapping[str, str]] = dict  # by default, `dict()`: an empty mapping
         """Returns those addresses if it is this very computer that has been replaced, and else an empty mapping. The
         clients of a replaced computer do not have the teacher's rights."""
         self.own_servers: Mapping[str, str] = {}
@@ -62,7 +62,7 @@ class Directory:
         """Keep a list that a client has received. `broker`: the address at which that client enters."""
         previous = self.latest
         self.latest = server_list
-        if previous and previous.cluster not in ("", server_list.cluster):
+        if previous and _is_of_other_cluster(server_list, previous):
             self.on_other_cluster(
                 _(
                     "Another cluster answers at {address} now, for example a restored copy. New messages go only to "
@@ -72,7 +72,7 @@ class Directory:
             )
 
     def extended_timeout_ms(self, base_ms: int) -> int:
-        """Prolong a wait that suits a fast network."""
+        """Return a timeout for this network: `base_ms`, which suits a fast one, plus time for slow round trips."""
         return base_ms + round(1000 * self.round_trips.allowance)
 
     def address_of(self, role: str, original_address: str) -> str:
@@ -92,6 +92,7 @@ class Directory:
 
         `seeds`: further addresses at which a server or a broker of the cluster may listen.
         """
+        # Each reply may name servers that we did not know. Those are asked in the next round.
         for reply in self._ask_status(context, seeds):
             self._store_server_list(reply)
         asked_addresses: set[str] = set()
@@ -112,23 +113,30 @@ class Directory:
         server_list = take_server_list(reply.answer.data) if reply.answer else None
         if server_list is None:
             return False
-        if self.latest and self.latest.cluster not in ("", server_list.cluster):
+        if self.latest and _is_of_other_cluster(server_list, self.latest):
             return False
         self.latest = server_list
         return True
 
     def _ask_status(self, context: Context, addresses: Sequence[str]) -> list[ServerAnswer]:
         """Return the replies of these servers. The coordinator's comes last, because its list is the best."""
+        # First find out with plain TCP who listens, so that no request waits for a dead server. The fastest of those
+        # connections also measures the network.
         is_network_unmeasured = not self.round_trips.worst
         connect_times = _time_connections(
             addresses, self.extended_timeout_ms(SERVER_TIMEOUT_MS), allow_slow_network=is_network_unmeasured
         )
         if remote_times := [seconds for address, seconds in connect_times.items() if is_network_address(address)]:
             self.round_trips.add(min(remote_times))
-        servers = [ListedServer("", 0, address, coordinator=False) for address in connect_times]
+        servers = [ListedServer(name="", rank=0, address=address, coordinator=False) for address in connect_times]
         timeout_ms = self.extended_timeout_ms(SERVER_TIMEOUT_MS)
         replies = ask_each(context, servers, "status", timeout_ms=timeout_ms, data={SERVER_LIST_KEY: True})
         return sorted(replies, key=_is_coordinator)
+
+
+def _is_of_other_cluster(new_list: ServerList, known_list: ServerList) -> bool:
+    """A list that no server has sent (`Directory.of_servers`) has no cluster id, and fits any cluster."""
+    return known_list.cluster not in ("", new_list.cluster)
 
 
 def log_warning(text: str) -> None:

@@ -43,6 +43,7 @@ __all__ = ["ChannelChange", "InboxWorker", "Received"]
 RECEIVED_MAX = 100_000
 """While this many messages wait for `received`, further ones stay in the history."""
 DRAIN_MAX = 256
+"""Maximum publications that one turn reads."""
 READERS_PER_CONNECTION = 8
 """Maximum readers that share a connection, because the broker limits the requests of each connection."""
 PENDING_FETCHES_MAX = 10_000
@@ -78,7 +79,8 @@ class _Command(msgspec.Struct):
     direct: bool = False
     after: int = LATEST
     was_removed: bool = False
-    """Whether to unsubscribe only if the subscription is that of a removed channel."""
+    """Whether to unsubscribe only if the subscription is that of a removed channel. The reader may have subscribed to
+    a new channel with the same name meanwhile."""
 
 
 class _Reader:
@@ -127,12 +129,14 @@ class InboxWorker(Worker):
         """The readers that wait for the reply to each request."""
         self._fetch_count = 0
         self._connections: list[Connections] = []
-        """The connections for requests."""
+        """One for each `READERS_PER_CONNECTION` readers. The fetches of all readers use them in turn."""
         self._proxy = ProxyConnection(context, self.directory)
         self._proxy.on_opened = self._wait_on
         self._proxy.on_closing = self._stop_waiting_on
         self._has_proxy = True
+        """The latest state that the connection to the proxy has reported; True before its first report."""
         self._proxy_lost_at = 0.0
+        """When `_has_proxy` turned false. It has no meaning while that is true."""
         self.on_arrival: dict[int, Callable[[], None]] = {}
         """For some readers, what to call in this thread when they have something new to take."""
 
@@ -170,6 +174,7 @@ class InboxWorker(Worker):
         self.send_command(msgspec.msgpack.encode(command))
 
     def _take_arrivals(self, reader: int) -> list[Received | ChannelChange]:
+        """Empty the queue of a reader, and return what was in it."""
         state = self._readers.get(reader)
         if state is None:
             return []
@@ -218,7 +223,8 @@ class InboxWorker(Worker):
             for topic in reader.inbox.names():
                 reader.inbox.leave(topic)
         self._update_subscriptions(reader)
-        if not command.follow and not command.topic:
+        has_left_all_topics = not command.follow and not command.topic
+        if has_left_all_topics:
             del self._readers[command.reader]
 
     def _update_subscriptions(self, reader: _Reader) -> None:

@@ -1,6 +1,10 @@
 """Reads answers that do not fit into one reply, a page at a time (protocol.md §3).
 
 A server cuts a long answer, and sets `more`. The functions here ask again until they have all of it.
+
+A message has a `seq`, its number in its channel or among the direct messages to one user, and an `index`, its position
+in the replicated log. A *place* is a conversation: a channel, or a direct chat with another user (the `peer`). A
+channel's *topic* is the line that describes it.
 """
 
 from __future__ import annotations
@@ -55,15 +59,21 @@ class Pager:
                 messages = page + messages
             if data.get("more") is not True or not page or len(messages) >= limit:
                 return messages
-            edge = page[-1] if is_forward else page[0]
+            # The next page continues beyond the last message of this one, or before its first.
+            direction = "after" if is_forward else "before"
+            edge_message = page[-1] if is_forward else page[0]
             query = query | {
-                "after" if is_forward else "before": edge.index if counts_by_index else edge.seq,
+                direction: edge_message.index if counts_by_index else edge_message.seq,
                 "created": read_index(data.get("created")),  # the same channel, even if it is renamed meanwhile
                 "min_index": read_index(data.get("index")),  # a server that has at least the same messages
             }
 
     def search(self, query: Data, limit: int, progress: Callable[[float], None] | None) -> list[Publication]:
-        """Return the last `limit` matches, the oldest first."""
+        """Return the last `limit` matches, the oldest first.
+
+        A server searches the log backwards, a part for each request. Its reply says in `before` down to which index it
+        has got, and the next request goes on from there. 0 stands for the end of the log.
+        """
         matches: list[Publication] = []
         before = 0
         while len(matches) < limit:

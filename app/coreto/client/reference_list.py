@@ -89,7 +89,7 @@ def ask_each(
     unasked = deque(enumerate(servers))
     replies: dict[int, ServerAnswer] = {}
     failures: list[BaseException] = []
-    tokens = cancellation.active_tokens()
+    tokens = cancellation.active_tokens()  # what cancels the caller must cancel the threads below too
 
     def ask_one(server: ListedServer) -> ServerAnswer:
         try:

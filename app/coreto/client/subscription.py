@@ -108,7 +108,8 @@ class Subscription:
         return not self._state.unread and not self._guard.is_closed
 
     def _wake_tasks(self) -> None:
-        """Call this after using the sockets: the tasks may wait for a signal that has been consumed."""
+        """Call this after using the sockets. Other tasks may be waiting for a socket's file descriptor, and ZeroMQ
+        signals there only once. If our use has consumed that signal, they would sleep although a message has come."""
         for task in self._waiting_tasks.copy():
             task.wake()
 
@@ -124,9 +125,10 @@ class Subscription:
                 try:
                     self._guard.use(partial(self._read, called_at=called_at, seconds=seconds), lock_seconds)
                 except InUseError:  # another thread is reading, and fetches for us too
-                    if lock_seconds == 0:
+                    is_time_up = lock_seconds == 0
+                    if is_time_up:
                         raise self._timeout_error(seconds, is_complete=True) from None
-        except ClosedError:
+        except ClosedError:  # if this subscription was closed, `receive` raises its own error
             if not self._guard.is_closed:
                 raise
         finally:

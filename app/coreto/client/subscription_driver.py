@@ -203,6 +203,7 @@ class SubscriptionDriver:
         return called_at - REMOTE_STALENESS * len(self._readers)
 
     def _tail_poll_interval(self) -> float:
+        """Return 1 s for up to 10 topics in this process, 2 s for 20 topics, and so on up to the setting."""
         return min(max(TAIL_POLL, TAIL_POLL_PER_TOPIC * len(_open_readers)), self._settings.tail_poll)
 
     def _latest_tail_poll(self) -> float:
@@ -223,7 +224,7 @@ class SubscriptionDriver:
                 return
 
     def _send(self, reader: TopicReader, fetch: Fetch, now: float) -> None:
-        self._pending = _PendingFetch(reader, fetch, self._codes.of(fetch.topic), now)
+        self._pending = _PendingFetch(reader, fetch, name_code=self._codes.of(fetch.topic), sent_at=now)
         self._silent_since = min(self._silent_since, now)
         if not self._is_local and len(self._readers) > 1:  # each inbox paces only its own topic
             self._next_fetch_at = now + FETCH_PACE
@@ -239,7 +240,8 @@ class SubscriptionDriver:
         assert self._pending is not None
         pending = self._pending
         self._pending = None
-        if result.code not in ("ok", "refused", "bad_request"):
+        is_cluster_serving = result.code in ("ok", "refused", "bad_request")
+        if not is_cluster_serving:
             self._on_outage(pending, now)
             return
         self._silent_since = math.inf
@@ -248,7 +250,9 @@ class SubscriptionDriver:
             self._on_page(pending, result, now)
             return
         pending.reader.restart(now)
-        if pending.name_code == self._codes.of(pending.fetch.topic):  # if not, the client has learnt the code since
+        # If the client has learnt the name's code since this fetch was sent, the next one may well be accepted.
+        has_new_code = pending.name_code != self._codes.of(pending.fetch.topic)
+        if not has_new_code:
             raise refusal_of(result.code, result.data)
 
     def _on_page(self, pending: _PendingFetch, result: RequestResult, now: float) -> None:
@@ -257,14 +261,16 @@ class SubscriptionDriver:
         cursor = reader.cursor
         page = read_page(self._config.broker, pending.fetch, result.data)
         state.index = max(state.index, page.index)
-        if page.is_removed or page.created != cursor.channel_id:
+        is_other_channel = page.created != cursor.channel_id  # ours was deleted, and a new one has its name
+        if page.is_removed or is_other_channel:
             self._on_channel_removed(reader, now)
             raise channel_removed(cursor.topic)
         if messages := reader.on_page(pending.fetch, page, pending.sent_at, now):
-            # Ctrl-C strikes at a call, so there is none between these two changes.
+            # Both changes must happen or neither, or a message would be lost or repeated. Python raises
+            # KeyboardInterrupt only at points such as a call, so there is no call between them.
             state.unread += messages
             cursor.last_seq = messages[-1].seq
-        if cursor.topic != pending.fetch.topic:
+        if cursor.topic != pending.fetch.topic:  # the page has told the reader that the channel was renamed
             self._proxy.unsubscribe(pending.fetch.topic)
             self._proxy.subscribe(cursor.topic)
 
@@ -278,11 +284,16 @@ class SubscriptionDriver:
         self._proxy.unsubscribe(reader.cursor.topic)
 
     def _on_outage(self, pending: _PendingFetch, now: float) -> None:
+        """Handle a fetch that has got no answer: warn once, and pause before the next one.
+
+        But say that a fetch leaves at 0 s, and the program does not read again until 60 s. Then the fetch has expired
+        only because nobody was there to retry it. That is no outage, and it is simply sent again.
+        """
         pending.reader.restart(now)
         has_silence_just_begun = now < self._silent_since + REPLY_GRACE  # `turn` restarts it after an absence
         is_fetch_old = now > pending.sent_at + ABSENCE_SECONDS
         if has_silence_just_begun and is_fetch_old:
-            return  # the fetch has expired while nobody was reading, so the cluster may be well
+            return
         self._next_fetch_at = now + POLL_INTERVAL
         if not self._state.outage:
             self._state.outage = _(
@@ -327,7 +338,7 @@ class SubscriptionDriver:
                 _pass_latest_hint(reader, bodies, now)
 
     def _proxy_address(self) -> str:
-        """Return the proxy that the servers name, or an empty string."""
+        """Return the address of the proxy as the servers name it, or an empty string if we cannot use it."""
         server_list = self._config.directory.latest
         broker = self._config.broker
         address = server_list.roles.get("proxy", "") if server_list else ""

@@ -43,12 +43,13 @@ class RoomAddress:
         """The addresses of this computer on its other networks."""
 
     def current(self) -> str:
-        """Return the address now, or an empty string if this computer has none for the room."""
+        """Look at the interfaces again, and update the current and the chosen host by the table above. Return the
+        current host, or an empty string if this computer has none for the room."""
         interfaces = own_address.own_interfaces()
         still_has_address = own_address.is_address(self._chosen_host) and own_address.has_address(self._chosen_host)
         is_chosen_connected = still_has_address and interfaces.get(self._chosen_host, _UNKNOWN_INTERFACE).is_connected
-        if self._is_provisional and self._is_real(host := own_address.room_host(), interfaces):
-            self.choose(host)
+        if self._is_provisional and self._is_real(best_host := own_address.room_host(), interfaces):
+            self.choose(best_host)
         elif is_chosen_connected:
             self._remember_other_hosts(interfaces)
             self._current_host = self._chosen_host
@@ -78,12 +79,12 @@ class RoomAddress:
         candidates = [host for host, interface in interfaces.items() if self._may_fall_back_to(host, interface)]
 
         def drawbacks(host: str) -> tuple[bool, ...]:
-            """The most serious comes first."""
+            """The most serious comes first. Tuples compare from the left, and False is less than True."""
             return (
                 not self._is_new_lease(host, interfaces),
-                own_address.is_self_assigned(host),
-                host in self._other_hosts,
-                host != self._current_host,
+                own_address.is_self_assigned(host),  # 169.254.…: no network has given it
+                host in self._other_hosts,  # it is known to be on another network
+                host != self._current_host,  # all else being equal, do not move
             )
 
         return min(candidates, key=drawbacks, default="")

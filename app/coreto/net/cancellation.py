@@ -5,6 +5,9 @@ between passes nothing on. It only waits with the functions of this module, or c
 raise the token's error once it is cancelled. They respect the tokens that the calling thread runs under, and those
 that they are given. A new thread runs under none.
 
+    token = CancelToken(make_error=TimeoutError)
+    run_cancellable(lambda: sleep(60), token)    # raises TimeoutError as soon as another thread calls `token.cancel()`
+
 A signal handler runs in the main thread, between any two of its instructions. So `cancel` takes no lock and raises
 nothing: it sets a variable, and wakes the waiting threads through `SimpleQueue.put`, which is reentrant.
 """
@@ -23,8 +26,8 @@ from typing import TypeVar
 CHECK_SECONDS = 0.1
 """Maximum seconds between two calls of `check`, in a wait that a token cannot wake."""
 SLICE_SECONDS = 0.5
-"""Longest single wait. Python runs a signal handler only after the wait on Windows, or if another thread got the
-signal."""
+"""Longest single wait. A signal does not always interrupt a wait: not on Windows, and not if the system delivers it to
+another thread. Its handler, which may cancel a token, then runs only when the wait is over."""
 
 Result = TypeVar("Result")
 
@@ -46,7 +49,8 @@ class CancelToken:
 
     @contextmanager
     def calling(self, callback: Callable[[], object]) -> Iterator[None]:
-        """Within the block, let each `cancel` call a function, and an earlier one too. It must take no lock."""
+        """Within the block, `cancel` also calls `callback`. If the token is cancelled already, it is called at once.
+        It must take no lock, because a signal handler may be the caller."""
         self._callbacks.append(callback)
         try:
             if self.is_cancelled:
@@ -67,7 +71,8 @@ def run_cancellable(work: Callable[[], Result], *tokens: CancelToken) -> Result:
         _active_tokens.set(active_tokens() + tokens)
         return work()
 
-    return copy_context().run(run)  # with a copy, not even Ctrl-C can leave a token behind
+    # The tokens are set only in a copy of the context. So there is no clean-up that Ctrl-C could interrupt.
+    return copy_context().run(run)
 
 
 def active_tokens() -> tuple[CancelToken, ...]:

@@ -94,8 +94,10 @@ class ConnectionLimiter:
         self._planned_at = 0.0
         """The time of the next measurement, if one is needed at all."""
         self._slack = 0.0
-        """The tolerance around the ideal time; `_planned_at` is that much after it."""
+        """The tolerance around the ideal time. With an ideal time of 100 ms and a slack of 20 ms, a thread that is
+        awake anyway measures from 80 ms on (`may_measure`). It wakes up for that only at 120 ms (`_planned_at`)."""
         self._flooded_until = 0.0
+        """Until this time the port counts as flooded."""
         self.next_measurement_at = math.inf
         """The time at which `measure` must be called next, in monotonic seconds."""
         self._closed_endless_message = False
@@ -123,6 +125,7 @@ class ConnectionLimiter:
         return any_closed
 
     def _is_reserved(self, descriptor: int) -> bool:
+        """Whether a new connection has taken one of the last file descriptors, which are kept for our own files."""
         has_few_connections = len(self.limits) < FEW_CONNECTIONS
         return is_reserved(descriptor, share=UNTOUCHABLE_SHARE if has_few_connections else 1.0)
 
@@ -131,6 +134,7 @@ class ConnectionLimiter:
         return now >= self.next_measurement_at - 2 * self._slack  # from one slack before the ideal time
 
     def _schedule_measurement(self) -> None:
+        """Publish `_planned_at` as `next_measurement_at`, unless there is nothing to measure."""
         can_measure = len(self.limits) > 0 and sys.platform == "linux"
         is_needed = can_measure or self._closed_endless_message
         self.next_measurement_at = self._planned_at if is_needed else math.inf
@@ -148,7 +152,7 @@ class ConnectionLimiter:
             for descriptor in self.limits.descriptors()
             if (total := _bytes_received(descriptor)) is not None
         }
-        if self._closed_endless_message:
+        if self._closed_endless_message:  # in the previous measurement; by now ZeroMQ has freed its frames
             give_memory_back()
         former_suspects = set(self.limits.suspects)
         endless_senders = self.limits.measure(bytes_received, all_read=all_read)
@@ -163,6 +167,7 @@ class ConnectionLimiter:
         self._plan_next_measurement(now)
 
     def _plan_next_measurement(self, now: float) -> None:
+        """Choose the pause by the table at the top of this file."""
         if now < self._flooded_until:
             pause = FLOODED_SECONDS
             self._slack = 0.0
@@ -240,6 +245,7 @@ def _bytes_received(descriptor: int) -> int | None:
     except (OSError, ValueError):
         return None
     (total_bytes,) = _BYTES_RECEIVED.unpack_from(tcp_info, _BYTES_RECEIVED_OFFSET)
+    # The kernel counts all that has arrived, including what ZeroMQ has not taken from it yet.
     return int(total_bytes) - int.from_bytes(unread_bytes, sys.byteorder)
 
 

@@ -34,6 +34,7 @@ class CrashError(ExplainedError):
     """Stands for an unexpected exception that has been logged."""
 
     status = 70
+    """The exit status: `EX_SOFTWARE` of sysexits.h."""
     details = ""
     """The result of `log_crash`."""
 
@@ -89,7 +90,12 @@ def _log_to(file: Path, text: str) -> None:
 
     logger = logging.getLogger(LOGGER)
     file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-    with _lock, closing(Handler(file, "a", FILE_BYTES_MAX, 1, "utf-8", errors="backslashreplace")) as handler:
+    with (
+        _lock,
+        closing(
+            Handler(file, maxBytes=FILE_BYTES_MAX, backupCount=1, encoding="utf-8", errors="backslashreplace")
+        ) as handler,
+    ):
         handler.setFormatter(logging.Formatter("%(asctime)s process %(process)d, %(message)s\n"))
         logger.addHandler(handler)
         try:
@@ -108,6 +114,7 @@ def _versions() -> str:
 
 
 def _tracebacks(outermost: BaseException) -> Iterator[str]:
+    """Yield the lines for an exception, its causes and the members of its groups, without their messages."""
     pending_errors = [outermost]
     for number in range(CAUSES_MAX):
         if not pending_errors:

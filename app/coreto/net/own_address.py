@@ -44,7 +44,8 @@ def is_address(host: str) -> bool:
 
 
 def has_address(host: str) -> bool:
-    """Whether this computer has this address. True for any host name."""
+    """Whether this computer has this IP address. A host name is not looked up, and is assumed to be ours; `is_here`
+    assumes the opposite."""
     if not is_address(host):
         return True
     with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as probe:  # Wine lets a UDP socket bind any address
@@ -96,8 +97,13 @@ def own_host(towards: str) -> str:
 
 
 def room_host(preferred: str = "") -> str:
-    """Return the address to show to a room: `preferred` while it is connected, or else the one that leads to the
-    internet, unless that is unplugged or belongs to a VPN."""
+    """Return the address to show to a room. It is the first of these that exists:
+
+    1. `preferred`, if this computer has it and it is not unplugged;
+    2. the address that leads to the internet, if it is on a real network (see `is_real_network`);
+    3. any other address on a real network;
+    4. `preferred` although it is unplugged, or else whatever leads to the internet, such as a VPN.
+    """
     interfaces = own_interfaces()
     has_preferred = is_address(preferred) and has_address(preferred)
     if has_preferred and (preferred not in interfaces or interfaces[preferred].is_connected):

@@ -3,7 +3,7 @@
 Theory of operation. A cluster that listens beyond loopback has one CURVE key pair. Its servers, broker, proxy and
 reference share it, and both ends of a connection prove that they have it. A ZAP handler in each process accepts only
 this public key. With `ZAP_ENFORCE_DOMAIN`, a socket refuses all connections if no handler runs. A program without the
-secret key cannot send any internal message: no APPEND, PREPARE, READY or publication. A cluster on loopback has no key.
+secret key cannot take part in replication, pose as a server, or publish. A cluster on loopback has no key.
 
 The key is required on *inner* connections: between servers, from servers to the broker's backend and the reference, and
 for publishing through the proxy. The ports of the course protocol are open, because course clients have no keys.
@@ -12,6 +12,9 @@ A socket supports only one security mechanism at an address. But without a key, 
 and requests from everybody (`clock`, `election`, `status`) on the same port. If the cluster has a key, this port
 receives only requests. Peers use a second socket, on the port `PEER_PORT_STEP` above it. The reference has two sockets
 for the same reason.
+
+CURVE is ZeroMQ's encryption with public keys, and ZAP is its protocol for asking a handler whether to accept a
+connection. The *course protocol* is the public one, which students' programs speak.
 
 On loopback, where there is no key, `owner_secret` keeps out the other users of the computer.
 

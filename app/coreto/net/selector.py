@@ -35,10 +35,12 @@ class Selector:
         self._check_next: set[Socket] = set()
         """Sockets to check before the next wait."""
         self._ready: set[Socket] = set()
+        """The sockets that the latest `wait` has found with a message."""
         self._on_first_frame: dict[Socket, Callable[[zmq.Frame], None]] = {}
         """Functions that receive the first frame of each message, by socket."""
         self._backlogs: dict[Socket, Backlog] = {}
-        """Messages that arrived while the thread was blocked. None of these is empty."""
+        """A *backlog* holds the messages that were taken out of a socket while the thread could not handle them, for
+        example during a pause. `receive` returns them first. An empty backlog is removed."""
 
     def add(self, socket: Socket, *, reports_sends: bool) -> None:
         """Start watching a socket. `reports_sends`: whether the caller calls `mark_used` after each send."""
@@ -78,12 +80,13 @@ class Selector:
         while True:
             signalled = select(0 if ready else seconds)
             for key, _events in signalled:
-                if key.data not in ready and has_message(key.data):
-                    ready.add(key.data)
+                socket = key.data
+                if socket not in ready and has_message(socket):
+                    ready.add(socket)
             if ready or not signalled:
                 break
             seconds = deadline - time.monotonic()  # the event was not a message
-        self._check_next = set(ready)
+        self._check_next = set(ready)  # they may not be read to the end, and will not signal again
         return set(ready)
 
     def wait_only_for(self, control: Socket) -> None:
@@ -117,17 +120,18 @@ class Selector:
 
     def receive(self, socket: Socket, limit: int, suspects: set[int] | None = None) -> list[Frames]:
         """Return up to `limit` messages from a socket, or an empty list if the latest `wait` did not return this
-        socket."""
+        socket. `suspects`: connections that may be sending a message that never ends; each one that has delivered a
+        whole message is removed from this set."""
         if socket not in self._ready:
             return []
         if backlog := self._backlogs.get(socket):
-            if len(backlog) <= limit:
+            if len(backlog) <= limit:  # this call empties it
                 del self._backlogs[socket]
             return backlog.pop_messages(limit, suspects)
         messages = receive_all(
             socket, limit, expected=True, on_first_frame=self._on_first_frame.get(socket), suspects=suspects
         )
-        if len(messages) < limit:
+        if len(messages) < limit:  # the socket is empty, so its next message will be signalled
             self._check_next.discard(socket)
         return messages
 

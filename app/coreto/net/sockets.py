@@ -7,7 +7,8 @@
 | `connected_socket` | connects to one of those |
 
 `flag` is always the command-line option that sets an address, so that an error can name it. `from_clients` chooses the
-limits for a port that clients use.
+limits for a port that clients use. The *key* is the CURVE key pair that the roles of a cluster share if it is open to
+the network (see `net.security`). ZeroMQ calls the limit of a queue its high-water mark (`sndhwm`, `rcvhwm`).
 """
 
 from __future__ import annotations
@@ -94,6 +95,7 @@ Guard = Callable[[Socket, Sequence[str]], object]
 _bound_before: set[str] = set()
 """The addresses that this process has bound."""
 _is_restarted = False
+"""Whether this process replaces one that had bound the same addresses."""
 
 
 class AddressError(ExplainedError):
@@ -279,9 +281,10 @@ def receive_all(
     """
     messages: list[Frames] = []
     while len(messages) < limit:
-        # Checking first takes half the time of a failed attempt to receive, so skip it only if a message is likely.
-        skips_check = expected if not messages else len(messages) >= CHECKED_RECEIVES
-        if not skips_check and not has_message(socket):
+        # Asking whether there is a message takes half the time of a failed `recv`. So we ask first, unless a message is
+        # likely: the first one if the caller expects it, or a further one in a burst.
+        is_message_likely = len(messages) >= CHECKED_RECEIVES if messages else expected
+        if not is_message_likely and not has_message(socket):
             break
         try:
             part = socket.recv(_DONTWAIT, False)  # `copy=False`, by position on this hot path
@@ -349,6 +352,7 @@ def bind_with_retries(socket: Socket, address: str) -> None:
 
 
 def _bind_exclusively(socket: Socket, address: str) -> None:
+    """Bind, but also fail where the system would let us share the port with another listener."""
     port = _port_of(address)
     if address.startswith("tcp:") and port.isdecimal() and has_overlapping_listener(host_of(address), int(port)):
         raise zmq.ZMQError(zmq.EADDRINUSE)
@@ -363,8 +367,9 @@ def _set_limits(socket: Socket, *, from_clients: bool) -> None:
     kind = socket.type
     queue = PUBLICATIONS_QUEUE if kind in (zmq.PUB, zmq.SUB, zmq.XPUB, zmq.XSUB) else QUEUE_MESSAGES
     socket.sndhwm = ANSWERS_QUEUE if from_clients else queue
-    # An XPUB in use moves its subscriptions to a list without a limit anyway. A limit here would fill the queue of a
-    # paused proxy, and then libzmq can abort the process (architecture.md §5).
+    # An XPUB receives subscriptions, and gets no limit (0). While the proxy is paused, a limited queue would fill up,
+    # and then libzmq can abort the process (architecture.md §5). A limit would not save memory either: a running XPUB
+    # moves all subscriptions to a list without one.
     socket.rcvhwm = 0 if kind == zmq.XPUB else queue
     socket.maxmsgsize = FRAME_BYTES_CLIENT if from_clients else FRAME_BYTES_PEER
     socket.reconnect_ivl = RECONNECT_MS

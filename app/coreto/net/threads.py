@@ -46,7 +46,8 @@ class ThreadGroup:
         self._on_failure = on_failure
         self._running: dict[Thread, Callable[[], object] | None] = {}
         """Each thread, with the function that stops it."""
-        self._lock = threading.RLock()  # a finalizer may close the group at any line
+        # Reentrant: the garbage collector may run a finalizer that closes the group while we hold the lock.
+        self._lock = threading.RLock()
 
     def __enter__(self) -> Self:
         return self
@@ -60,6 +61,7 @@ class ThreadGroup:
         thread = Thread(target=self._run, args=(name, work), name=f"coreto-{name}", daemon=True)
         with self._lock:
             thread.start()
+            # Forget the threads that have ended.
             self._running = {other: other_stop for other, other_stop in self._running.items() if other.is_alive()}
             self._running[thread] = stop
         return thread
@@ -107,7 +109,7 @@ class ThreadGroup:
 
     def _run(self, name: str, work: Callable[[], object]) -> None:
         try:
-            if seeded_delays.is_on:
+            if seeded_delays.is_on:  # only in tests, which delay threads at random to provoke races
                 seeded_delays.delay(seeded_delays.THREAD_START)
             work()
         except Exception as error:

@@ -79,7 +79,8 @@ class BrokerRole(Role):
 
     def open(self) -> None:
         clock = MachineClock()
-        # The name identifies the replies to `RegisterSession`, so the broker needs a new one each time it starts.
+        # The broker registers a session with the servers, and recognises the reply by this name. It is new at each
+        # start, so that a late reply to an earlier run is not taken for ours.
         name = secrets.token_hex(8)
         self._dispatch = Dispatch(name, clock, self._shared.settings, self._shared.catalogue, self._cluster)
         self._recorder = self._shared.recorder(self, lambda: self._dispatch.lamport)
@@ -104,7 +105,7 @@ class BrokerRole(Role):
             self._external_servers = ExternalServers(self, self._context, self._external_backends, external_dispatch)
 
     def turn(self, ready: set[Socket], now: float) -> None:
-        if self.has_lost_connection(self._backend):
+        if self.has_lost_connection(self._backend):  # ZeroMQ does not say whose, so `Dispatch` probes the servers
             self._dispatch.on_disconnected(now)
         if self._backend in ready:
             for frames in self.receive(self._backend, DRAIN_MAX):

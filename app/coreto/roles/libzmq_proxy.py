@@ -71,7 +71,8 @@ class TcpRelay(Role):
         self._reporter = reporter
         self._count_sent = count_sent
         self._reported_count = 0
-        self._next_reset = self._next_report = 0.0
+        self._next_reset = 0.0
+        self._next_report = 0.0
 
     def open(self) -> None:
         """Bind the addresses for publishers, and subscribe to everything."""
@@ -92,7 +93,8 @@ class TcpRelay(Role):
         self._subscribers.read_events()
         if self._subscribers.is_short_of_files:
             self.on_files_scarce()
-        # Only libzmq reads the subscriptions, so we never see a message end. Forget the suspects now and then instead.
+        # A *suspect* is a connection that has sent many bytes, but no whole message that we have seen. Here only libzmq
+        # reads the messages (subscriptions), so a suspect is never cleared. Forget them all now and then instead.
         if now >= self._next_reset:
             self._next_reset = now + BYTE_COUNT_RESET_SECONDS
             self._subscribers.limits.suspects.clear()
@@ -115,7 +117,8 @@ class TcpRelay(Role):
 
 
 class ProxyRole(Worker):
-    """Runs `zmq_proxy_steerable` of libzmq."""
+    """Runs `zmq_proxy_steerable` of libzmq. One call of it is a *run*: it blocks this thread, and obeys only libzmq's
+    own commands on the control socket. Each run counts the frames that it sends from 0."""
 
     def __init__(self, context: Context, xsub: Sequence[str], xpub: Sequence[str], sink: Sink = nowhere) -> None:
         super().__init__("proxy", context)
@@ -171,7 +174,7 @@ class ProxyRole(Worker):
             self._is_paused = message == PAUSE
             self._interrupt()
         elif isinstance(command := decode_command(message), Mark):
-            self.on_mark(command.number)
+            self.on_mark(command.number)  # confirms that all earlier commands have been carried out
         elif isinstance(command, RecordMessages | RecordHeartbeats) and self._tcp_relay is not None:
             self._tcp_relay.send_command(message)
 

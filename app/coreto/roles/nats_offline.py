@@ -65,8 +65,11 @@ class Stream:
         self._connection: Client | None = None
 
     def describe(self, bookmarks: Iterable[Bookmark], *, may_create: bool = False) -> StreamInfo:
-        """Return the description of the stream, if it reaches as far as every server has read, and continues the log
-        of at least one."""
+        """Check the stream against the bookmarks of the servers, and return its description.
+
+        The stream must be at least as long as the newest bookmark says. And at least one server must be able to go on
+        reading: the message at its bookmark is the one that it has read, and the next one has not been deleted.
+        """
         newest_first = sorted(set(bookmarks), reverse=True) or [Bookmark()]
 
         async def compare(stream: JetStreamContext) -> StreamInfo:
@@ -93,14 +96,14 @@ class Stream:
             checksums: list[int] = []
             for batches in messages:
                 body = msgspec.msgpack.encode(batches)
-                await self._store(len(checksums), body)
+                await self._store(after=len(checksums), body=body)
                 checksums.append(crc32(body))
 
             def compare(number: int, body: bytes) -> None:
                 if number > len(checksums) or crc32(body) != checksums[number - 1]:
                     raise NoStreamError(Sentence("stream_altered", {"place": number}))
 
-            await self._read(0, len(checksums), compare, direct=True)
+            await self._read(after=0, last=len(checksums), on_body=compare, direct=True)
             return len(checksums)
 
         return self._run(write)
@@ -117,6 +120,9 @@ class Stream:
         )
 
     async def _read(self, after: int, last: int, on_body: Callable[[int, bytes], None], *, direct: bool) -> None:
+        """Pass on the messages that follow `after`, until `last` is reached. `direct`: whether any NATS server with a
+        copy may answer, and not only the stream's leader."""
+
         async def fetch(stream: JetStreamContext) -> list[bytes]:
             try:
                 return await api.fetch(stream, self._name, after, FETCHED_MAX, direct=direct)
@@ -141,6 +147,8 @@ class Stream:
         await self._with_retries(store)
 
     def _run(self, work: Callable[[], Awaitable[Result]]) -> Result:
+        """Run `work` in a new event loop, and close its connection afterwards."""
+
         async def run() -> Result:
             try:
                 return await work()
@@ -169,6 +177,7 @@ class Stream:
             await asyncio.sleep(RETRY_SECONDS)
 
     async def _connected(self) -> JetStreamContext:
+        """Return the JetStream API of a working connection; connect first if there is none."""
         if self._connection is None or not self._connection.is_connected:
             if self._connection is not None:
                 await api.close(self._connection)

@@ -82,15 +82,17 @@ class StreamLink:
         """The sequence number of the last message that was handed to the server."""
         self._first_bookmark = bookmark
         self._last_body = b""
+        """The last message that was handed to the server. The current bookmark is derived from it."""
         self._appends: asyncio.Queue[tuple[int, bytes]] = asyncio.Queue(1)
-        """The next message for the stream. A newer one replaces it, because the server repeats entries that are
-        missing."""
+        """The next message for the stream, as `(after, body)`. A newer one replaces it, because the server repeats
+        entries that are missing."""
         self._connection: Client | None = None
         self._errors = api.LatestError()
         self._problems = ProblemFilter()
         self._last_comparison: object = None
         """Identifies the stream, the connection and the message of the latest comparison of contents."""
         self._allows_direct_reads = True
+        """Whether any NATS server with a copy may answer a fetch, and not only the stream's leader."""
         self._closing = asyncio.Event()
         self._loop = asyncio.new_event_loop()
         self._thread = ThreadGroup(worker.fail)

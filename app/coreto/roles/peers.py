@@ -70,14 +70,14 @@ class Peers:
         self._disconnect(replica)
         self._evict_if_full()
         try:
-            inner = inner_address(address, self._key)
-            link = self._worker.connect(name, inner, self._open_dealer)
+            peer_port_address = inner_address(address, self._key)  # with a key, peers have a port of their own
+            link = self._worker.connect(name, peer_port_address, self._open_dealer)
         except (AddressError, ValueError):
             # The reference might have a wrong address. The peer is unreachable until the reference has the right one.
             return
         peer = _Peer(name, monitor=None, link=link, address=address, last_used=self._send_count)
         self._peers[replica] = peer
-        if _uses_tcp(inner):  # connections inside this process are open immediately and never break
+        if _uses_tcp(peer_port_address):  # connections inside this process are open immediately and never break
             peer.monitor = self._worker.listen(link.socket.get_monitor_socket(), reports_sends=True)
             peer.early_messages = deque(maxlen=EARLY_MESSAGES_MAX)
 
@@ -115,7 +115,8 @@ class Peers:
                 continue
             kinds = {_EVENT.unpack_from(frames[0])[0] for frames in receive_all(peer.monitor, DRAIN_MAX)}
             if zmq.EVENT_HANDSHAKE_SUCCEEDED in kinds and peer.early_messages is not None:
-                has_message(peer.link.socket)  # makes the socket notice its new connection
+                # A socket learns of its new connection only when it is used. Without this call, the send may fail.
+                has_message(peer.link.socket)
                 _send_early_messages(peer)
             if zmq.EVENT_DISCONNECTED in kinds:
                 yield replica
@@ -134,7 +135,7 @@ class Peers:
         return self._worker.close_on_stop(dealer)
 
     def _evict_if_full(self) -> None:
-        """Close the least recently used connection."""
+        """If there is no room for another connection, close the least recently used one that leads to no voter."""
         if len(self._peers) >= PEERS_MAX:
             voters = self.get_voters()
             non_voters = [replica for replica in self._peers if replica not in voters]

@@ -80,6 +80,7 @@ class ReferenceRole(Role):
 
     def _bind(self) -> None:
         self._client_socket: Socket | None = None
+        """The client port, or None if the cluster has no key. `_socket` is the port that the servers use."""
         if self._key is None:
             router = bound_socket(
                 self._context, zmq.ROUTER, self._addresses, flag="--bind", from_clients=True, guard=self.guard
@@ -127,6 +128,8 @@ class ReferenceRole(Role):
         if self._shared.settings.dialect:
             raw = self._shared.settings.dialect.read_request(raw)
         connection = route[0]
+        # The registry learns who has asked: an external program (by its connection), a server with the key, or anybody
+        # if there is no key. `machine` is the sender's IP address; it is left empty for a server with the key.
         if is_external:
             host = self._client_hosts.address_of(connection)
             self._registry.on_request((_CLIENT_PORT_ROUTE, *route), raw, now, external=connection, machine=host)
@@ -150,7 +153,7 @@ class ReferenceRole(Role):
         if incoming.service in PERIODIC_SERVICES and not self.heartbeats.records_received:
             return
         user = getattr(incoming.request, "user", "")
-        stamp = incoming.clock or 0
+        stamp = incoming.clock or 0  # the Lamport timestamp, which identifies the message together with its sender
         message_id = other_message_id(user, stamp) if user else ""
         kind = printable(incoming.service)
         self._recorder.note(

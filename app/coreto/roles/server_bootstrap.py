@@ -1,6 +1,14 @@
 """The phases of a server with an empty data folder: it forms a new cluster, or joins a running one.
 
-These are the drivers of the state machines in `core.consensus.bootstrap`.
+Both phases end when the server knows its *bootstrap record*: its cluster's id and initial voters. Until then it refuses
+all requests. The decisions are made by the state machines in `core.consensus.bootstrap`; these classes move their
+messages, in one `turn` for each iteration of the server's loop.
+
+- `Founding` (`--genesis N`): register at the *reference*, the registry of live servers, until N servers have. If the
+  reference cannot tell who they are, the servers announce themselves to each other through the proxy.
+- `Joining`: get the list of servers from the reference, and ask those about their cluster.
+
+A *replica id* identifies a server together with its disk. M0 and M1 are rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -95,7 +103,7 @@ class Founding(WithoutCluster):
                     name=self._name,
                 )
             )
-        if bootstrap.config is not None:
+        if bootstrap.config is not None:  # the initial voters are known
             self.bootstrap_record = BootstrapRecord(
                 self._name, self._replica, bootstrap.cluster, bootstrap.config, bootstrap.rank
             )
@@ -143,7 +151,7 @@ class Joining(WithoutCluster):
             discovery.on_members(data)
         if discovery.initial_config is not None:
             self.bootstrap_record = BootstrapRecord(
-                self._name, self._replica, discovery.cluster, discovery.initial_config, 0
+                self._name, self._replica, discovery.cluster, discovery.initial_config, rank=0
             )
         elif discovery.has_other_version:
             raise StoreError(Sentence("other_version"))

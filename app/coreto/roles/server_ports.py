@@ -103,6 +103,7 @@ class ServerPorts:
             if connection == self._teacher_connection:
                 self._worker.send(self._peer_socket, (connection, self.on_teacher(frames[-1])))
                 continue
+            # A peer sends one frame after the routing id. A request has an empty frame in between.
             message = read_peer(frames[1]) if len(frames) == 2 else None
             if message is not None:
                 if self._is_proven(connection):
@@ -124,8 +125,12 @@ class ServerPorts:
             yield (_CLIENT_PORT_ROUTE, *route), raw
 
     def sender_of(self, route: Route) -> tuple[bytes, str, bool]:
-        """Return who sent a request: the client's connection (empty for a server), the address of its computer or
-        `TEACHER`, and whether it is trusted, because it has the key or needs none."""
+        """Return who sent a request, as `(connection, source, is_trusted)`.
+
+        `connection`: the routing id of a client; empty for a server.
+        `source`: the address of the client's computer, or `TEACHER` for the user who runs the cluster.
+        `is_trusted`: whether the sender has the cluster's key, or the cluster has none.
+        """
         if self._client_socket is None:
             connection = route[0]
             return connection, self._sources.of(connection), True
@@ -161,7 +166,9 @@ class ServerPorts:
         self._worker.guard(socket, addresses)
 
     def _recognise_teacher(self, routing_id: zmq.Frame) -> None:
-        # Anybody can choose such a routing id, but only the ZAP handler sets the user id.
+        """Called with the first frame of each message. Remember its connection if that has the teacher's key."""
+        # Anybody can choose such a routing id. But the property "User-Id" is set by our own handler of ZeroMQ's
+        # authentication protocol (ZAP), after it has checked the key.
         if routing_id.bytes.startswith(TEACHER_ID):
             self._teacher_connection = b""
             with suppress(zmq.ZMQError):

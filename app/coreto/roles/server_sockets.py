@@ -93,7 +93,7 @@ class ServerSockets:
             self.address = self.address.removesuffix("*") + self.ports.client_port()
 
         self._broker = self._link_to("broker", addresses.broker, partial(self._open, zmq.DEALER, key=addresses.key))
-        # An external broker's DEALER treats a connected ROUTER like a REP, but a ROUTER can reply in any order.
+        # An external broker expects a REP socket. A ROUTER looks the same to it, and lets us reply in any order.
         self._external_broker = self._link_to("foreign broker", addresses.broker_rep, partial(self._open, zmq.ROUTER))
         # If the broker is external, the proxy and the reference are external too, and have no key.
         key = None if addresses.broker_rep else addresses.key
@@ -114,7 +114,7 @@ class ServerSockets:
         self._members = ExternalPeers(worker, context, addresses.key)
         """Sends requests to the cluster's servers before this server is a member."""
         self.stall_guard = StallGuard(worker)
-        """Enter this for each write to the disk."""
+        """Enter this for each write to the disk. It keeps taking messages out of the sockets if the write hangs."""
 
     # Input.
 
@@ -175,7 +175,8 @@ class ServerSockets:
                 yield frames[1]
 
     def keep_unread(self) -> None:
-        """Keep the messages that this turn has not read for a later one."""
+        """Move the unread messages out of ZeroMQ's queues, so that those do not fill up. A later iteration of the loop
+        gets them as usual."""
         self._worker.fill_backlogs()
 
     # Output.
@@ -221,7 +222,8 @@ class ServerSockets:
 
     def connect_peer(self, replica: str, name: str, address: str) -> None:
         """Connect to a peer. For a voter, an address in `ServerAddresses.peers` takes precedence over `address`."""
-        # Only for a voter: a new server might have a voter's name, and must receive the reply that the name is taken.
+        # Configured addresses go by name. Say that a new server calls itself s1, like a voter. Our reply, "this name is
+        # taken", must go to the newcomer's address, and not to the configured one of s1.
         if replica in self.peers.get_voters() or not address:
             address = self._configured_peers.get(name, address)
         if address:
