@@ -1,8 +1,11 @@
 """Follows each chat message from its client to the servers that get it, or a copy of it.
 
 Theory of operation. A request to publish is a *post*. A later message to a server carries that post if it has the
-post's text, and no other purpose is known. Bots repeat their texts, so a text that occurs n times stands for the
-latest n posts with that text that the server has not yet got in this way.
+post's text, and no other purpose is known. Bots repeat their texts, so a text that occurs n times stands for the latest
+n posts with that text that the server has not yet got in this way.
+
+A *hop* is a message on one connection, and a *copy* is what servers send each other to replicate. A *route* is the way
+in which a post reaches a server: the pattern, the kind and the port of the message that carries it.
 """
 
 from __future__ import annotations
@@ -73,6 +76,7 @@ class Posts:
         has got 1 in this way, a snapshot with two "oi" brings it 2 and 3."""
         counts = _text_counts(hop)
         for text, count in self._posted_texts(counts).items():
+            # Each step narrows the candidates. The first two are skipped if they would leave none.
             same_text = list(self._by_text[text]) if text else []
             in_named_channel = [
                 post for post in same_text if post.channel in counts or post.channel == hop.topic

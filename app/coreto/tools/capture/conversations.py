@@ -7,6 +7,16 @@ message if it sends the very bytes that it has just received on another connecti
 Between DEALER and ROUTER either end may speak first. What a broker forwards to a worker is a request, whatever the
 worker said before. A request may get several replies. Without an empty frame, messages are requests and replies only
 where they alternate (`TurnCounts`).
+
+The *envelope* is the frames up to and including the first empty one; they route the reply. The last frame is the
+*body*, and any between are *leading* frames. The *origin* of a forwarded message is the one that its sender had
+received. A *late* connection began before the capture, so its socket types are only inferred. A request through a
+broker is seen as four messages:
+
+    1  client → broker   request
+    2  broker → server   request, origin 1
+    3  server → broker   reply to 2
+    4  broker → client   reply to 1, origin 3
 """
 
 from __future__ import annotations
@@ -155,6 +165,8 @@ class Conversations:
         self._early_messages: dict[Stream, list[tuple[float, list[bytes], int]]] = {}
         self._early_bytes = 0
         self._waiting_bytes = 0
+        # The messages that may yet be forwarded, by receiver and content. When the first table is full, it replaces the
+        # second.
         self._recent_messages: dict[tuple[object, bytes], WireMessage] = {}
         self._older_messages: dict[tuple[object, bytes], WireMessage] = {}
         self._recent_bytes = 0
@@ -244,6 +256,7 @@ class Conversations:
     # Messages.
 
     def _handle_message(self, direction: Direction, time: float, frames: list[bytes], size: int) -> None:
+        """Classify and decode one message, ask the models of both sockets what becomes of it, and pass it on."""
         self._message_count += 1
         message = WireMessage(
             number=self._message_count,
@@ -317,6 +330,8 @@ class Conversations:
             self._remember_as_origin(message, content)
 
     def _classify_request_or_reply(self, message: WireMessage, direction: Direction) -> None:
+        """Set the envelope and the pattern of a message, and the request that it answers or the message that it
+        forwards."""
         frames = message.frames
         socket = direction.socket
         peer_socket = message.receiver_socket
@@ -355,6 +370,8 @@ class Conversations:
     def _classify_between_dealer_and_router(self, message: WireMessage, direction: Direction) -> None:
         """Decide whether a message between DEALER and ROUTER sockets is a request, a reply or neither."""
         request = self._pop_request_answered_by(message, direction.reverse)
+        # Between a broker and its worker, only what the broker forwards is a request. The rest may be READY or a
+        # heartbeat.
         is_worker_line = (direction.receiver, direction.port) in direction.sender.brokers
         is_worker_line = is_worker_line or (direction.sender, direction.port) in direction.receiver.brokers
         if not (is_worker_line or message.envelope):
@@ -365,6 +382,7 @@ class Conversations:
             message.request = request
             message.envelope = request.envelope
             direction.last_answer = _Answer(message.time, request)
+        # It answers no open request. So it is neither, a new request, or one more reply to the last request.
         elif is_worker_line or not message.envelope:
             return
         elif last_answer is None or direction.socket != "ROUTER" or last_answer.request.envelope != message.envelope:
@@ -395,7 +413,11 @@ class Conversations:
     def _count_turn(
         self, message: WireMessage, direction: Direction, request: WireMessage | None
     ) -> WireMessage | None:
-        """Count a message without an empty frame; return the one that it answers. `request` is known to be open."""
+        """Count a message without an empty frame, and return the request that it answers, if any.
+
+        `request` is the open request that it is already known to answer. A DEALER's message is otherwise only a
+        possible request, until the ROUTER has been seen to answer most such messages.
+        """
         router = direction if direction.socket == "ROUTER" else direction.reverse
         if router.socket != "ROUTER" or router.reverse.socket != "DEALER" or (request and direction is not router):
             return request
@@ -444,6 +466,7 @@ class Conversations:
         return request
 
     def _find_origin(self, message: WireMessage, content: bytes) -> WireMessage | None:
+        """Return the message with this content that the sender has lately received on another connection, or None."""
         sender = message.sender
         if sender.is_socket and message.sender_socket in _STRICT:
             return None

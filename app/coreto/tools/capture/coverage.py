@@ -1,4 +1,8 @@
-"""Says what the search for findings has examined, and what it could not."""
+"""Says what the search for mistakes in a capture has examined, and what it could not decide.
+
+A *finding* is a mistake that the traffic shows, and the *watchers* look for them. The sentences here keep "no finding"
+from being read as "no mistake".
+"""
 
 from __future__ import annotations
 
@@ -39,7 +43,10 @@ def count_examined(watchers: Watchers, stamps: int, announcements: int) -> dict[
 def describe_unexamined(
     counts: dict[str, int], watchers: Watchers, hosts: Hosts, open_requests: list[WireMessage], began: float, now: float
 ) -> list[str]:
-    """`open_requests` are the requests that have neither a reply nor a finding at the end of the capture."""
+    """Return a sentence for each thing that may be a mistake, or that the capture could not show.
+
+    `counts` is the result of `count_examined`, and `open_requests` have neither a reply nor a finding at the end.
+    """
     sentences = []
     stuck_requests = [
         request for request in open_requests if not request.was_forwarded and now - request.time < REPLY_SECONDS
@@ -120,6 +127,7 @@ def _describe_undecided_losses(watchers: Watchers) -> Iterator[str]:
 
 
 def _describe_limits(hosts: Hosts) -> Iterator[str]:
+    """Yield what limits this capture: it shows only one host's traffic, began late, or has shared addresses."""
     if hosts.vantage is not None:
         yield _(
             "Every connection has {host} at one end. What the others say to each other is not in this capture.",

@@ -4,6 +4,9 @@ Theory of operation. Each end of a connection has a model of its socket. The mod
 sends or receives, in the order of the capture, so it judges a message by the state at that moment. DEALER, PUSH, PULL
 and XSUB accept everything. What a socket drops before sending is in no capture: `PubSocket.match` says what it would
 send. The RFCs leave open what becomes of a wrong envelope and of a second peer; there the model follows libzmq.
+
+The *envelope* is the frames up to and including the first empty one. The *routing id* is the name by which a ROUTER
+knows a peer. `receive` returns a short code for the cause of a drop, which `findings.requesting` turns into a finding.
 """
 
 from __future__ import annotations
@@ -146,6 +149,7 @@ class ExclusiveSocket(SocketModel):
         self.competitor: Host | None = None
         """The program that was connected with the same routing id as `host`, which is at the other end."""
         self.is_replaced = False
+        """Whether a later connection with this routing id has come."""
         first = peers.first.setdefault(routing_id, self)
         self.is_second = first is not self
         if self.is_second:
@@ -164,6 +168,7 @@ class ExclusiveSocket(SocketModel):
     def receive(self, message: WireMessage) -> str:
         if (cause := self._inner_model.receive(message)) or self.competitor is None:
             return cause
+        # It cannot be told if the connections may belong to several sockets, or if it depends on an unknown option.
         if not self.peers.is_one_socket or (self.peers.has_handover is None and self.is_second != self.is_replaced):
             return UNKNOWN
         is_ignored = self.is_replaced if self.peers.has_handover else self.is_second

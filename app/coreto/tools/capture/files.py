@@ -1,4 +1,9 @@
-"""Reads the files of the tap: captures, `.proto` files, and the corrections in a `check.toml`."""
+"""Reads the files that `coreto tap` takes: packet captures, `.proto` files, and the corrections in a `check.toml`.
+
+A `Tap` decodes a capture in one pass, and learns as it goes. A file can be read again, so `read_capture` first makes a
+*preview* of its beginning. If need be, a *survey* of the whole file then infers the sockets of connections that are
+older than the capture, or the programs that share an address. The last pass starts with all that knowledge.
+"""
 
 from __future__ import annotations
 
@@ -55,6 +60,7 @@ def is_capture(path: Path) -> bool:
         if path.is_file():
             with _open_decompressed(path) as file:
                 first_bytes = file.read(4)
+            # A file that begins with a brace is a journal, whatever its name.
             if begins_capture(first_bytes) or first_bytes.startswith(b"{"):
                 return begins_capture(first_bytes)
     except (OSError, EOFError, zlib.error):

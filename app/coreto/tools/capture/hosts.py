@@ -4,6 +4,11 @@ Theory of operation. Every handshake names the types of both sockets. Brokers an
 sockets or by passing messages on unchanged. Servers are the hosts that answer behind a broker or, without one, answer
 clients. The reference answers servers and asks nobody. Clients ask and answer nobody. A host that fits none of this, or
 several, is `unknown`.
+
+A *link* is one socket of a host with what it is connected to. The *reference* is the program that ranks and lists the
+servers. A host's *alias* is the name in its own messages. Usually a host is one address. If programs share an address,
+as on loopback, the `Layout` says which sockets form a program; a *loose* socket (`is_socket`), whose program is
+unknown, is a host of its own. *Corrections* are the roles and names that the user has given.
 """
 
 from __future__ import annotations
@@ -145,6 +150,7 @@ class Hosts:
             self.is_stale = True
 
     def count(self, message: WireMessage) -> None:
+        """Count a message for its sender and its receiver, and set `is_stale` if it may change their roles."""
         sender = message.sender
         receiver = message.receiver
         sender.sent += 1
@@ -156,6 +162,8 @@ class Hosts:
         sender.last_time = message.time
         if message.origin is not None:
             sender.forwarded_count += 1
+            # A host counts as forwarding once more than half of its messages are passed on, until less than a quarter
+            # are.
             if not sender.forwarded_pattern and sender.forwarded_count * 2 > sender.sent:
                 sender.forwarded_pattern = "publication" if message.pattern == "publication" else "request"
                 self.is_stale = True
@@ -276,6 +284,7 @@ def is_own_name(key: str) -> bool:
 
 
 def _find_vantage(hosts: list[Host]) -> Host | None:
+    """Return the host on which the capture seems to have been made, or None (see `Hosts.vantage`)."""
     linked_hosts = [host for host in hosts if host.links]
     common_ends = set(linked_hosts)
     for host in linked_hosts:
@@ -378,6 +387,8 @@ class _RoleInference:
         return None
 
     def _as_replier(self, host: Host) -> RoleGuess | None:
+        """Judge a host that is asked: it is the reference if servers ask it and it asks nobody, or else maybe a
+        server."""
         requesters = _requesters(host)
         if not requesters:
             return None
@@ -403,6 +414,7 @@ class _RoleInference:
         return None
 
     def _as_server_by_resemblance(self, host: Host) -> RoleGuess | None:
+        """A host that could serve or publish, and that asks the reference, is a server that no client has reached."""
         serves = _has_socket(host, "REP", "ROUTER", "PUB") or any(link.listens for link in host.links)
         if host.addresses:  # its other sockets may be listed apart, but it has the servers' connection to the broker
             broker_links = {
@@ -424,6 +436,7 @@ class _RoleInference:
         return (roles.pop(), "like_replicas") if len(roles) == 1 else None
 
     def _as_client(self, host: Host) -> RoleGuess:
+        """The last rule: a host that only asks, or only subscribes, is a client. Any other is unknown."""
         is_doubtful = (host.is_socket and _has_socket(host, "DEALER")) or _has_socket(host, UNKNOWN_SOCKET)
         # Behind a broker, a loose socket that asks a server is likely to be that of another server.
         is_inner = host.is_socket and any(role == "broker" for role, _reason in self.guesses.values())

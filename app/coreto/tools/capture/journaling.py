@@ -1,4 +1,8 @@
-"""Writes what was seen and inferred as the events of a journal."""
+"""Writes what a capture shows, and what was inferred from it, as the events of a *journal*.
+
+The journal is the format from which Coreto draws its diagrams. Each event is on a *lane*, the line of one host. A
+message's *stamp* is its Lamport value, and its *act* is what it is for, such as "publish". A *post* is a chat message.
+"""
 
 from __future__ import annotations
 
@@ -35,6 +39,7 @@ class JournalWriter:
         self._guesses: dict[str, Inferred] = {}
 
     def note(self, event: Event, lane: str, time: float) -> None:
+        """Write an event on a lane. Only a line of a log keeps its own time and leaves the lane's time as it is."""
         # A line arrives before packets that are older than it. It must not make them later than their replies.
         if isinstance(event, Logged):
             envelope = self._next_envelope(lane, 0.0) | {"time": time}
@@ -119,11 +124,14 @@ class JournalWriter:
         if clock is None or not isinstance(clock.value, int | float):
             return 0, ""
         path = ".".join(clock.path)
+        # With several frames, what is shown is a list of them, so the path begins with the frame's index.
         if message.leading:
             path = path[1:] if path.startswith("#") else f"{len(message.leading)}.{path}"
         return int(clock.value), path[:PATH_MAX]
 
     def _reading(self, message: WireMessage, act: str) -> Reading | None:
+        """Return what a diagram needs from a message's content: a refusal, a time, a rank, or the posts that it
+        carries."""
         meaning = self._meaning
         is_first = message.origin is None
         is_post = act in ("publish", "direct")
@@ -147,6 +155,7 @@ class JournalWriter:
         return Reading(text=text, posts=posts) if posts or text is not None else None
 
     def _next_envelope(self, lane: str, time: float) -> dict[str, Any]:
+        """Return the lane, time and id of the next event. The time on a lane never goes back."""
         self._event_count += 1
         time = self._last_times[lane] = max(time, self._last_times.get(lane, 0.0))
         return {"lane": lane, "time": time, "id": f"{lane}:tap{self._runs.get(lane, 0)}:{self._event_count}"}

@@ -1,4 +1,8 @@
-"""A host, and a message on its way from one host to the next."""
+"""A host, and a message on its way from one host to the next.
+
+These are the data that all steps of the analysis of a capture share. A `Host` collects what was seen of one program,
+from which `hosts` infers its role. A `WireMessage` is made and classified by `conversations`.
+"""
 
 from __future__ import annotations
 
@@ -50,6 +54,7 @@ class Host:
     """On a shared address: the address and port of each of its sockets."""
     role: str = "unknown"
     reason: str = "silent"
+    """A code for why it has its role, such as `behind_broker`."""
     alias: str = ""
     """The name that it gives itself in its messages."""
     links: set[Link] = field(default_factory=set, repr=False)
@@ -93,6 +98,7 @@ class Host:
         return now if self.connections else self.ended
 
     def was_away(self, time: float) -> bool:
+        """Whether it had no connection at this time, after having had one."""
         left_at, returned_at = self.last_outage
         return left_at <= time < returned_at or (not self.connections and 0 < self.ended <= time)
 
@@ -102,6 +108,8 @@ class Host:
 
     @property
     def sockets(self) -> tuple[str, ...]:
+        """Its sockets as text: `REQ`, or `ROUTER :5555` for one that listens. `≈` marks a type that is only
+        inferred."""
         labels = {link: f"{link.socket} :{link.port}" if link.listens else link.socket for link in self.links}
         certain_labels = {text for link, text in labels.items() if not link.is_inferred}
         return tuple(text if text in certain_labels else f"≈{text}" for text in sorted(set(labels.values())))
@@ -129,6 +137,7 @@ class WireMessage:
     """The last frame, without a topic in front."""
     payload: Payload
     envelope: tuple[bytes, ...] = ()
+    """The first frames, which only route a reply; usually those up to and including the first empty one."""
     topic: str = ""
     request: WireMessage | None = None
     """The request that a reply answers."""
@@ -144,6 +153,7 @@ class WireMessage:
     is_doubtful: bool = False
     """Whether the capture cannot tell if that socket accepted it."""
     is_reply_dropped: bool = False
+    """For a request: whether its reply came, but the asker's socket dropped it for a wrong envelope."""
     reply_time: float = 0.0
     """When the reply reached the receiver, if it has passed this request on."""
 

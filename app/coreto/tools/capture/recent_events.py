@@ -1,4 +1,8 @@
-"""Keeps the latest events of a capture for a picture or a page. As objects they would take four times the memory."""
+"""Keeps the latest events of a capture for a picture or a page.
+
+As objects they would take four times the memory, so they are kept as blocks of JSON lines. When a limit is reached, the
+oldest block is dropped. Its events that are no messages, such as a host's role, are kept apart.
+"""
 
 from __future__ import annotations
 

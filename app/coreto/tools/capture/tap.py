@@ -1,4 +1,15 @@
-"""Joins the steps from packets to findings. A `Tap` is fed from one thread at a time."""
+"""The *tap* turns captured packets of any ZeroMQ system into messages, roles and *findings*: mistakes that they show.
+
+This file joins the steps. Each calls the next, and `Conversations` calls back the `on_…` methods of `Tap`:
+
+    bytes → PacketReader → Network → Connections → Conversations → Tap.on_message
+            packets        segments  frames        messages
+
+From there, `Hosts` infers roles, `Meaning` what each message is for, and `LamportField` which field is the logical
+clock, whose value is a message's *stamp*. `Watchers` look for mistakes, and `JournalWriter` writes the events from
+which diagrams are drawn. *Corrections* are the user's overrides of what is inferred. A *live* tap, whose containers
+Coreto runs, is also told of their starts, logs and exits. A `Tap` is fed from one thread at a time.
+"""
 
 from __future__ import annotations
 
@@ -255,6 +266,10 @@ class Tap:
         self._watchers.connecting.on_refused(flow, self._connections.now)
 
     def _on_own_message(self, message: WireMessage, direction: Direction) -> None:
+        """Take a message that its sender wrote itself: read its Lamport value, and report one that is too low.
+
+        It is too low if it is below the sender's last on this connection, or below that of a message that it had read.
+        """
         payload = message.payload
         self._formats.add(payload)
         read_before = message.request.payload if message.request else direction.last_reply
@@ -306,6 +321,7 @@ class Tap:
         return self._connections.now
 
     def _check(self, now: float) -> None:
+        """Bring the inferences up to date, and let the watchers look for what has not happened by `now`."""
         self._last_check_at = now
         self._now = max(self._now, now)
         self._hosts_with_unread = None
@@ -332,6 +348,7 @@ class Tap:
                     self._journal.host(host, time)
 
     def _has_unread(self, host: Host) -> bool:
+        """Whether a host has a connection that could not be read. Then a missing message proves nothing."""
         if self._hosts_with_unread is None:
             # An old connection that has no whole frames is that of a browser or a terminal.
             is_read = self._hosts.layout.late or not self.is_late

@@ -1,4 +1,15 @@
-"""Finds programs that cannot connect: sockets that do not fit, and ports where nobody listens."""
+"""Finds programs that cannot connect: sockets that do not fit, and ports where nobody listens.
+
+Each mistake is reported as a *finding* with a code:
+
+    wrong_socket    the handshake breaks off, because the two socket types do not fit
+    not_zeromq      the other end answers in another protocol
+    refused         a port keeps refusing connections
+    unreachable     a connection gets no answer at all
+
+The `on_…` methods collect what happens, and `check` derives all findings from that anew. A finding's `fields` are the
+values for its sentence. "Client" here means the end that connects.
+"""
 
 from __future__ import annotations
 
@@ -105,6 +116,7 @@ class ConnectionWatcher:
             refusals.last = now
 
     def on_broken_off(self, client_stream: Stream, now: float) -> None:
+        """Take a handshake that failed, and note whether the types did not fit, or the listener is no ZeroMQ."""
         client_type = client_stream.zmtp.socket
         listener_type = client_stream.reverse.zmtp.socket
         port = self._target_port(client_stream.flow)
@@ -177,6 +189,8 @@ class ConnectionWatcher:
         return sorted(ports)
 
     def _wrong_socket_cases(self) -> Iterator[Case]:
+        """Yield the mismatches that still stand, each with the types that would fit, and a better port if there is
+        one."""
         ports_with_known_client = {port for host, port in self._mismatched if host.address}
         for (host, port), (time, socket) in self._mismatched.items():
             peer, listener_type = self._listening[port]

@@ -1,4 +1,10 @@
-"""Passes each message to the watchers, each of which finds one kind of mistake, and itself watches heartbeats."""
+"""Passes each captured message to the *watchers*, each of which looks for one kind of mistake, and itself watches
+heartbeats.
+
+A mistake is reported as a *finding*. A message whose `origin` is None was written by its sender; any other is only
+passed on by a broker or a proxy. The *reference* is the program to which servers send their heartbeats. `has_unread`
+tells whether some of a host's traffic could not be read, so that a missing message proves nothing.
+"""
 
 from __future__ import annotations
 
@@ -146,12 +152,13 @@ class Watchers:
         self._findings.report()
 
     def _running_until(self, now: float) -> float:
-        """Nobody waits in the part of a capture that comes after the end of all programs."""
+        """Return `now`, or when the last program ended: nobody waits in the part of a capture that comes after that."""
         if self._hosts.is_live or any(host.connections for host in self._hosts.all):
             return now
         return max([self.connecting.last_retry, *(host.ended for host in self._hosts.all)])
 
     def _check_heartbeats(self, now: float) -> None:
+        """Report each server that should have sent a heartbeat by now and has not; withdraw that once it does."""
         reference = next((host for host in self._hosts.all if host.role == "reference"), None)
         if reference is None:
             return

@@ -1,4 +1,8 @@
-"""What is known about each connection from a publisher to a subscriber."""
+"""What is known about each *feed*: one connection from a publisher to a subscriber.
+
+A proxy has both: its *inlets* bring publications, and its *outlets* pass them on. Lost publications show in two ways: a
+proxy sends fewer than it has received for a subscriber (`expected`), or a number in them skips values (`Numbering`).
+"""
 
 from __future__ import annotations
 
@@ -105,6 +109,8 @@ class Feed:
         return count if count < IN_FLIGHT_MAX else self.expected - self.sent
 
     def follow_numbers(self, message: WireMessage) -> None:
+        """Keep track of the numbers that rise with each publication. One that does not, or is the Lamport value, is
+        dropped."""
         numbers = message.payload.numbers
         if not numbers:
             text = b" ".join(frame[:WORD_MAX] for frame in message.frames[:3])

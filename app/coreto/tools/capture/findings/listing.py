@@ -1,4 +1,8 @@
-"""The list of findings, with causes before their effects."""
+"""The list of findings, with causes before their effects.
+
+A *finding* is a mistake that captured traffic shows, such as an unanswered request, and a *case* is one occurrence of
+it. Later traffic may disprove a finding, which is then *withdrawn*. Changes are passed on as `Found` events.
+"""
 
 from __future__ import annotations
 
@@ -61,6 +65,7 @@ _INFERRED_CODES = frozenset(
         "queue_full",
     }
 )
+"""The findings that rest on an inference, such as which field is the clock, and not only on the rules of ZeroMQ."""
 
 
 class Key(NamedTuple):
@@ -196,6 +201,7 @@ def rank_of(event: Found) -> float:
     """Return the place of a finding in the order of causes. Summary and page sort by it, and then by time."""
     if event.finding not in ORDER:
         return len(ORDER)
+    # An exit without an error is no cause. A refusal that an exit explains comes right after the exits.
     if event.finding == "exited" and event.fields.get("status") == "0":
         return ORDER.index("gone")
     if event.finding == "refused" and event.fields.get("cause") == "exited":

@@ -1,4 +1,16 @@
-"""Finds programs that end or fall silent, that share a name, or that do not share a format."""
+"""Finds programs that end or fall silent, that share a name, or that do not share a format.
+
+Each mistake is reported as a *finding* with a code:
+
+    gone             a program closed its connections while the others went on
+    silent           a program that was busy is still connected, but sends nothing more
+    no_client        servers are connected to a broker, but no client ever is
+    same_name        two servers give themselves one name
+    mixed_formats    a program gets a format that it does not use itself, and fails or answers in another
+
+`has_unread` tells whether some of a host's traffic could not be read. A *partial* capture shows only the traffic of one
+host, its *vantage*. A host that `is_socket` is a single socket whose program is unknown.
+"""
 
 from __future__ import annotations
 
@@ -111,7 +123,8 @@ class ProgramWatcher:
         return host.role == "client"
 
     def _idle_brokers(self, now: float) -> Iterator[Case]:
-        """A client that connects to localhost inside its container leaves no trace in the capture."""
+        """Yield each broker that has servers but no client. A client that connects to localhost inside its container
+        leaves no trace in the capture."""
         if self._hosts.is_partial:
             return
         for host in self._hosts.all:
@@ -188,7 +201,7 @@ def _usual_format(host: Host) -> str:
 
 
 def _really_writes(host: Host, format_name: str) -> bool:
-    """Unknown bytes are often valid Protobuf by chance."""
+    """Whether a host's use of a format is real. Unknown bytes are often valid Protobuf by chance."""
     return format_name != "protobuf" or _usual_format(host) == format_name
 
 

@@ -2,6 +2,14 @@
 
 Theory of operation. Each connection is a `Feed`. It is judged at each check while it is open, and for the last time
 when it closes. That result is kept, so it makes no difference whether the programs or the capture are stopped first.
+
+A proxy's *inlets* are the feeds that bring it publications, and its *outlets* those that pass them on. Each mistake is
+reported as a *finding*, made of *cases*. `subscribing` explains subscriptions that bring nothing; this file finds:
+
+    unheard         a publication reached the proxy, and nobody had subscribed to it
+    queue_full      publications were dropped, or may have been, because a subscriber was too slow
+    no_body         a topic was published without its body
+    prefix_topic    a subscription to `ana` also brings `anabela`
 """
 
 from __future__ import annotations
@@ -123,6 +131,7 @@ class PublicationWatcher:
             self.subscribing.deliveries += 1
 
     def _on_arrival_at_proxy(self, message: WireMessage, brought_by: bytes | None) -> None:
+        """Note which subscribers a proxy now owes this publication, or that none wants it."""
         is_wanted = False
         for feed in self._feeds_by_host[message.receiver].outlets:
             if (topic := feed.socket.match(message.frames[0])) is not None:
@@ -179,6 +188,8 @@ class PublicationWatcher:
         ]
 
     def _full_queue(self, feed: Feed, now: float) -> Iterator[Case]:
+        """Yield a case if a proxy passed on fewer publications than it owed, if their numbers skip, or if the reader
+        stalls."""
         direction = feed.direction
         key = Key("queue_full", (direction.sender, direction.receiver))
         if first_unsent := feed.behind_since:
@@ -204,7 +215,8 @@ class PublicationWatcher:
             self.gaps[direction.receiver] = missing
 
     def _without_body(self, feed: Feed) -> Iterator[Case]:
-        """A topic alone may be a signal, such as `reload`. It is a mistake only if a body was due."""
+        """Yield a case for a topic that usually comes alone, if a body was due. It may also be a signal, such as
+        `reload`."""
         publisher = feed.direction.sender
         for subscription in feed.subscriptions.values():
             # If topic and body are two messages, every second message is a bare topic.
@@ -235,6 +247,7 @@ class PublicationWatcher:
 
 
 def _tally_odd_shape(subscription: Subscription, message: WireMessage, previous: WireMessage | None) -> None:
+    """Count a publication that lacks its body, or whose topic only begins with the subscribed word."""
     subscribed_topic = subscription.topic
     topic = message.topic
     if not subscribed_topic:
@@ -257,7 +270,8 @@ def _tally_odd_shape(subscription: Subscription, message: WireMessage, previous:
 
 
 def _longer_topics(feed: Feed) -> Iterator[Case]:
-    """A subscription that is never a whole topic is meant as a prefix."""
+    """Yield a case for each subscription that brings its own topic and also longer ones. One that is never a whole
+    topic is meant as a prefix."""
     publisher = feed.direction.sender
     reader = feed.direction.receiver
     for subscription in feed.subscriptions.values():

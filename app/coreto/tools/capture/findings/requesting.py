@@ -1,4 +1,16 @@
-"""Finds where a request or its reply was lost: in the socket that dropped it, or else in the program that kept it."""
+"""Finds where a request or its reply was lost: in the socket that dropped it, or else in the program that kept it.
+
+Each mistake is reported as a *finding* with a code. For those in the first group, the models in `delivery` have said
+that a socket drops the message:
+
+    no_delimiter, unasked_reply     the envelope is wrong, or a REQ socket did not wait for this reply
+    not_a_subscription              a PUB socket got a message that is no subscription
+    same_routing_id, second_peer    a socket serves only one of two connections, which are then *contested*
+
+    unanswered                      a request has waited too long
+    no_server                       it waits at a ROUTER to which nothing else is connected
+    unrouted                        its reply came back to the broker, and went no further
+"""
 
 from __future__ import annotations
 
@@ -105,7 +117,8 @@ class RequestWatcher:
         return is_ignored or request.dropped in _CODES or request.is_reply_dropped or request.number in self.reported
 
     def is_awaited(self, request: WireMessage, direction: Direction) -> bool:
-        """Whether a request still holds up its asker, for no known reason. One that timed out and went on is not."""
+        """Whether a request still holds up its asker, for no known reason. It does not if the asker timed out and went
+        on."""
         has_gone_on = bool(_gave_up_fields(request, direction)) and request.author.last_time > request.time
         return not has_gone_on and not self.is_explained(request, direction)
 
@@ -141,6 +154,7 @@ class RequestWatcher:
                 self._check_request(request, direction, now)
 
     def _check_request(self, request: WireMessage, direction: Direction, now: float) -> None:
+        """Report a request that has waited too long, with the likely cause, unless something explains or excuses it."""
         if self.is_explained(request, direction) or not direction.is_whole or self._has_unread(request.receiver):
             return
         if code := self._code_of(request, direction, now):

@@ -2,6 +2,10 @@
 
 When servers start one after the other, each may announce itself, and the earlier ones give way without a word. So an
 earlier coordinator still competes only if the later announcement never reached it, or if it announces itself again.
+
+A *claim* is a server's announcement of itself. Two claims by different servers form a *pair*. If the earlier server
+announces itself again at once, that is an *objection*, as in the bully algorithm, and the pair is turned round. If it
+does so late, or too often, the pair is *contested*. The mistake is reported as the finding `two_coordinators`.
 """
 
 from __future__ import annotations
@@ -73,7 +77,8 @@ class CoordinatorWatcher:
         return announcement
 
     def _forget_misread(self) -> None:
-        """Signs of life without a telling word look like announcements, until they have been repeated many times."""
+        """Forget the announcements that have turned out to be heartbeats. Signs of life without a telling word look
+        like announcements, until they have been repeated many times."""
         for shape, example in list(self._examples.items()):
             if self._meaning.act(example) == "heartbeat":
                 del self._examples[shape]
@@ -130,9 +135,11 @@ class CoordinatorWatcher:
         return [(earlier.name, later.name) for earlier, later in latest.items()]
 
     def _is_running(self, pair: _ClaimPair) -> bool:
+        """Whether the earlier claimant was still alive at the later claim."""
         return pair.earlier.sender.last_time > pair.later.time or pair.later.time - pair.earlier.time < YIELD_SECONDS
 
     def _is_proven(self, pair: _ClaimPair) -> bool:
+        """Whether the earlier claimant certainly still competes: it has insisted, or never heard the later one."""
         if pair.is_contested:
             return True
         host = pair.earlier.sender

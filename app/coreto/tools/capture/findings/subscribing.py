@@ -3,6 +3,16 @@
 A PUB socket drops what nobody has subscribed to, so such a publication is in no capture, and a quiet topic is no
 mistake. So the subscription is followed towards the publisher, to the place where it ends. If it arrives there, only a
 contradiction shows a loss: requests name a channel again and again, and its subscriber receives nothing.
+
+A `Feed` is one connection from a publisher to a subscriber, the *reader*; a proxy's *inlets* are the feeds that bring
+it publications. A subscription is *quiet* if it has brought nothing. The mistakes are reported as *findings*:
+
+    no_subscription    a SUB socket is connected, but never subscribes
+    not_forwarded      a proxy does not pass subscriptions on, or filters the topic out
+    wrong_topic        the subscription misses the channel that it seems to be meant for
+    no_publisher       the same, but no publisher is connected to the proxy
+    no_publication     a program that exists only to publish sends nothing
+    slow_joiner        a publisher opens a socket for each message, and sends before a subscription has arrived
 """
 
 from __future__ import annotations
@@ -74,6 +84,7 @@ class SubscriptionWatcher:
         return topic == self._election_topic or any(topic in content_of(request).texts for request in requests)
 
     def on_reply(self, message: WireMessage, request: WireMessage) -> None:
+        """Count the words of an answered request for each quiet subscription; they show which channels are in use."""
         if message.size < WORDS_MAX * WORD_MAX:
             self._recent_replies.append(message)
         if self._watched_subscriptions:
@@ -181,7 +192,8 @@ class SubscriptionWatcher:
         return True
 
     def _case(self, code: str, hosts: tuple[Host, ...], feed: Feed, subscription: Subscription, **fields: str) -> Case:
-        """Name the socket that filters: behind an XSUB, that is the socket of the publisher."""
+        """Return a case about a subscription. It names the socket that filters: behind an XSUB, that of the
+        publisher."""
         inlets = self._feeds_by_host[feed.direction.sender].inlets if feed.direction.sender.role == "proxy" else ()
         sources = [
             source.direction

@@ -1,4 +1,9 @@
-"""Finds the format of a body that nobody has named, and lists the fields of its value."""
+"""Finds the format of a body that nobody has named, and lists the fields of its value.
+
+The *body* is the last frame of a captured message. Each format says how much the first bytes look like it. Those that
+are likely are tried first, then the possible ones and Protobuf, then plain text; what none decodes stays bytes. A
+message's *kind* is the word that says what it is for, such as the value of `service` or `type`.
+"""
 
 from __future__ import annotations
 
@@ -230,6 +235,7 @@ def _key_text(key: object) -> str:
 
 
 def _kind_in(value: object) -> str:
+    """Return the value of a key such as `service`. One that only says `request` or `reply` is the last choice."""
     direction = ""
     if type(value) is dict and not _KIND_SET.isdisjoint(value):
         for key in KIND_KEYS:
@@ -241,6 +247,8 @@ def _kind_in(value: object) -> str:
 
 
 class _Shortener:
+    """Copies a value until `SHOWN_CHARACTERS` are used up, and puts `…` for the rest."""
+
     def __init__(self) -> None:
         self._characters_left = SHOWN_CHARACTERS
 

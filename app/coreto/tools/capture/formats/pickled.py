@@ -67,6 +67,7 @@ class Pickle(Format):
                 node = node.items[int(step)]
         if node.start < 0 or not isinstance(value, str | bytes | int | float):
             raise ValueError("only a plain value that is used once can be replaced")
+        # The slice drops the two bytes of PROTO, and STOP.
         new_instruction = pickletools.optimize(pickle.dumps(with_type_of(node.value, value), 3))[2:-1]
         codes = [(code.name, start or 0) for code, _argument, start in pickletools.genops(body)]
         ends = [start for _name, start in codes[1:]] + [len(body)]
@@ -155,6 +156,8 @@ class _StackMachine:
 
 
 class _Copier:
+    """Turns nodes into plain values, within a budget, so that a small pickle cannot grow without limit."""
+
     def __init__(self, size: int) -> None:
         self._budget = size
 
@@ -209,6 +212,7 @@ def _write_time(time: datetime, zone: _Node, copier: _Copier) -> str:
 
 
 def _node_of_call(function: _Node, arguments: _Node, copier: _Copier) -> _Node:
+    """Return the node for a call that the pickle asks for: a datetime as text, and anything else as a map."""
     if function.value == "datetime.datetime" and len(state := arguments.items[0].value or b"") == 10:
         year = int.from_bytes(state[:2])
         micros = int.from_bytes(state[7:])

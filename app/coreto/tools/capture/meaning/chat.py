@@ -3,6 +3,11 @@
 Theory of operation. A request *publishes* if one of its texts is then the topic of a publication, and another is in
 that publication. It *lists* if its reply has channels that the request did not name. It *creates* if it is the first
 message to have the name of a channel. It is a *login* if a client begins with it, and it has a name that is no channel.
+
+All this works on a sample of *exchanges*, requests with their replies. Requests of one kind have the same *shape*, and
+form a *group*. The result is a `Form` for each shape: its *act*, such as "login", the reason for that, and the *paths*
+of its fields. A *leaf* is one value with its path, a request's `names` are its texts other than its kind, and a *post*
+is a publication. Where behaviour does not decide, a word in the kind does: the act is then "named".
 """
 
 from __future__ import annotations
@@ -85,6 +90,8 @@ class ClientProtocol:
     # Publishing.
 
     def _find_posts(self, posts: Sequence[Exchange]) -> None:
+        """Find the requests to publish. Each request votes for the fields that a following post has as topic and
+        text."""
         times = [post.wire.time for post in posts]
         for shape, group in self._groups.items():
             if not posts or len(group[0].names) < 2:  # a request to publish has a channel and a text
@@ -104,6 +111,7 @@ class ClientProtocol:
                 self.forms[shape] = Form("publish", "published", channel, text)
 
     def _find_unpublished(self) -> None:
+        """Find the requests to publish of which no post was seen, and collect the channels and texts of all."""
         reply_tokens = {text for answer in _reply_contents(self._exchanges) for text in answer.tokens}
         for shape, published_form in self.forms.items():
             # A server may publish on the author's name. That does not make the name a channel.
@@ -126,6 +134,7 @@ class ClientProtocol:
             self.texts |= self._values(shape, form.text)
 
     def _echoed_fields(self, request: Exchange, post: Exchange) -> Iterable[tuple[Path, Path]]:
+        """Yield each pair of a request's fields of which the first is in a post's topic, and the second in its text."""
         topics = [leaf for leaf in request.names if leaf.value == post.wire.topic]
         for channel in topics or [leaf for leaf in request.names if str(leaf.value) in post.wire.topic]:
             for text in self._own_texts(request, channel):
@@ -145,7 +154,8 @@ class ClientProtocol:
         return [leaf for leaf in request.names if leaf.value != channel.value and leaf.value not in initial_values]
 
     def _rank_as_text(self, shape: Shape, path: Path) -> tuple[bool, bool, int]:
-        """Rank a field as the text. An identifier is in other requests too."""
+        """Return how likely a field is the chat text. Best is one that some requests lack, since an identifier is in
+        all; then one with a key such as `message`; then the longest."""
         is_common = all(path in group[0].content.structure for group in self._groups.values())
         return not is_common, bool(path) and says("text", path[-1]), max(map(len, self._values(shape, path)), default=0)
 
@@ -174,6 +184,7 @@ class ClientProtocol:
     # The other requests.
 
     def _find_other_requests(self) -> None:
+        """Find the logins, the direct messages, the lists and the creation of channels, in this order."""
         remaining_shapes = self._shapes_without_form()
         listing_shapes = [
             shape
@@ -207,7 +218,10 @@ class ClientProtocol:
         return [shape for shape in self._groups if shape not in self.forms]
 
     def _find_login(self, shape: Shape, *, is_needed: bool) -> None:
-        """`is_needed`: no other request lists channels, or no other creates them."""
+        """Take a shape for the login if it is called so, or if a client begins with it and it has no other use.
+
+        `is_needed`: it has another use, because no other request lists channels, or no other creates them.
+        """
         group = self._groups[shape]
         named_act = self._acts_by_name[shape]
         is_first = any(exchange in group for exchange in self._first_requests.values()) and bool(group[0].names)
@@ -218,6 +232,7 @@ class ClientProtocol:
             self.users |= self._values(shape, user)
 
     def _find_direct(self) -> None:
+        """Turn a request to publish into a direct message if its channels are users, or its name says so."""
         for shape, form in self.forms.items():
             values = self._values(shape, form.channel)
             if form.act == "publish" and ((values and values <= self.users) or self._is_named_direct(shape)):
@@ -225,7 +240,8 @@ class ClientProtocol:
                 self.channels -= values
 
     def _is_named_direct(self, shape: Shape) -> bool:
-        """Some groups call a post `message`; then no other request publishes."""
+        """Whether its name means a direct message. If no other request publishes, `message` is just the word for a
+        post."""
         others = [other for other, form in self.forms.items() if other != shape and form.act == "publish"]
         return self._acts_by_name[shape] == "direct" and bool(others)
 
@@ -263,7 +279,8 @@ class ClientProtocol:
         return all(any(leaf.path == path for leaf in group[0].names) for group in self._groups.values())
 
     def _lists_names(self, shape: Shape) -> bool:
-        """A request that names a channel asks for its history, or joins it."""
+        """Whether the replies to these requests look like a list of names. A request that itself names a channel does
+        not count: it asks for the channel's history, or joins it."""
         for exchange in self._groups[shape]:
             answer = exchange.answer
             if answer is None or any(leaf.value in self.channels for leaf in exchange.names):
@@ -307,6 +324,8 @@ class ClientProtocol:
         return max(votes, key=votes.__getitem__, default=None)
 
     def _user_field(self, group: list[Exchange]) -> Path | None:
+        """Return the field of a login with the user: one whose value varies, if possible with a key such as `user`."""
+
         def rank(leaf: Leaf) -> tuple[bool, bool]:
             is_own = len({exchange.content.fields.get(leaf.path) for exchange in group if exchange.names}) > 1
             return is_own, says("user", leaf.key)

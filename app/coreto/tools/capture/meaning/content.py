@@ -1,4 +1,12 @@
-"""One captured message, and what can be read from it alone, without knowing the group's protocol."""
+"""One captured message, and what can be read from it alone, without knowing the group's protocol.
+
+A decoded message is flattened into *leaves*, each a single value with the *path* of keys that leads to it:
+
+    {"service": "login", "data": {"user": "ana"}}   →   ("service",): "login"   and   ("data", "user"): "ana"
+
+`Content` sorts the leaves into times, counters and texts. `Message` joins that with a `WireMessage`, one *hop* of the
+message on one connection, and has the names of its hosts.
+"""
 
 from __future__ import annotations
 
@@ -194,6 +202,7 @@ def is_identifier(text: str) -> bool:
 
 
 def is_counter(value: object) -> bool:
+    """Whether a value could be a logical clock: a whole number that is too small to be a time."""
     return (type(value) is int or (type(value) is float and value.is_integer())) and 0 <= value < TIME_MIN
 
 
@@ -202,7 +211,8 @@ def words_in(text: str) -> list[str]:
 
 
 def _is_set(leaf: Leaf) -> bool:
-    """An empty Protobuf message without a schema reads as an empty string, and may be the member of a `oneof`."""
+    """Whether a field is in use. An empty string is not, except under a number: an empty Protobuf message without a
+    schema reads as one, and may be the member of a `oneof`."""
     return leaf.value is not None and (leaf.value != "" or leaf.key.isdigit())
 
 
@@ -217,7 +227,8 @@ def _is_time(value: object, now: float) -> bool:
 
 @lru_cache(maxsize=1024)
 def _is_time_text(text: str) -> bool:
-    """A chat message may mention the time of day; a date has at most the names of a day, a month and a zone."""
+    """Whether a text is a time, and not a chat message that mentions one. A time has few letters: at most the names of
+    a day, a month and a zone."""
     return bool(_TIME_TEXT.search(text)) and sum(map(str.isalpha, text)) <= (9 if text.count(":") > 1 else 3)
 
 

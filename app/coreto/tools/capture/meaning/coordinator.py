@@ -5,6 +5,11 @@ Theory of operation. A server's name is what only it tells the reference. It beg
 *time* is answered with one time more than other requests are. A call to an *election* is followed by an announcement.
 An *announcement* is a publication on the topic `servers` that has no data of clients, names one server, and does not
 keep changing its mind.
+
+The *reference* is the program that ranks and lists the servers. All this works on a sample of *exchanges*, messages
+with their replies. Those of one kind have the same *shape*, and form a *group*; a shape's *lane* says where they go: to
+the "reference", to a "peer", or on the "topic" of elections. The result is a `Form` for each shape: what it is for, and
+the reason. That is "named" if only a word says so, and "left" if nothing else remained.
 """
 
 from __future__ import annotations
@@ -118,6 +123,7 @@ class ServerProtocol:
         return {self.names[text] for text in (*texts, *words, *keys) if text in self.names}
 
     def has_data(self, content: Content, kind: str = "") -> bool:
+        """Whether a message has a name or a text of the clients, other than as its own kind."""
         return any(
             (text in self._client_data and text != kind)
             or (len(text) > WORD_MAX and any(client_text in text for client_text in self._searched_texts))
@@ -176,7 +182,8 @@ class ServerProtocol:
         self._find_heartbeats(shapes)
 
     def _find_heartbeats(self, shapes: list[Shape]) -> None:
-        """Unless a word says so, it is the request that servers repeat most; if possible, one without another use."""
+        """Find the heartbeat. Unless a word names it, it is the request that servers repeat most; if possible, one
+        without another use."""
         repeats = {
             shape: max(Counter(exchange.wire.sender for exchange in self._groups[shape]).values()) for shape in shapes
         }
@@ -194,6 +201,7 @@ class ServerProtocol:
         return has_name or bool(group[0].names)
 
     def _is_listing(self, exchange: Exchange) -> bool:
+        """Whether the reply names another server than the asker, or names any in a list."""
         answer = exchange.answer
         named_servers = self.servers_in(answer) if answer else set()
         is_list = answer is not None and any(leaf.is_listed for leaf in answer.leaves)
@@ -202,6 +210,7 @@ class ServerProtocol:
     # The topic of elections.
 
     def _find_announcements(self, shapes: list[Shape]) -> None:
+        """Sort the publications on the topic of elections. `ranks` scores those that may be announcements."""
         ranks = {}
         for shape in shapes:
             group = self._groups[shape]
@@ -220,7 +229,10 @@ class ServerProtocol:
         self._choose_announcements(ranks)
 
     def _choose_announcements(self, ranks: dict[Shape, int]) -> None:
-        """`ranks`: 3 if a key names the coordinator, 2 if a word announces one, else 1."""
+        """Take the shapes with the best score for announcements, and the others for calls of an election.
+
+        The score in `ranks` is 3 if a key names the coordinator, 2 if a word announces one, and else 1.
+        """
         best_shapes = [shape for shape in ranks if ranks[shape] == max(ranks.values())]
         if (
             len(best_shapes) > 1 and ranks[best_shapes[0]] == 1
@@ -238,6 +250,7 @@ class ServerProtocol:
         return [exchange.kind, *(text for text in texts if len(text) <= WORD_MAX and text not in self.names)]
 
     def _form_unless_announcement(self, group: list[Exchange]) -> Form | None:
+        """Return what else these publications are, or None if they may be announcements."""
         first = group[0]
         words = self._words(group[0])
         is_announcement = any(says("announcement", word) for word in words)
@@ -300,6 +313,8 @@ class ServerProtocol:
                 any(0 <= time - exchange.wire.time < ANNOUNCED_SECONDS for time in announcement_times)
                 for exchange in group
             )
+            # In order: what content or name show; a time under a name such as `sync`; mostly followed by an
+            # announcement. If none asks for the time, the most frequent of the rest that gets a time does.
             if form := self._form_by_content(group, answers, tells_time=time_count > usual_time_count):
                 self.forms[shape] = form
             elif time_count and group[0].is_called("synchronise"):

@@ -1,4 +1,10 @@
-"""Tells a logical clock without a name from the other numbers in a message, such as that of the request."""
+"""Tells a logical clock without a name from the other numbers in a message, such as that of the request.
+
+In a format such as Protobuf without a schema, a message may be `{1: "ana", 2: 17, 3: 240}`. The clock is the number
+that *rises* from one message of a host to the next. If several do, it is not the one that the reply *echoes*, which is
+a request's id, but the one that the reply *follows* with a slightly higher value. A *leaf* is one value with its path,
+and a message's *structure* is the set of its paths.
+"""
 
 from __future__ import annotations
 
@@ -31,8 +37,11 @@ class Counters:
                 self._constant.add((message_class, path))
 
     def clock(self, wire: WireMessage, known_leaf: Leaf | None, kind_path: Path | None) -> Leaf | None:
-        """`known_leaf` is the field with the number that the clock has in other messages, and `kind_path` is the field
-        of the kind."""
+        """Return the field of a message that is its logical clock, or None if none is certain.
+
+        `known_leaf` is the field with the number that the clock has in other messages, and `kind_path` is the field of
+        the kind.
+        """
         content = content_of(wire)
         message_class = _class_of(wire, content)
         candidates = [
@@ -53,7 +62,7 @@ class Counters:
         return candidates[0] if is_only and self._may_rise(message_class, candidates[0]) else None
 
     def _may_rise(self, message_class: _MessageClass, leaf: Leaf) -> bool:
-        """A server's own number is the same in each of its messages."""
+        """Whether a message's only number could be a clock. One that never rises may be the server's own number."""
         if any(leaf.path in paths for paths in self.rising.values()):
             return True
         return bool(self.rising) and leaf.key.isdigit() and (message_class, leaf.path) not in self._constant
@@ -86,6 +95,7 @@ def _echoed_numbers(sample: Sequence[Exchange]) -> set[_Field]:
             content = content_of(wire)
             values = [leaf.value for leaf in content_of(other).counters]
             for leaf in content.counters:
+                # So more than four in five must be echoed.
                 echoes[_class_of(wire, content), leaf.path] += 1 if leaf.value in values else -4
     return {field for field, count in echoes.items() if count > 0}
 
@@ -97,6 +107,7 @@ def _followed_numbers(sample: Sequence[Exchange]) -> set[_Field]:
         values = [leaf.value for leaf in exchange.answer.counters] if exchange.answer else []
         for leaf in exchange.content.counters:
             is_followed = isinstance(leaf.value, int) and (leaf.value + 1 in values or leaf.value + 2 in values)
+            # So more than one in three must be followed.
             votes[_class_of(exchange.wire, exchange.content), leaf.path] += 2 if is_followed else -1
     return {field for field, count in votes.items() if count > 0}
 

@@ -8,6 +8,9 @@ needs only to rise, so that a program that breaks the rule can be told so.
 
 Without a schema, Protobuf fields have only numbers, and each type of message may have its clock under another number.
 So for numbers the choice is made for each route (`Payload.route`).
+
+A *route* is a type of socket with its port, such as `REQ:5555`. A *choice* gives the keys to try on each route. Its
+*support* is how often IR2 was followed with that choice, less twice how often it was broken.
 """
 
 from __future__ import annotations
@@ -107,6 +110,7 @@ class LamportField:
             self._count_by_route[payload.route] += 1
             earlier = (read_before.route, _with_short_keys(read_before.numbers)) if read_before else ("", {})
             self._samples.append(_Sample(sender, payload.route, _with_short_keys(payload.numbers), *earlier))
+            # The inference is repeated whenever the sample has grown by 30 %.
             if len(self._samples) > self._inferred_from * 1.3:
                 self.infer()
 
@@ -185,6 +189,7 @@ def _support(samples: list[_Sample], choice: KeysByRoute) -> int:
 
 
 def _choose_by_name(samples: list[_Sample], rising: list[tuple[str, str]]) -> tuple[KeysByRoute, str] | None:
+    """Choose among the rising fields that have a name. Return the choice and its reason, or None."""
     named_keys = [key for route, key in rising if not route]
     named_keys.sort(key=lambda key: not names_logical_clock(key))
     keys = named_keys[:CANDIDATES_MAX]
@@ -195,6 +200,7 @@ def _choose_by_name(samples: list[_Sample], rising: list[tuple[str, str]]) -> tu
 
 
 def _choose_by_number(samples: list[_Sample], rising: list[tuple[str, str]]) -> tuple[KeysByRoute, str] | None:
+    """Choose among the rising fields that have only a number. Return the choice and its reason, or None."""
     choice: KeysByRoute = {}
     for route, key in rising:
         if route and (route in choice or len(choice) < CANDIDATES_MAX * 2):

@@ -3,6 +3,10 @@
 Theory of operation. The kind is a field that nearly all messages on a route have, with few values, which are neither
 the name of the sender nor a count, and which predict what other fields there are. Messages without such a field, as
 with a `oneof`, differ in the fields that they have.
+
+In `{"op": "login", "user": "ana"}`, the *kind* is `login`. A message's *structure* is the set of the paths of its
+fields. Its *shape* is its kind together with where it goes, or with a hash of its structure if the kind is not enough.
+Its *act* is what it is for, in Coreto's words. `says(concept, text)` tells whether a text has a word for a concept.
 """
 
 from __future__ import annotations
@@ -57,6 +61,7 @@ class Exchange:
         return content_of(self.reply) if self.reply else None
 
     def is_called(self, concept: str) -> bool:
+        """Whether its kind has a word for this concept. If the user has said what it is for, only that counts."""
         if self.corrected_act is not None:
             return concept == self.corrected_act
         return says(concept, self.kind) or says(concept, self.wire.payload.kind)
@@ -104,6 +109,8 @@ def kind_field(sample: Sequence[Exchange], names: Collection[str]) -> Path | Non
             continue  # its name or its rank
         if is_named or (_could_be_kinds(path, distinct_values, len(rows), names) and not _is_count(rows)):
             pairs = {(exchange.content.structure - time_paths, value) for exchange, value in rows}
+            # Best is the field that most structures have; then one with a key such as `type`; then the one whose value
+            # best predicts the structure; then the one with the fewest values.
             scores[path] = len(covered_structures), is_named, len(distinct_values) - len(pairs), -len(distinct_values)
     return max(scores, key=scores.__getitem__, default=None)
 
@@ -169,7 +176,8 @@ def kind_of(wire: WireMessage, path: Path | None) -> str:
 
 
 def shape_of(lane: Lane, kind: str, content: Content) -> Shape:
-    """Calls and announcements on the topic of elections often have the same kind, so their fields count as well."""
+    """Return the shape of a message. Its structure counts too if it has no telling kind, or is on the topic of
+    elections, where calls and announcements often have the same kind."""
     if kind and lane != "topic" and not says("direction", kind):
         return Shape(lane, f"{lane}/{kind}")
     return Shape(lane, f"{lane}/{kind}#{_digest(content.structure)}")

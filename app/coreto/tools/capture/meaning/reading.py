@@ -1,9 +1,18 @@
-"""The one reading of the traffic, for the tap, the page and the rules.
+"""Says what each captured message of an unknown chat system means. The tap, its page and the check's rules all ask
+here.
 
-Theory of operation. `Meaning` keeps a bounded sample: the first messages of each kind from each host, with their
-replies. From the sample it infers a `Form` for each shape of message. Any message is then read by looking up its shape.
-Adding a message costs one look-up once the sample has enough of its kind. Inference runs only when somebody asks, and
-only if the sample has something new.
+For `{"op": "entrar", "nome": "ana"}` from a client:
+
+    lane     client           where it goes
+    kind     entrar           the program's own word for it
+    shape    client/entrar    equal for all messages of that kind
+    act      login            what it is for, in Coreto's words
+    form                      the act, the reason for it, and the fields with user, channel and text
+
+`Meaning` keeps a bounded sample: the first messages of each kind from each host, with their replies. From the sample it
+infers a `Form` for each shape; the user's *corrections* override that. Any message is then read by looking up its
+shape. Adding a message costs one look-up once the sample has enough of its kind. Inference runs only when somebody
+asks, and only if the sample has something new.
 """
 
 from __future__ import annotations
@@ -146,11 +155,13 @@ class Meaning:
         self.inferences += 1
         self._inferred_from = len(self._sample)
         self._messages_inferred_from += len(self._sample) + len(self._hosts.all)
+        # 1. Sort the sample by lane, and then by shape.
         lanes: dict[Lane, list[Exchange]] = defaultdict(list)
         for exchange in self._sample.values():
             lanes[self.lane(exchange.wire)].append(exchange)
         names = server_names(self._hosts.all, lanes["reference"])
         groups = self._find_kinds_and_group(lanes, {*names, *(exchange.wire.topic for exchange in lanes["post"])})
+        # 2. Infer the clients' requests.
         client_groups = {shape: group for shape, group in groups.items() if shape.lane == "client"}
         chat = self._client_protocol = ClientProtocol(client_groups, lanes["post"])
         time_counts = [
@@ -160,10 +171,12 @@ class Meaning:
         ]
         # A bot may chat a word of the protocol, such as "ok".
         client_data = (chat.channels | chat.users | {text for text in chat.texts if not text.isalpha()}) - {self.topic}
+        # 3. Infer the servers' messages; those with the clients' data are replication.
         coordinator_key = key_of(self._corrections.coordinator_field)
         self._server_protocol = ServerProtocol(
             groups, names, client_data, max(median_low(time_counts or [1]), 1), coordinator_key
         )
+        # 4. Apply the corrections, and study the numbers that may be clocks.
         self._forms = chat.forms | self._server_protocol.forms
         self._correct(groups)
         self._counters = Counters(list(self._sample.values()))
@@ -176,6 +189,7 @@ class Meaning:
         return frozen
 
     def _sampling_key(self, wire: WireMessage) -> Hashable:
+        """Return a cheap stand-in for a message's sender and shape, by which the sample is limited."""
         payload = wire.payload
         value = payload.value
         hint: object = payload.kind
@@ -193,6 +207,11 @@ class Meaning:
         return self._counts.get(self._sampling_key(wire), 0) <= NEW_KIND_MAX
 
     def _find_kinds_and_group(self, lanes: dict[Lane, list[Exchange]], names: set[str]) -> Groups:
+        """Find the field with the kind in each lane, and return the sample by shape.
+
+        Between servers, a number that only rises is an epoch and no kind. A lane without a field of its own tries that
+        of the others.
+        """
         order: tuple[Lane, ...] = ("client", "reference", "peer", "topic")
         self._kind_paths = {
             lane: field_called(lanes[lane], self._corrections.kind_field) or kind_field(lanes[lane], names)
@@ -244,14 +263,15 @@ class Meaning:
         return groups
 
     def _kind_of(self, lane: Lane, wire: WireMessage) -> str:
-        """A client may write the kind of some requests under another key."""
+        """Return a message's kind. A client may write that of some requests under another key."""
         kind = kind_of(wire, self._kind_paths.get(lane))
         if kind or lane != "client":
             return kind
         return next((str(leaf.value) for leaf in content_of(wire).names if leaf.value in self._client_kinds), "")
 
     def _shape_of(self, lane: Lane, kind: str, wire: WireMessage) -> Shape:
-        """A server that takes one kind of request at two ports may use it for two purposes."""
+        """Return a message's shape. It includes the port if a server takes this kind at two ports, perhaps for two
+        purposes."""
         shape = shape_of(lane, kind, content_of(wire))
         return Shape(lane, f"{shape.name}:{wire.port}") if shape in self._at_several_ports else shape
 
@@ -324,7 +344,8 @@ class Meaning:
         return content.reading[1]  # type: ignore[return-value]
 
     def _form_on_topic(self, wire: WireMessage, kind: str, shape: Shape) -> Form:
-        """Servers may also coordinate on topics of their own."""
+        """Return the form of a publication outside the topic of elections: servers may coordinate on topics of their
+        own."""
         if (act := self._corrections.kinds.get(shape.name)) is not None:
             return Form(act, "corrected")
         return Form("time", "named") if says("time request", f"{kind} {wire.topic}") else _UNKNOWN

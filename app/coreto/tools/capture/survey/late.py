@@ -4,6 +4,8 @@ Theory of operation. ZeroMQ writes whole messages, so a segment that is nothing 
 Other protocols can look like single frames, so a connection counts only if it shows a message of several frames, or
 several that look like data. The frames tell the pattern: requests and replies have an empty frame and alternate,
 publications have a topic and go one way. An end that sends what another port has just received is a broker or a proxy.
+
+Such a connection is called *late*. A *listener* is the end that has bound its port.
 """
 
 from __future__ import annotations
@@ -182,7 +184,14 @@ def _is_zeromq(connection: _LateConnection) -> bool:
 
 
 def _guess_socket_types(samples: list[_MessageSample], listener: Endpoint, *, forwards: bool) -> tuple[str, str]:
-    """Return the type of the socket that listens, and of the one that connects."""
+    """Return the type of the socket that listens, and of the one that connects.
+
+    `forwards`: the listener belongs to a broker or a proxy. The cases, in order:
+
+    - Every message has an envelope: requests and replies. They are REQ's if they alternate and carry no address.
+    - Both ends send, without envelopes: DEALER and ROUTER.
+    - One end sends: publications, if they have topics or a subscription was seen. Otherwise the types stay unknown.
+    """
     messages = [sample for sample in samples if not sample.is_subscription]
     senders = {sample.sender for sample in messages}
     if messages and all(sample.envelope for sample in messages):
@@ -205,7 +214,7 @@ def _guess_socket_types(samples: list[_MessageSample], listener: Endpoint, *, fo
 
 
 def _requesting_end(messages: list[_MessageSample]) -> Endpoint:
-    """A reply follows its request sooner than the next request follows the reply."""
+    """Return the end that asks: a reply follows its request sooner than the next request follows the reply."""
     waits: dict[Endpoint, list[float]] = {}
     for sample, following in pairwise(messages):
         if sample.sender != following.sender:

@@ -3,6 +3,11 @@
 Theory of operation. Each socket begins as a program of its own. The evidence is applied from the strongest to the
 weakest, and never joins two programs that are known to differ: they talk to each other, they have different names, or
 both have a socket of which a program has only one. A socket that no evidence places stays by itself.
+
+This is needed when a whole system runs on one machine, so that all its sockets have the same address. `sockets` has
+collected the evidence. A *vote* is a message of one socket that seems to continue the work of another, for example its
+Lamport value, and a *ballot* is a message that could vote. A *relay* is a broker or a proxy, and the *reference* is the
+program that ranks and lists the servers. A socket's `kind` is its ZeroMQ type.
 """
 
 from __future__ import annotations
@@ -103,6 +108,7 @@ class _SocketJoiner:
     # Evidence, the strongest first.
 
     def _join_relays(self) -> None:
+        """Join the two listening sockets of each broker and proxy."""
         listeners = [socket for socket in self._sockets if socket.listens]
         for socket in listeners:
             for inlet in socket.relays:
@@ -134,8 +140,8 @@ class _SocketJoiner:
         }
 
     def _find_names(self) -> dict[ObservedSocket, list[str]]:
-        """A name is the value of a field that is called so, or that is fixed in each of several sockets with one
-        purpose and differs between them."""
+        """Return the names that each socket gives itself. A name is the value of a field that is called so, or that is
+        fixed in each of several sockets with one purpose and differs between them."""
         names: dict[ObservedSocket, list[str]] = defaultdict(list)
         for purpose, same_purpose in self._by_purpose.items():
             senders = [socket for socket in same_purpose if socket.field_values]
@@ -156,6 +162,7 @@ class _SocketJoiner:
         return names
 
     def _join_by_votes(self, votes_min: int) -> None:
+        """Join each socket with the one for which it has clearly voted, the surest pairs first."""
         pairs = []
         for socket in self._sockets:
             # The socket that did the work gets the same votes as the client that gets the result.
@@ -185,7 +192,8 @@ class _SocketJoiner:
                     representatives.append(socket)
 
     def _join_by_ports(self) -> None:
-        """A server tells the others where it listens."""
+        """Join a listening socket with the one program whose messages name its port: a server tells where it
+        listens."""
         listeners = {(socket.id.machine, socket.id.port): socket for socket in self._sockets if socket.listens}
         mentions: dict[ObservedSocket, dict[_SocketGroup, ObservedSocket]] = defaultdict(dict)
         for socket in self._sockets:
@@ -204,6 +212,7 @@ class _SocketJoiner:
     def _join_simultaneous(
         self, sockets: list[ObservedSocket], time_of: Callable[[ObservedSocket], float], pause: float
     ) -> None:
+        """Join sockets that connect, or close, with no more than `pause` between them, if they can be one program."""
         for burst in _bursts(sockets, time_of, pause):
             groups = list(dict.fromkeys(self._groups[socket] for socket in burst))
             has_twins = len({self._purpose(socket) for socket in burst}) < len(burst)
@@ -243,7 +252,8 @@ class _SocketJoiner:
                     self._join(socket, candidates[0])
 
     def _distribute_leftovers(self) -> None:
-        """If as many sockets are left as programs lack one, and it makes no difference which gets which."""
+        """Give each program that lacks a certain socket one of those that are left, if the numbers match and the
+        sockets are alike, so that it makes no difference which gets which."""
         for purpose, same_purpose in self._by_purpose.items():
             leftovers = [
                 candidate
@@ -280,7 +290,8 @@ class _SocketJoiner:
                     self._join(socket, candidates[0].sockets[0])
 
     def _join_successors(self) -> None:
-        """Sockets that are opened for one question each would fill the list of hosts."""
+        """Join sockets with one purpose that follow each other in time. A program that opens one for each request would
+        otherwise fill the list of hosts."""
         for same_purpose in self._by_purpose.values():
             previous: ObservedSocket | None = None
             for socket in same_purpose:
@@ -340,6 +351,7 @@ class _SocketJoiner:
         )
 
     def _may_merge(self, first: _SocketGroup, second: _SocketGroup) -> bool:
+        """Whether nothing shows that two groups of sockets are different programs."""
         if first is second:
             return True
         small, large = sorted((first, second), key=lambda group: len(group.sockets))

@@ -4,6 +4,9 @@ Theory of operation. A message whose Lamport value its own socket cannot explain
 of its program has just sent or received: that is a *vote* for that socket. Without a clock, a message votes for the
 sockets that are working on a request at that moment. A subscription votes for the socket that has just carried its
 topic. Two sockets that talk to each other, even through a broker, are different programs.
+
+For example, a server's REP socket receives the Lamport value 40, and a PUB socket that last sent 12 then sends 41. That
+is a vote of the PUB socket for the REP socket. `programs` joins the sockets by this evidence.
 """
 
 from __future__ import annotations
@@ -45,19 +48,24 @@ class ObservedSocket:
     id: SocketId
     address: str
     kind: str = UNKNOWN_SOCKET
+    """Its ZeroMQ type, such as `REQ`."""
     peer: Host | None = None
     """What it connects to; None if it listens."""
     began: float = 0.0
     shows_start: bool = False
+    """Whether `began` tells when its program started."""
     ended: float = float("inf")
     closes: bool = False
+    """Whether it was the end that closed the connection."""
     sent: int = 0
     """Its own messages, without those that it passes on."""
     field_values: dict[str, str | None] = field(default_factory=dict)
     """The value of each field, or None if it has varied."""
     kinds: set[str] = field(default_factory=set)
+    """The kinds of its messages, such as `login`."""
     topics: set[str] = field(default_factory=set)
     ballots: int = 0
+    """How many of its messages could vote."""
     votes: Counter[ObservedSocket] = field(default_factory=Counter)
     conflicts: Counter[ObservedSocket] = field(default_factory=Counter)
     """How often another socket had already sent the Lamport value of one of its messages."""
@@ -65,7 +73,9 @@ class ObservedSocket:
     relays: set[ObservedSocket] = field(default_factory=set)
     """The sockets whose messages it passes on, or that pass on its messages."""
     stamp_sent: int = -1
+    """The Lamport value that it last sent, or -1."""
     stamp_known: int = -1
+    """That value, or a higher one that it has received since."""
     last_time: float = 0.0
     last_body: bytes = b""
     owes_reply: bool = False
@@ -214,6 +224,7 @@ class SocketSurvey:
         self._mark_active(sender, message)
 
     def _vote(self, message: WireMessage, sender: ObservedSocket, stamp: int) -> None:
+        """Let a message vote for the sockets whose work it seems to continue. `stamp` is its Lamport value, or -1."""
         others = [
             other
             for other in self._active
@@ -223,6 +234,7 @@ class SocketSurvey:
             sender.conflicts.update(
                 other for other in others if other.stamp_sent >= stamp and other.ended > message.time
             )
+            # A value that follows from the socket's own last one tells nothing about others.
             if stamp - max(sender.stamp_known, 0) <= 1 or (
                 message.pattern == "reply" and stamp - sender.stamp_known <= CLOCK_STEP
             ):

@@ -56,6 +56,7 @@ _IPV4_WITHOUT_OPTIONS = 0x45
 _FRAGMENT_BITS = 0x3FFF
 """The flag "more fragments" and the fragment offset."""
 _EXTENSIONS = (0, 43, 60)
+"""The IPv6 extension headers that are skipped: hop-by-hop options, routing, and destination options."""
 _DNS_PORT = b"\x00\x35"
 _unpack_ipv4 = Struct("!BxHxxHxBxx4s4s").unpack_from
 _unpack_ipv6 = Struct("!4xHBx16s16s").unpack_from
@@ -66,6 +67,7 @@ _UNPACK_USUAL_HEADERS = {
     link_type: Struct(f"!{type_offset}xH{end - type_offset - 2}xBxHxxHxBxx4s4sHHIIBBH").unpack_from
     for link_type, (type_offset, end) in _WITH_ETHER_TYPE.items()
 }
+"""For each link type: reads the link, IPv4 and TCP headers in one call, for the fast path of `on_packet`."""
 
 
 @lru_cache(maxsize=1024)
@@ -96,6 +98,7 @@ class Network:
         self.now = time
         self.began = self.began or time
         offset = _LINK_HEADER_BYTES.get(link_type, 0)
+        # IPv4 and TCP headers have at least 20 bytes each, and give their lengths in words of 4 bytes.
         if offset and len(packet) >= offset + 40:
             # Nearly all packets are whole TCP segments in IPv4 without options, and half of them have no data.
             (

@@ -1,4 +1,10 @@
-"""Splits a pcap or pcapng stream into packets (IETF drafts draft-ietf-opsawg-pcap and draft-ietf-opsawg-pcapng)."""
+"""Splits a pcap or pcapng stream into packets (IETF drafts draft-ietf-opsawg-pcap and draft-ietf-opsawg-pcapng).
+
+The bytes arrive in pieces of any size. `PacketReader._read` is the method for what comes next:
+
+    pcap      `_read_magic`, `_read_header` (24 bytes), `_read_records` (each has 16 bytes of header, then the packet)
+    pcapng    `_read_magic`, `_read_blocks` (each has a type, a length, a body, and the length again)
+"""
 
 from __future__ import annotations
 
@@ -27,6 +33,7 @@ _PCAP = {
 """The byte order and the unit of time for each magic number."""
 _PCAPNG = b"\x0a\x0d\x0d\x0a"
 _ORDERS = {b"\x4d\x3c\x2b\x1a": "<", b"\x1a\x2b\x3c\x4d": ">"}
+# The types of the blocks of pcapng, and two options of an interface: the unit and the offset of its times.
 _INTERFACE, _OLD_PACKET, _SIMPLE_PACKET, _NAMES, _PACKET = 1, 2, 3, 4, 6
 _RESOLUTION = 9
 _OFFSET = 14
@@ -189,6 +196,7 @@ class PacketReader:
         return options
 
     def _deliver(self, time: float, link_type: int, packet: bytes) -> None:
+        """Pass a packet on. If its time is damaged, or a little before the last one, it gets the last one."""
         if 0 <= time < TIME_MAX and not 0 < self._time - time < JITTER_SECONDS:
             self._time = time
         self.count += 1

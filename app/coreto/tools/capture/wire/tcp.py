@@ -4,6 +4,8 @@ Theory of operation. A direction begins at its SYN; if that was not captured, at
 greeting, or, in a connection that is older than the capture and whose sockets somebody has named, at a segment of whole
 frames. Segments that come early are held until the bytes before them arrive. Bytes that come twice are dropped. A
 connection stays in the table after its end, so that late copies of its segments are recognised.
+
+ZMTP is ZeroMQ's protocol on top of TCP. A connection that is older than the capture is called *late*.
 """
 
 from __future__ import annotations
@@ -33,7 +35,9 @@ SEGMENT_BYTES = 120
 _ACK_OR_RST = ACK | RST
 _ENDS = FIN | RST
 _WRAP = 0xFFFF_FFFF
+"""Sequence numbers have 32 bits, and wrap round. `& _WRAP` takes a sum or a difference modulo 2**32."""
 _HALF = 0x8000_0000
+"""A difference below this means "ahead", and any other "behind"."""
 
 
 class LateSocket(NamedTuple):
@@ -165,6 +169,7 @@ class Stream:
             if begins_greeting(data) and not self.is_late:
                 self.begin(sequence)
             return
+        # The signed distance from the next expected byte: positive after a gap, negative for bytes that were seen.
         ahead = (sequence - self.first_sequence - self._delivered_bytes + _HALF & _WRAP) - _HALF
         if ahead > 0:
             self._hold(self._delivered_bytes + ahead, data, HELD_BYTES_MAX)
@@ -222,6 +227,8 @@ class Connections:
     def on_segment(
         self, time: float, flow: FourTuple, sequence: int, acknowledged: int, flags: int, data: bytes
     ) -> None:
+        """Take one segment: open its connection if need be, note its acknowledgment, read its data, and see if it
+        ends."""
         self.now = time
         stream = self._streams.get(flow)
         if flags & SYN:
@@ -259,6 +266,7 @@ class Connections:
         return counts
 
     def _try_to_resume(self, stream: Stream, sequence: int, data: bytes) -> None:
+        """Begin to read a late connection at this segment, if it has whole frames and the socket types are known."""
         is_old = stream.is_late or (stream.connects is None and stream.reverse.first_sequence is None)
         if not is_old or stream.zmtp.error or not is_whole_frames(data):
             return

@@ -175,6 +175,10 @@ class ZmtpReader:
         return position < len(data) or bool(self._frames)
 
     def _read_greeting(self, data: bytes) -> int:
+        """Check the greeting so far; return its length once it is whole and readable, and else 0.
+
+        Bytes 0 and 9 are the signature, byte 10 is the major version, and bytes 12 to 31 name the security mechanism.
+        """
         if data[0] != 0xFF or (len(data) > 9 and not data[9] & 1):
             self.stop("other")
         elif len(data) > 10 and data[10] < 3:
@@ -188,6 +192,7 @@ class ZmtpReader:
         return 0
 
     def _read_frames(self, data: bytes, position: int) -> int:
+        """Read frames of any kind from `position` on; return the position of the first byte that was not used."""
         size = len(data)
         self._bytes_needed = 0
         while position < size and not self.error:
@@ -256,7 +261,7 @@ class ZmtpReader:
             self._frames_bytes += len(frame)
 
     def _on_command(self, frame: bytes) -> None:
-        """PING, PONG, ERROR and the password of PLAIN are left out."""
+        """Take a handshake or a subscription. PING, PONG, ERROR and the password of PLAIN are left out."""
         end = 1 + frame[0] if frame else 0
         name = frame[1:end]
         rest = frame[end:]
@@ -273,6 +278,7 @@ class ZmtpReader:
 
 
 def _read_property(properties: bytes, name: bytes) -> bytes:
+    """Return a property of the handshake. Each has 1 byte of length, its name, 4 bytes of length, and its value."""
     position = 0
     while position < len(properties):
         start = position + 1 + properties[position] + 4
