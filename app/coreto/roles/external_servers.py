@@ -33,7 +33,7 @@ class ExternalServers:
     def accept_request(self, route: Route, raw: bytes, now: float) -> bool:
         """Accept a request for external servers; return False for any other request."""
         is_server_connected = bool(self._socket.poll(0, zmq.POLLOUT))
-        if not self._dispatch.should_handle(route, raw, is_reachable=is_server_connected):
+        if not self._dispatch.assign_request(route, raw, is_reachable=is_server_connected):
             return False
         self._dispatch.on_request(route, raw, now)
         return True

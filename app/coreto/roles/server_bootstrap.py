@@ -109,7 +109,7 @@ class Founding(WithoutCluster):
             )
             self.addresses = bootstrap.addresses
             return
-        request = bootstrap.due_request(now)
+        request = bootstrap.take_due_request(now)
         if request is not None:
             self._sockets.to_reference(request, *self._clock_and_timestamp())
             if bootstrap.announces_via_proxy:

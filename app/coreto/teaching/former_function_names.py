@@ -16,7 +16,7 @@ RENAMED_FUNCTIONS = {
         "_arrived_at": "core.broker.suspension:arrival_time",
         "_copy_of": "core.broker.unanswered:find_copy_in_flight",
         "_detect_suspension": "core.broker.suspension:on_iteration",
-        "_enter_cluster": "_check_cluster",
+        "_enter_cluster": "_accept_or_refuse_cluster",
         "_find": "_find_request",
         "_find_coordinator": "core.broker.server_table:_update_coordinator",
         "_finish": "_complete",
@@ -36,7 +36,7 @@ RENAMED_FUNCTIONS = {
         "on_opened": "on_session_registered",
         "waits": "core.broker.unanswered:is_in_flight",
     },
-    "core.broker.external_servers": {"_answer": "_reply_with_error", "takes": "should_handle"},
+    "core.broker.external_servers": {"_answer": "_reply_with_error", "takes": "assign_request"},
     "core.broker.rate_limit": {"_filled": "_refill", "due": "pop_due_refusals", "refuse": "delay_refusal"},
     "core.broker.served_cluster": {"excludes": "must_stop", "note_refusal": "record_refusal"},
     "core.chat.chat": {
@@ -157,7 +157,7 @@ RENAMED_FUNCTIONS = {
     "core.consensus.bootstrap": {
         "_first": "_choose_founders",
         "_members": "_choose_founders",
-        "due": "due_request",
+        "due": "take_due_request",
         "introduce": "next_announcement",
         "is_late": "has_timed_out",
         "on_introduction": "on_announcement",

@@ -185,7 +185,7 @@ REQ, NUMBERED = (b"x", b""), (b"x", b"7", b"")
 def beside(*clients, is_reachable=True):
     """Which of these clients an external server serves, beside ours."""
     machine = ExternalDispatch(ApplicationClock(0.0), DEFAULTS, Catalogue("en"), is_alone=False)
-    return [machine.should_handle((client, b""), RAW, is_reachable=is_reachable) for client in clients]
+    return [machine.assign_request((client, b""), RAW, is_reachable=is_reachable) for client in clients]
 
 
 def test_external_servers_serve_half_of_the_clients_if_our_servers_are_also_connected():
@@ -202,7 +202,7 @@ def test_our_servers_serve_all_clients_while_no_external_server_is_connected():
 )
 def test_client_that_uses_features_of_our_servers_gets_answers_from_our_servers(route, raw):
     machine = ExternalDispatch(ApplicationClock(0.0), DEFAULTS, Catalogue("en"), is_alone=False)
-    assert not machine.should_handle(route, raw, is_reachable=True)
+    assert not machine.assign_request(route, raw, is_reachable=True)
 
 
 def test_client_of_an_external_server_finds_everything_that_it_stored_there():
@@ -213,13 +213,13 @@ def test_client_of_an_external_server_finds_everything_that_it_stored_there():
         request("publish", user="ana", channel="geral", message="oi", id="2"),
         request("history", channel="geral"),
     ):
-        assert machine.should_handle(REQ, raw, is_reachable=True)
-    assert not machine.should_handle(REQ, request("status"), is_reachable=True), "only our servers have this service"
+        assert machine.assign_request(REQ, raw, is_reachable=True)
+    assert not machine.assign_request(REQ, request("status"), is_reachable=True), "only our servers have this service"
 
 
 def test_client_moves_to_our_servers_when_the_external_ones_are_gone():
     machine = ExternalDispatch(ApplicationClock(0.0), DEFAULTS, Catalogue("en"), is_alone=False)
-    taken = [machine.should_handle(REQ, RAW, is_reachable=there) for there in (True, False, True)]
+    taken = [machine.assign_request(REQ, RAW, is_reachable=there) for there in (True, False, True)]
     assert taken == [True, False, False]
 
 

@@ -17,10 +17,10 @@ def bootstrap():
 
 
 def test_new_server_repeats_its_request_until_it_has_the_set_of_founding_servers(bootstrap):
-    assert bootstrap.due_request(5.0) == RankRequest("a", "tcp://h:1", "r-a", 0, 3)
-    assert bootstrap.due_request(5.0) is None
+    assert bootstrap.take_due_request(5.0) == RankRequest("a", "tcp://h:1", "r-a", 0, 3)
+    assert bootstrap.take_due_request(5.0) is None
     assert bootstrap.deadline() == 5.0 + RETRY_INTERVAL
-    assert bootstrap.due_request(5.0 + RETRY_INTERVAL) is not None
+    assert bootstrap.take_due_request(5.0 + RETRY_INTERVAL) is not None
 
 
 def test_only_the_first_set_of_founding_servers_is_accepted(bootstrap):
@@ -28,7 +28,7 @@ def test_only_the_first_set_of_founding_servers_is_accepted(bootstrap):
     bootstrap.on_answer({"rank": 9, "genesis": [["r-a", "a"], ["r-x", "x"]]})
     assert bootstrap.config == Config((Voter("r-a", "a"), Voter("r-b", "b"), Voter("r-c", "c")))
     assert bootstrap.rank == 2
-    assert bootstrap.due_request(99.0) is None
+    assert bootstrap.take_due_request(99.0) is None
 
 
 def test_all_members_compute_the_same_cluster_id():
@@ -51,7 +51,7 @@ def test_server_missing_from_the_set_of_founding_servers_is_excluded_from_the_cl
     bootstrap.on_answer({"genesis": ROWS[1:]})
     assert bootstrap.is_excluded
     assert bootstrap.config is None
-    assert bootstrap.due_request(99.0) is None
+    assert bootstrap.take_due_request(99.0) is None
 
 
 @pytest.mark.parametrize("data", [{}, {"genesis": 5}, {"genesis": None}, {"waiting": 2}])

@@ -8,7 +8,12 @@ from coreto.core.server.duplicate_filter import NUMBERS_MAX, SENDERS_MAX, Duplic
 
 def test_each_message_number_from_a_sender_is_accepted_once():
     once = DuplicateFilter()
-    assert [once.admits("a", 1), once.admits("b", 1), once.admits("a", 1), once.admits("a", 2)] == [
+    assert [
+        once.record_if_new("a", 1),
+        once.record_if_new("b", 1),
+        once.record_if_new("a", 1),
+        once.record_if_new("a", 2),
+    ] == [
         True,
         True,
         False,
@@ -18,32 +23,32 @@ def test_each_message_number_from_a_sender_is_accepted_once():
 
 def test_message_number_that_arrives_after_a_higher_one_is_accepted():
     once = DuplicateFilter()
-    assert once.admits("a", 2)
-    assert once.admits("a", 1)
+    assert once.record_if_new("a", 2)
+    assert once.record_if_new("a", 1)
 
 
 def test_message_number_below_all_remembered_ones_is_rejected():
     """It cannot be distinguished from a repeated one."""
     once = DuplicateFilter()
-    assert all(once.admits("a", number) for number in range(2, NUMBERS_MAX + 3))
-    assert not once.admits("a", 1)
-    assert not once.admits("a", 2)
-    assert not once.admits("a", 3)
-    assert once.admits("a", NUMBERS_MAX + 3)
+    assert all(once.record_if_new("a", number) for number in range(2, NUMBERS_MAX + 3))
+    assert not once.record_if_new("a", 1)
+    assert not once.record_if_new("a", 2)
+    assert not once.record_if_new("a", 3)
+    assert once.record_if_new("a", NUMBERS_MAX + 3)
 
 
 def test_least_recently_active_sender_is_removed_first():
     once = DuplicateFilter()
-    assert once.admits("often", 1)
+    assert once.record_if_new("often", 1)
     for number in range(SENDERS_MAX):
-        assert once.admits(f"sender {number}", 1)
-        assert not once.admits("often", 1)
-    assert once.admits("sender 0", 1)
+        assert once.record_if_new(f"sender {number}", 1)
+        assert not once.record_if_new("often", 1)
+    assert once.record_if_new("sender 0", 1)
 
 
 @given(st.lists(st.tuples(st.sampled_from("ab"), st.integers(1, 20)), max_size=100))
 def test_message_numbers_in_any_order_are_accepted_exactly_once(arrivals):
     once, taken = DuplicateFilter(), set()
     for arrival in arrivals:
-        assert once.admits(*arrival) == (arrival not in taken)
+        assert once.record_if_new(*arrival) == (arrival not in taken)
         taken.add(arrival)

@@ -141,7 +141,7 @@ class Dispatch:
     def on_ready(self, link: bytes, message: Ready, now: float) -> None:
         """Handle a server's heartbeat."""
         self._lamport.receive(message.clock)
-        if not self._check_cluster(link, message, now):
+        if not self._accept_or_refuse_cluster(link, message, now):
             return
         connections = self._servers.connections_of(message.replica)
         if any(server.ready.incarnation > message.incarnation for server in connections):
@@ -463,7 +463,7 @@ class Dispatch:
 
     # Servers come and go.
 
-    def _check_cluster(self, link: bytes, ready: Ready, now: float) -> bool:
+    def _accept_or_refuse_cluster(self, link: bytes, ready: Ready, now: float) -> bool:
         """Return whether the sender of a heartbeat belongs to the cluster that is served from now on."""
         previous_cluster = self._served.cluster
         if not self._served.on_heartbeat(ready.cluster, now, was_served=ready.was_served):

@@ -76,7 +76,7 @@ class ExternalDispatch:
         self._last_number = 0
         self._effects: list[Effect] = []
 
-    def should_handle(self, route: Route, raw: bytes, *, is_reachable: bool) -> bool:
+    def assign_request(self, route: Route, raw: bytes, *, is_reachable: bool) -> bool:
         """Return whether a request should go to an external server. `is_reachable`: whether an external server is
         connected. If the broker has both kinds of server, the first case that applies decides:
 

@@ -62,9 +62,9 @@ def command_for(incoming: Incoming, key: RequestKey, chat: Chat, log: Replicated
                 return MarkedCommand("message", key, request_id, user, target, text, machine, is_teacher, is_private)
             return _plain_command("message", key, request_id, user, target, text, machine)
         case Login(user):
-            return _plain_command("login", key, request_id, user, _former_channel(user, chat), "", machine)
+            return _plain_command("login", key, request_id, user, _login_target(user, chat), "", machine)
         case Protect(user):
-            target = _former_channel(user, chat)
+            target = _login_target(user, chat)
             return MarkedCommand("protect", key, request_id, user, target, incoming.code_hash, machine, by_teacher)
         case Claim(user):
             return SourcedCommand("claim", key, request_id, user, "", incoming.code_hash, machine)
@@ -117,7 +117,7 @@ def _moderate_command(request: Moderate, key: RequestKey, incoming: Incoming, lo
     )
 
 
-def _former_channel(user: str, chat: Chat) -> str:
+def _login_target(user: str, chat: Chat) -> str:
     """Return the target of a login: the user's name if a channel has had it, which allows the user to take it over, or
     else an empty string."""
     return user if has_channel_row(chat.tables, user) else ""

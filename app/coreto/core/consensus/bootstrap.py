@@ -101,7 +101,7 @@ class ClusterBootstrap:
         assert self.config is not None
         return cluster_id_of(voter.replica for voter in self.config.voters)
 
-    def due_request(self, now: float) -> RankRequest | None:
+    def take_due_request(self, now: float) -> RankRequest | None:
         """Return the next request to the reference, or None if none is due."""
         if self.config is not None or self.is_excluded or now < self._next_request_at:
             return None

@@ -56,7 +56,7 @@ class HandoverTarget:
         self._caught_up_since = inf
         """Since when our log has had all committed entries; infinity while it lacks some."""
         self._has_begun_to_wait = False
-        """Whether `begins_to_wait` has returned True for the present coordinator."""
+        """Whether `take_wait_report` has returned True for the present coordinator."""
         self._next_request_at = 0.0
         self._elected_at = -inf
 
@@ -71,7 +71,7 @@ class HandoverTarget:
         elif self._caught_up_since == inf:
             self._caught_up_since = now
 
-    def begins_to_wait(self) -> bool:
+    def take_wait_report(self) -> bool:
         """Whether the delay is running. True only once for each coordinator, so that it is reported once."""
         if not self._is_enabled or self._has_begun_to_wait or self._caught_up_since == inf:
             return False
@@ -168,7 +168,7 @@ class Handover:
     # As a follower of higher rank than the coordinator.
 
     def report_wait_once(self, epoch: Epoch) -> None:
-        if self.target.begins_to_wait():
+        if self.target.take_wait_report():
             step = "waits_longer" if self.target.delay > self.target.default_delay else "waits"
             self._reports.handover(self._me, epoch, step, self.target.delay)
 

@@ -361,9 +361,9 @@ class Membership:
             for learner in self._promotable_learners(now):
                 if self.learners[learner].name not in newest_by_name:
                     return self._config_with(learner)
-        return self._replace_dead_voter(now)
+        return self._change_for_dead_voter(now)
 
-    def _replace_dead_voter(self, now: float) -> Config | None:
+    def _change_for_dead_voter(self, now: float) -> Config | None:
         """Return the next step in replacing a voter that is long dead: first add a learner, then remove the voter."""
         dead_voter = self._long_dead_voter(now)
         if not dead_voter:

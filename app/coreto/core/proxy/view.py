@@ -92,7 +92,7 @@ class View:
             self._forward_plain_text(topic, raw)
             return
         publication = msgspec.structs.replace(publication, time=as_seconds(publication.time) or time)
-        if not self._is_repeated(publication):
+        if not self._record_and_detect_repeat(publication):
             self._effects.append(SendToSubscribers(write_in(self._dialect, publication, self._zone)))
 
     def _forward_plain_text(self, topic: bytes, raw: bytes) -> None:
@@ -105,7 +105,7 @@ class View:
         if "".join(line.split()).isprintable():  # else it is binary data
             self._effects.append(SendToSubscribers((one_line(line).encode(),)))
 
-    def _is_repeated(self, publication: Publication) -> bool:
+    def _record_and_detect_repeat(self, publication: Publication) -> bool:
         if publication.seq == 0:  # another author's server does not number its messages
             return False
         key = publication.topic, publication.seq, hash((publication.user, publication.message))

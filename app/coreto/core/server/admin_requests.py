@@ -287,12 +287,12 @@ class AdminRequests:
             return self._membership.promote(request.server, now)
         return self._membership.remove(request.server, now)
 
-    def _conflict_warning(self, established: str) -> str:
+    def _conflict_warning(self, coordinator: str) -> str:
         """Return a warning if an external server claims to be the coordinator, otherwise an empty string."""
-        if not established or not self._is_announced_by_outsider or self._announced_coordinator == established:
+        if not coordinator or not self._is_announced_by_outsider or self._announced_coordinator == coordinator:
             return ""
         return self._catalogue.sentence(
-            "announced_other", announced=self._announced_coordinator, coordinator=established
+            "announced_other", announced=self._announced_coordinator, coordinator=coordinator
         )
 
     def _answer(self, origin: Origin, incoming: Incoming, data: dict[str, Any], code: str = "ok") -> None:

@@ -30,7 +30,7 @@ class DuplicateFilter:
         self._senders: OrderedDict[str, _SenderHistory] = OrderedDict()
         """The most recent sender comes last."""
 
-    def admits(self, sender: str, number: int) -> bool:
+    def record_if_new(self, sender: str, number: int) -> bool:
         """Return whether this is the first delivery of a request."""
         history = self._senders.get(sender)
         if history is None:

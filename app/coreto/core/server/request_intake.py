@@ -59,7 +59,7 @@ class RequestIntake:
         """Handle a frame of requests from the broker."""
         if work.incarnation != self._incarnation:
             return  # sent before this server restarted
-        if not self._duplicates.admits(work.broker, work.number):
+        if not self._duplicates.record_if_new(work.broker, work.number):
             return
         for request in work.items:
             origin = BrokerOrigin(work.broker, request.number, request.copy)
@@ -69,7 +69,7 @@ class RequestIntake:
         """Handle a request that a follower has forwarded."""
         if message.epoch <= self._promised_at_start:
             return  # we coordinate no epoch of an earlier run, so it was sent before this server restarted
-        if not self._duplicates.admits(message.sender, message.number):
+        if not self._duplicates.record_if_new(message.sender, message.number):
             return
         origin = PeerOrigin(message.sender, message.number)
         self._route(origin, message.incoming, message.key, message.left_ms / 1000, message.min_index, now)

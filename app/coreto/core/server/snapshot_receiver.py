@@ -17,7 +17,7 @@ transaction, the old tables are untouched. So after any failure the server can d
 The receiver passes through these stages:
 
     idle                  `is_active` is False, and entries are applied
-    measuring the link    `is_active`, without a `_download`, until `_probe_until`
+    measuring the link    `is_active`, without a `_download`, until `_measure_until`
     downloading           there is a `_download`, without an `end`
     waiting for the log   the download has its `end`, whose entry is not yet on our disk and committed
     installing            the disk write that puts the tables in place is prepared or under way
@@ -93,7 +93,7 @@ class SnapshotReceiver:
         """`rebuilds_to`: up to this index we must apply the log ourselves, because our tables were discarded."""
         self._rebuilds_to = rebuilds_to
         self._is_local = context.is_local
-        self._probe_until = inf
+        self._measure_until = inf
         """While we measure the link: when that ends."""
         self._identity = context.identity
         self._log = context.log
@@ -130,9 +130,9 @@ class SnapshotReceiver:
         self.is_active = replica.awaits_snapshot = True
         is_link_fast = self._is_local or replica.commit_index - self._chat.applied >= self._behind_min
         if not is_link_fast:  # or not known to be: let entries pile up for a moment
-            self._probe_until = min(self._probe_until, now + PROBE_SECONDS)
+            self._measure_until = min(self._measure_until, now + PROBE_SECONDS)
             return
-        self._probe_until = inf
+        self._measure_until = inf
         self._attempts += 1
         self._download = Download(replica.coordinator, (self._identity.incarnation, self._attempts), now)
         self.write = SnapshotWrite(clear=True)
@@ -181,7 +181,7 @@ class SnapshotReceiver:
     def deadline(self) -> float:
         download = self._download
         if download is None:
-            return self._probe_until
+            return self._measure_until
         return inf if download.end is not None or self.write is not None else download.pending_part.due_at
 
     def tick(self, now: float) -> None:
@@ -189,7 +189,7 @@ class SnapshotReceiver:
         download = self._download
         is_follower = self._replica.role is Role.FOLLOWER
         if download is None:
-            if self.is_active and (now >= self._probe_until or not is_follower):
+            if self.is_active and (now >= self._measure_until or not is_follower):
                 self._fall_back_to_log(now)
             return
         is_installing = self._install_write_number or (self.write is not None and self.write.install)
@@ -269,7 +269,7 @@ class SnapshotReceiver:
 
     def _fall_back_to_log(self, now: float) -> None:
         self.is_active = self._replica.awaits_snapshot = False
-        self._probe_until = inf
+        self._measure_until = inf
         self._retry_at = now + self._retry_delay
         self._retry_delay = min(2 * self._retry_delay, RETRY_MAX)
 
