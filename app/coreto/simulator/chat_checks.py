@@ -1,6 +1,17 @@
 """Compares what clients were answered and shown with a model of the chat (replication.md §13, I14 to I17).
 
 The model executes the committed log. After each entry, every reply that names this index is compared with it.
+
+The invariants, by their numbers in that document:
+
+    I14  No write is logged against a decision of the teacher (a closed class, a muted user), and every refusal is
+         due to a decision that was in force.
+    I15  No server publishes a text whose hiding it has committed.
+    I16  Every reply equals that of the model at the same log index.
+    I17  A subscriber misses no message of a channel, even if the channel is renamed.
+
+An *operation* is a client's request with its reply. Its *source* is the address of the client's computer, or `TEACHER`.
+Requests under the `CONTESTED` names depend on who owns the name, and `name_rivals.judge_names` checks them.
 """
 
 from __future__ import annotations
@@ -66,7 +77,7 @@ def judge_chat(
 
 
 def _source_of(command: Command) -> str:
-    """In a run, only the teacher has no computer. `judge_sources` checks that the log is right about it."""
+    """Return the computer from which a command came. In a run, only the teacher's commands name none."""
     return str(getattr(command, "machine", "")) or TEACHER
 
 
@@ -92,16 +103,25 @@ class _Refusals:
     at which the decision was in force."""
 
     def __init__(self, operations: Sequence[Operation], last_index: int) -> None:
+        """Find for each refusal the range of log indexes at which it can have been decided.
+
+        A refusal is not in the log, so other replies must date it. If a reply with index 7 had arrived before the
+        request was sent, and a write that was sent after the refusal got index 12, the range is 7 to 12.
+        """
         answered = [operation for operation in operations if "index" in operation.answer]
         ends: list[tuple[float, int]] = sorted((reply.ended, int(reply.answer["index"])) for reply in answered)
+        # highest_before[n]: the highest index in the first n replies.
         highest_before: list[int] = list(accumulate([index for _time, index in ends], max, initial=1))
         # A write with an id may be answered with the index of an earlier attempt, but that began with it.
         writes = [operation for operation in answered if operation.service in WRITES]
         starts: list[tuple[float, int]] = sorted((write.began, int(write.answer["index"])) for write in writes)
+        # lowest_after[n], once reversed: the lowest index among the writes that began after the first n.
         lowest_after: list[int] = list(accumulate([index for _time, index in starts[::-1]], min, initial=last_index))
         lowest_after.reverse()
         self._unexplained: list[_Refusal] = []
+        """The refusals whose range the model has reached, and that no rule has explained so far."""
         self._not_yet_begun: list[_Refusal] = []
+        """The refusals whose range the model has not reached, the earliest last."""
         for operation in filter(_is_refused_by_a_decision, operations):
             earliest = highest_before[bisect_left(ends, (operation.began, 0))]
             latest = lowest_after[bisect_right(starts, (operation.ended, last_index))]
@@ -119,6 +139,7 @@ class _Refusals:
 
 
 def _is_refused_by_a_decision(operation: Operation) -> bool:
+    """Whether a write was refused before it reached the log, and not because of who owns a contested name."""
     if operation.code != "refused" or operation.service not in _FORBIDDABLE_WRITES or "index" in operation.answer:
         return False
     return _author(operation) not in CONTESTED or operation.answer["rule"] not in _NAME_RULES
@@ -136,6 +157,7 @@ def _author(operation: Operation) -> str:
 
 
 def _judge_reply(model: ChatModel, index: int, operation: Operation) -> Iterator[Finding]:
+    """Compare a reply with the model after the entry `index`: whether a write succeeded, or what a read returned."""
     actual: object = operation.code == "ok"
     expected: object = index in model.executed
     if operation.service == "claim" or operation.data.get("action") == "confirm":
@@ -150,6 +172,7 @@ def _judge_reply(model: ChatModel, index: int, operation: Operation) -> Iterator
 
 
 def _actual_result(operation: Operation) -> object:
+    """Return the content of the reply to a read in a form that can be compared, or None if the read was refused."""
     answer = operation.answer
     if operation.code != "ok":
         return None
@@ -158,6 +181,7 @@ def _actual_result(operation: Operation) -> object:
             return answer["users"]
         case "channels":
             return answer["channels"], answer.get("topics", {})
+        # A user's conversations, with the read position in each. Those with "@" are direct messages.
         case "places":
             rows = [row for row in answer["places"] if not row["place"].startswith("@")]
             return {row["place"]: (row["joined"], row["read"], row["seq"]) for row in rows}

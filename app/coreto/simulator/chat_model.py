@@ -2,6 +2,13 @@
 
 It shares no code with `core.chat`. A channel is an object here, so its members and messages cannot stay behind when
 it gets another name.
+
+A command may be in the log more than once, because requests are retried. So call `is_new` first, and `execute` only if
+it returns True. Two things identify a command. Its *key* is (session, number in the session, the session's first
+unanswered number); an `open` entry begins a session, and its log index is the session's id. Its optional *id* comes
+from the client, and stays the same in every attempt.
+
+The *source* of a command is the address of the client's computer, or `TEACHER`.
 """
 
 from __future__ import annotations
@@ -28,6 +35,7 @@ class Conversation:
         """Whether the teacher has set the topic."""
         self.members: set[str] = set()
         self.read: dict[str, int] = {}
+        """Each user's read position: a log index."""
 
 
 class ChatModel:
@@ -43,15 +51,19 @@ class ChatModel:
         self._is_closed = self._is_slow = False
         self._muted: dict[str, str] = {}
         self._machines: dict[str, str] = {}
+        """The computer from which each user has last written, or first logged in."""
         self._hidden: set[int] = set()
+        """The log indexes of hidden texts."""
         self._hidden_until: dict[str, int] = {}
+        """For each user: the log index up to which all of this user's texts are hidden."""
         self._first_unanswered: dict[int, int] = {}
         self._seen_keys: set[tuple[int, int]] = set()
         self._attempts: dict[str, tuple[bool, tuple[int, int]]] = {}
         """For each id: whether its latest attempt succeeded, and the key of its latest attempt through a broker."""
 
     def is_new(self, index: int, command: Command) -> bool:
-        """Whether a command must be executed, because it is neither a repetition nor late (replication.md §7)."""
+        """Whether a command must be executed, because it is neither a repetition nor late (replication.md §7). This
+        also records its key, so call it once for each command, in the order of the log."""
         if command.kind == "open":
             self._first_unanswered[index] = 0
             return False
@@ -62,6 +74,7 @@ class ChatModel:
         succeeded, latest_attempt = self._attempts.get(command.id, (False, (0, 0)))
         is_copy = (session_id, seq) in self._seen_keys
         self._seen_keys.add((session_id, seq))
+        # A request that came without a broker is marked by a first unanswered number above its own.
         is_from_broker = first_unanswered <= seq
         is_late = is_from_broker and (session_id, seq) < latest_attempt
         return not (is_copy or succeeded or is_late)

@@ -1,7 +1,12 @@
-"""Checks the invariants of replication.md §13 on messages, replies, publications and disks.
+"""Checks the invariants of replication while a virtual cluster runs: on messages, replies, publications and disks.
 
-The checkers keep their own table of committed entries, and compare everything with it. The first violation ends the
-run.
+The checkers see all servers at once. The first server that commits an index defines the entry there (`committed`), and
+everything later is compared with that. The first violation ends the run. I1, I2, … are the numbers of the invariants in
+docs/design/replication.md §13.
+
+An *epoch* is Raft's term, and its *coordinator* is the leader. The *chain hash* of an entry is a checksum of the log up
+to it, so equal hashes mean equal logs. The *digest* is a hash of the chat's state. A *configuration* is the set of
+voters. The *derived tables* hold the state that applying the log gives.
 """
 
 from __future__ import annotations
@@ -41,15 +46,20 @@ class Checkers:
         self._nodes: dict[str, Node] = {}
         """The latest node of each server, by server name."""
         self._coordinator_of_epoch: dict[Epoch, tuple[str, int]] = {}
+        """The replica and its incarnation (the number of its start) that coordinates each epoch."""
         self._checked_epochs: set[Epoch] = set()
+        """The epochs whose coordinator was checked for missing entries."""
         self.committed: dict[int, tuple[Epoch, int]] = {}
         """The epoch and the chain hash of each committed entry, by index."""
         self.entries: dict[int, Entry] = {}
         self._committed_in: list[tuple[Epoch, int]] = []
+        """For each committed entry: the epoch of the server that committed it first, and its index."""
         self._chains: dict[tuple[int, Epoch], int] = {}
+        """The chain hash that was first written for each (index, epoch) at the end of a batch."""
         self._commit_indexes: dict[str, int] = {}
         self._promised: dict[str, Epoch] = {}
         self._digests: dict[int, int] = {}
+        """The digest of the first server that had applied the log up to each index."""
         self._lamports: dict[int, int] = {}
         self._garbled: set[str] = set()
         """Servers whose memory the script has corrupted."""
@@ -58,6 +68,7 @@ class Checkers:
         self._commit_of_turn = 0
         """The commit index of the server whose effects are being performed."""
         self.coordinators = 0
+        """Number of epochs that had a coordinator."""
         self.acknowledged = 0
         self.snapshots = 0
         """Number of snapshots that were installed."""
@@ -67,6 +78,7 @@ class Checkers:
     # Events of the run.
 
     def watch(self, disk: Disk) -> Disk:
+        """Check every change to the log on this disk from here on. Return the same disk."""
         self._disks[disk.replica] = disk
         disk.watch = self._disk_changed
         return disk
@@ -90,6 +102,7 @@ class Checkers:
         self._fail("I5", f"{name} halted: {reason}")
 
     def sent(self, source: Node, message: PeerMessage) -> None:
+        """Check the sender of an APPEND: it is the only coordinator of its epoch (I1), and lacks no committed entry."""
         if not isinstance(message, Append):
             return
         incarnation = (message.sender, message.incarnation)
@@ -119,6 +132,8 @@ class Checkers:
         entry = self.entries.get(publication.index)
         command = entry.body if entry else None
         self.publications.append((self._commit_of_turn, publication))
+        # A publication without a `seq` announces a change to a channel. Any other has the committed text, or a
+        # placeholder for a hidden or private one.
         is_change = isinstance(command, ChannelCommand) and not publication.seq
         if not is_change and (
             not isinstance(command, Command) or publication.message not in (command.text, HIDDEN, PRIVATE)
@@ -188,6 +203,7 @@ class Checkers:
 
     def _check_complete(self, node: Node, epoch: Epoch) -> None:
         """Check that a new coordinator has all entries that were committed in lower epochs (I4)."""
+        # Only the latest 200 are compared. Their chain hashes cover the entries before them.
         for committed_in, index in self._committed_in[-200:]:
             if committed_in >= epoch:
                 continue
@@ -196,6 +212,8 @@ class Checkers:
                 self._fail("I4", f"{node.identity.name} coordinates {epoch} without entry {index}")
 
     def _check_on_majority(self, name: str, index: int) -> None:
+        """Check that a majority has the entry `index` on disk. While the voters change, a majority of the committed
+        configuration or of any server's latest one is enough."""
         committed_entry = self.committed.get(index)
         holders = {replica for replica, disk in self._disks.items() if self._is_on_disk(disk, index, committed_entry)}
         configs_in_force = [self._config, *(node.log.config for node in self._nodes.values())]
@@ -203,6 +221,7 @@ class Checkers:
             self._fail("I7", f"{name} acknowledged {index}, which only {sorted(holders)} hold")
 
     def _is_on_disk(self, disk: Disk, index: int, committed_entry: tuple[Epoch, int] | None) -> bool:
+        """Whether the entry that was written to this disk at `index` is the committed one."""
         batch = disk.written_at(index)
         if batch is None or committed_entry is None or batch.epoch != committed_entry[0]:
             return False
@@ -211,17 +230,22 @@ class Checkers:
         return chain_at(batch, index, disk.chain_before(batch)) == committed_entry[1]
 
     def _disk_changed(self, disk: Disk, change: int | Batch) -> None:
+        """Check a change to the log before it is made. `change` is a batch to write, or the index from which the log is
+        truncated."""
+        # The promised epoch never decreases.
         counter, replica = disk.meta.get("promised", (0, ""))
         promised = Epoch(int(counter), str(replica))
         if promised < self._promised.get(disk.replica, promised):
             self._fail("I6", f"{disk.name} promised less than before")
         self._promised[disk.replica] = promised
         if isinstance(change, Batch):
+            # The same index and epoch on two disks mean the same log up to there.
             chain = self._chains.setdefault((change.last, change.epoch), change.chain)
             if chain != change.chain:
                 self._fail("I3", f"{disk.name} has another log before {change.last} of {change.epoch}")
             self._check_configs(disk, change)
             return
+        # A truncation removes no committed entry.
         last_index = disk.batches[-1].last if disk.batches else 0
         for index in range(change, last_index + 1):
             if self._is_on_disk(disk, index, self.committed.get(index)):

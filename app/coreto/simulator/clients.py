@@ -2,6 +2,9 @@
 
 A `PlainClient` behaves like a student's program: it sends one request at a time and never retries. A `SessionClient`
 behaves like the real client. A `Subscriber` receives the messages of channels and the direct messages of users.
+
+Each client draws random requests until it is `stopped`, and keeps an `Operation` for each. The checks at the end of a
+run read these records. A *token* identifies one transmission of a request, and comes back with the reply.
 """
 
 from __future__ import annotations
@@ -38,9 +41,12 @@ class Operation(msgspec.Struct):
     began: float
     ended: float = 0.0
     code: str = ""
+    """"ok" or the code of the failure; empty while the request is open."""
     answer: dict[str, Any] = {}
     answers: int = 0
+    """How many replies have arrived. More than one is a violation."""
     plain: bool = False
+    """Whether a `PlainClient` sent it."""
     source: str = ""
     """The address of the client's computer, or `TEACHER`."""
     is_direct: bool = False
@@ -56,8 +62,11 @@ class _Client:
         self.name = name
         self.operations: list[Operation] = []
         self.stopped = False
+        """If true, the client draws no more requests of its own; `ask` still works."""
 
     def _draw(self) -> tuple[str, dict[str, Any]]:
+        """Return the service and the data of a random request. Its text is unique, so that its effects can be
+        counted."""
         draw = draw_decision if self._source == TEACHER else draw_request
         return draw(self._random, f"{self.name}.{len(self.operations)}")
 
@@ -88,6 +97,7 @@ class PlainClient(_Client):
         operation.answers += 1
         operation.ended = self._world.now
         operation.answer = read_reply(body)[1]
+        # The protocol's status for a failure is the Portuguese word.
         failed = operation.answer.get("status") == "erro"
         operation.code = operation.answer.get("code", "") if failed else "ok"
         self._world.after(self._random.uniform(THINK_LOW, THINK_HIGH), self.next_request)
@@ -103,7 +113,7 @@ class PlainClient(_Client):
 
 
 class SessionClient(_Client):
-    """Runs a `Session` with several open requests."""
+    """Runs the real client's `Session`, which retries requests, with up to `window` of them open at once."""
 
     def __init__(self, cluster: Cluster, name: str, window: int, source: str = "") -> None:
         super().__init__(cluster, name, source)
@@ -135,12 +145,14 @@ class SessionClient(_Client):
         self._step()
 
     def _on_reply(self, token: bytes, data: dict[str, Any], is_direct: bool) -> None:
+        # A token is the request's number * ATTEMPTS_MAX + the number of the attempt, which begins at 1.
         operation = self._open_operations.get(int(token) // ATTEMPTS_MAX)
         if operation is not None:
             operation.is_direct = is_direct
         self._session.on_answer(int(token), data, self._world.now, is_direct=is_direct)
 
     def _step(self) -> None:
+        """Run the timers, send the attempts that are due, record the results, and set the alarm."""
         now = self._world.now
         connections = self._connections
         if connections.choose_endpoint(is_idle=self._session.is_idle):
@@ -168,6 +180,7 @@ class Subscriber:
     """
 
     def __init__(self, cluster: Cluster, name: str, topics: dict[str, bool]) -> None:
+        """`topics` says for each name whether it is a user, whose direct messages are followed (True), or a channel."""
         self._cluster = cluster
         self._world = cluster.world
         self._inbox = Inbox(DEFAULTS)
@@ -199,6 +212,7 @@ class Subscriber:
             self._inbox.on_history(fetch, read_history_page(fetch.topic, data, direct=fetch.direct), self._world.now)
 
     def _step(self) -> None:
+        """Record what the inbox delivers, send its requests for history, and set the alarm."""
         if self._connections.choose_endpoint(is_idle=True):
             self._inbox.on_reconnected(self._world.now)
         for delivery in self._inbox.take():

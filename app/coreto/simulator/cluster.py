@@ -4,6 +4,20 @@ Theory of operation. Servers, broker and reference behave the same in every virt
 decides *when* something happens: at random (`random_cluster`), or by the commands of a script (`script_stage`). The
 subclass decides when a message arrives (`carry`), when a role handles its input (`soon`), and when a write is on disk
 (`schedule_sync`).
+
+Words used here:
+
+- The *broker* passes the requests of clients to the servers. The *reference* lists the servers, and gives each its rank
+  in elections. A *role* is any of these programs.
+- A *replica* is one data folder of a server: `s1` with a new disk is a new replica. An *incarnation* is one run of a
+  server's state machines, from loading the disk until they lose their memory.
+- In one *turn*, a role handles its queued inputs and its expired timers. Its state machine does no I/O, but returns
+  *effects* (send this, write that), which this module performs.
+- A *route* is the return address of a request. Its first part names the sender.
+- The *stream* stands for NATS JetStream, which holds the log in some runs.
+- The *checkers* watch the servers, and end the run if an invariant is violated.
+
+Codes such as D4 and I7 are rules and invariants of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -192,7 +206,15 @@ class VirtualRole(ABC):
 
 
 class Server(VirtualRole):
-    """One server with its disk. Each time it starts, it runs a new `Node`."""
+    """One server with its disk. Each time it starts, it runs a new `Node`.
+
+    It is in one of four states. At most one of the three fields is set:
+
+        down        none
+        searching   `_discovery`: the disk is empty, and the server looks for its cluster
+        repairing   `repair`: the log is damaged, and the server asks its peers for the lost entries
+        serving     `node`
+    """
 
     def __init__(self, cluster: Cluster, disk: Disk, checkers: Checkers) -> None:
         super().__init__(cluster)
@@ -209,7 +231,7 @@ class Server(VirtualRole):
         self._discovery: ClusterDiscovery | None = None
         """Runs instead of `node` until a server with an empty disk has found its cluster."""
         self.link = b""
-        """Id of the connection to the broker."""
+        """Id of the connection to the broker: `s1/3` after the third start of `s1`."""
         self.paused = False
         self.disk_fails = False
         """Whether the next write fails, which stops the server (replication.md D4)."""
@@ -260,6 +282,7 @@ class Server(VirtualRole):
         self._checkers.garbled(self.name)
 
     def skew(self, seconds: float) -> None:
+        """Move the application clock by `seconds`, as a fault."""
         self.clock.skew(seconds)
         self._record(ClockSet(role="server", name=self.name, seconds=seconds))
 
@@ -275,7 +298,8 @@ class Server(VirtualRole):
     # Starting and stopping.
 
     def start(self, *, expects_higher_rank: bool = False) -> None:
-        """`expects_higher_rank`: see `Startup`."""
+        """Start the server. `expects_higher_rank`: a server with a higher rank is about to start too (see
+        `Startup`)."""
         self._startup = Startup(self.disk, self.disk, self.disk.known_voters, expects_higher_rank=expects_higher_rank)
         self._start_count += 1
         self.link = f"{self.name}/{self._start_count}".encode()
@@ -338,6 +362,7 @@ class Server(VirtualRole):
         self._cluster.crashed(self)
 
     def _lose_memory(self, keep: int | None = None) -> None:
+        """End the incarnation. Of the unfinished writes, only the oldest `keep` reach the disk (None: at random)."""
         if keep is None:
             leaves_some = self._random.random() < self._cluster.profile.keep
             keep = self._random.randint(0, len(self._unsynced)) if leaves_some else 0
@@ -384,7 +409,8 @@ class Server(VirtualRole):
             self._run_or_recover(partial(self._take_turn, inputs))
 
     def _run_or_recover(self, step: Callable[[], None]) -> None:
-        """Run a step. If the step finds damage, restart the server to repair it."""
+        """Run a step. If it finds a damaged log or wrong tables, begin a new incarnation, which repairs the log or
+        rebuilds the tables from it."""
         try:
             step()
         except DamageError as error:
@@ -476,13 +502,16 @@ class Server(VirtualRole):
             node.on_disconnected(item.peer, now)
 
     def _finish_turn(self, node: Node) -> None:
+        """Perform the node's effects until it has no work left, and set its timer."""
         self._flush(node)
+        # An effect can end the incarnation (`Halt`, `Reload`); then `self.node` is no longer this node.
         while node.unfinished and self.node is node:
             self._flush(node)
         if self.node is node:
             self._set_alarm(node.deadline())
 
     def _flush(self, node: Node) -> None:
+        """Let the node finish the work of this turn, check its state, and perform its effects."""
         now = self._world.now
         node.flush(now)
         self._checkers.after_turn(node)
@@ -533,6 +562,7 @@ class Server(VirtualRole):
             self._run_or_recover(self._sync_oldest)
 
     def _write(self, persist: Persist) -> None:
+        """Begin a write. It takes a random time, after the writes before it have finished."""
         profile = self._cluster.profile
         starts_at = self._unsynced[-1][0] if self._unsynced else self._world.now
         done_at = starts_at + self._random.uniform(profile.sync_low, profile.sync_high) + self.sync_seconds
@@ -621,6 +651,7 @@ class Server(VirtualRole):
     def _check_reply(self, body: bytes) -> None:
         """Check a reply that the server sends directly, not through the broker (replication.md §13, I7)."""
         data = read_reply(body)[1]
+        # A success that names a log index is given to the checkers in the form of an answer to the broker.
         if data.get("status") in ("OK", "sucesso") and "index" in data:
             self._checkers.answered(self.name, Answers(broker="", items=(AnswerItem(1, "ok", data["index"], body),)))
 
@@ -643,9 +674,11 @@ class Cluster(ABC):
         """The messages of the stream that holds the log; empty if the servers keep the log on their disks."""
         self._clients: dict[bytes, Client] = {}
         self._sources: dict[bytes, str] = {}
+        """The address of each client's computer, or `TEACHER`, by the client's name."""
         self._break_counts: Counter[bytes] = Counter()
         """How often each client's connection broke."""
         self._cuts: set[tuple[str, str]] = set()
+        """The directions (source, target) in which all messages are dropped."""
         self._folder_counts: dict[str, int] = {}
         """How many data folders each server name has had."""
         self._servers_by_address: dict[str, Server] = {}
@@ -677,7 +710,7 @@ class Cluster(ABC):
         """Send a publication to every subscriber. The publication might be lost."""
 
     def is_noticed(self) -> bool:
-        """Whether the broker notices a broken connection."""
+        """Draw at random whether the broker or a client notices a broken connection without a timeout."""
         return self.happens(self.profile.hints)
 
     def happens(self, chance: float) -> bool:
@@ -735,6 +768,7 @@ class Cluster(ABC):
         return self._servers_by_address.get(address)
 
     def server_at(self, link: bytes) -> Server | None:
+        """Return the serving server that has this connection to the broker, or None if the connection is an old one."""
         server = self.servers[link.decode().partition("/")[0]]
         return server if server.link == link and server.node is not None else None
 
@@ -773,8 +807,8 @@ class Cluster(ABC):
             server.receive(message)
 
     def append_stream(self, after: int, batches: tuple[Batch, ...]) -> None:
-        """Append the sender's batches to the stream that holds the log, and notify every server. Do nothing if the
-        sender has not read the whole stream."""
+        """Append the sender's batches to the stream that holds the log, and notify every server. `after` is the number
+        of messages that the sender has read. If the stream has more, do nothing."""
         if after == len(self.stream):
             self.stream.append(batches)
             for server in self.servers.values():
@@ -835,6 +869,8 @@ class Cluster(ABC):
             client.on_answer((name, *route[1:]), body)
 
     def _routing_id(self, client: bytes) -> bytes:
+        """Return the id of a client's current connection: `c0`, or `c0/2` after two breaks. A reply to an older id is
+        lost."""
         break_count = self._break_counts[client]
         return client + f"/{break_count}".encode() if break_count else client
 

@@ -1,5 +1,17 @@
 """A virtual disk with the same interfaces as the real store. It holds only synced writes, so a crash changes nothing on
-it."""
+it.
+
+It has three parts:
+
+- `batches`: the log. A *batch* is a run of consecutive entries. Its *chain hash* is a checksum of the log up to its
+  end.
+- `meta`: single values, such as the promised epoch. Each is a tuple; "checkpoint" holds the index up to which the
+  tables reflect the log, and the hash of that state.
+- `tables`: the chat's state, which is derived from the log.
+
+Damage changes no data here. The batch is listed in `damaged`, and reading it raises `DamageError`. An *index* counts
+log entries, and a *position* counts the items of `batches`.
+"""
 
 from __future__ import annotations
 
@@ -70,10 +82,13 @@ class Disk:
         self.meta: dict[str, Value] = {}
         self.tables: defaultdict[str, Table] = defaultdict(Table)
         self._staged: defaultdict[str, Table] = defaultdict(Table)
+        """The tables of a snapshot that is still arriving. They replace `tables` when it is installed."""
         self._configs: list[tuple[int, Config]] = []
+        """The log entries that change the voters, each with its index."""
         self.damaged: dict[int, bool] = {}
         """Whether the chain hash of each damaged batch is still intact, by the first index of the batch."""
         self.watch: Callable[[Disk, int | Batch], None] = lambda disk, change: None
+        """Gets the disk and the change: a batch to write, or the index from which the log is truncated."""
 
     def start(self) -> StoredState:
         """Store the next incarnation number, and return the stored state of the server."""
@@ -99,11 +114,13 @@ class Disk:
         )
 
     def discard_tables(self) -> None:
+        """Write the change that discards the derived tables, so that the server rebuilds them from the log."""
         self.sync(persist_discarding_tables(int(self.meta.get("checkpoint", (0, 0))[0])))
 
     def known_voters(self, stored: StoredState) -> list[Voter]:
         """Return all current and former voters, each with its last known address."""
         configs = [self.initial_config, *(config for _index, config in self._configs)]
+        # The addresses are stored flat: replica, address, replica, address, …
         addresses = dict(zip(stored.addresses[::2], stored.addresses[1::2], strict=True))
         voters_by_replica = {}
         for config in configs:
@@ -183,7 +200,8 @@ class Disk:
         return tuple(ranges)
 
     def _is_chain_known(self, position: int) -> bool:
-        """Whether the chain hash at the end of a damaged batch is known."""
+        """Whether the chain hash at the end of a damaged batch is known: it has survived itself, or an intact batch
+        follows."""
         is_followed = position + 1 < len(self.batches) and self.batches[position + 1].first not in self.damaged
         return self.damaged[self.batches[position].first] or is_followed
 
@@ -214,6 +232,7 @@ class Disk:
         return batch
 
     def _repair(self, repair: RepairWrite) -> None:
+        """Replace the damaged batches in the repair's range with the batches that a peer has sent."""
         position = self._position_of(repair.first)
         replaced_batches = [batch for batch in self.batches if repair.first <= batch.first <= repair.last]
         for batch in repair.batches:
@@ -245,6 +264,7 @@ class Disk:
         self._configs = [(index, config) for index, config in self._configs if not first <= index <= last]
 
     def _truncate(self, index: int) -> None:
+        """Remove the entries from `index` on. A batch that holds `index` is shortened."""
         self._forget_configs(index, float("inf"))
         self.damaged = {first: is_chain_intact for first, is_chain_intact in self.damaged.items() if first < index}
         while self.batches and self.batches[-1].first >= index:

@@ -2,6 +2,10 @@
 
 Source: Groce et al., "Swarm Testing", ISSTA 2012: runs without some kinds of faults find bugs that stay hidden if all
 kinds happen together.
+
+A `Profile` is drawn from the seed of the run. A pair `…_low` and `…_high` is the range of a random duration: `delay` of
+a message, `sync` of a write to disk. `down_high` and `partition_high` limit how long a crashed server stays down, and
+how long a partition lasts.
 """
 
 from __future__ import annotations
@@ -45,12 +49,14 @@ class Profile(msgspec.Struct, frozen=True):
     down_high: float = 0.0
     partition_rate: float = 0.0
     one_way: float = 0.0
+    """Probability that a partition cuts only one direction."""
     partition_high: float = 0.0
     pause_rate: float = 0.0
     disk_failure_rate: float = 0.0
     broker_crash_rate: float = 0.0
     reference_crash_rate: float = 0.0
     churn_rate: float = 0.0
+    """Rate of erased or damaged disks, and of added, promoted or removed servers."""
     move_rate: float = 0.0
     """Rate of address changes; ignored unless `looks_up_peers` is true."""
     publication_loss: float = 0.0
@@ -123,6 +129,7 @@ def draw_profile(random: random.Random) -> Profile:
         proxy_crash_rate=maybe(random.choice([0.05, 0.2])),
         has_names=True,
     )
+    # Three runs in ten have snapshots. Only those may also have slow links and damaged tables.
     if random.random() >= 0.3:
         return profile
     bandwidth = maybe(random.choice([30_000.0, 125_000.0]))

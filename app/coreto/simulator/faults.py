@@ -2,6 +2,13 @@
 
 Every fault has its own random generator, so omitting one fault (`Variant`) does not change the other faults. This makes
 it possible to shrink a failing run.
+
+`Faults` causes each kind of fault at random moments, at the rate that the run's `Profile` gives it. A fault is named by
+its kind and number, such as "crash 3". `Churn` changes the members and breaks their disks, and `ClockFaults` disturbs
+the clocks. `calm` ends the faults, so that the run can check that the cluster recovers.
+
+The *derived tables* are the chat's state, which a server computes from its log. The *proxy* carries publications to
+subscribers, and the *reference* lists the servers. A constant `…_HIGH` is the upper end of a random duration.
 """
 
 from __future__ import annotations
@@ -24,7 +31,8 @@ from coreto.wire.envelope import write_request
 from coreto.wire.log import Config
 
 BROKER_DOWN_HIGH, BROKER_AWAY_HIGH = 1.0, 6.0
-"""Maximum seconds until a crashed broker is restarted: if all clients need it, and if some can do without."""
+"""Maximum seconds until a crashed broker is restarted: the first if all clients need the broker, the second if some can
+use a server directly."""
 PROXY_DOWN_HIGH = 6.0
 """Maximum seconds until a crashed proxy is restarted."""
 REFERENCE_DOWN_HIGH = 3.0
@@ -42,7 +50,7 @@ VOTERS_MIN = 3
 DAMAGE_REACH = 50
 """Only this many batches at the end of the log can be damaged."""
 HEADER_INTACT = 0.7
-"""Probability that a damaged batch still has the right chain hash."""
+"""Probability that a damaged batch of log entries still has the right chain hash (the checksum of the log so far)."""
 ROW_VANISHES = 0.2
 """Probability that damage removes a row of a derived table, instead of changing it."""
 ERASED_AGAIN = 0.3
@@ -52,7 +60,8 @@ RETURN_HIGH = 1.0
 SKEW_EVERY = 4.0
 """Average seconds between two clock errors."""
 SKEWS = (0.02, 0.1, 5.0)
-"""Sizes of clock errors in seconds: one that is slewed, one near the limit, and one that is stepped."""
+"""Sizes of clock errors in seconds: one that is corrected gradually, one near the limit, and one that is corrected by a
+jump."""
 SLEEP = 8 * 3600.0
 """Seconds for which most computers sleep, once in a run."""
 SLEEP_WITHIN = 10.0
@@ -130,6 +139,8 @@ class Faults:
     def _schedule(
         self, kind: str, number: int, timing_random: random.Random, rate: float, action: Callable[[], None]
     ) -> None:
+        """Schedule fault `number` of a kind. When its time comes, it schedules the next one, even if it is skipped."""
+
         def inject() -> None:
             if self._is_calm:
                 return
@@ -164,7 +175,7 @@ class Faults:
             damaged.add(victim.disk)
 
     def _damage_while_down(self, victim: Server) -> bool:
-        """Delete any row, or change any of its columns."""
+        """Crash the server, and delete any row or change any of its columns. Return whether there was a row."""
         if victim.is_up:
             victim.crash()
             self._restart(victim)
@@ -180,8 +191,11 @@ class Faults:
         return True
 
     def _damage_while_running(self, victim: Server) -> bool:
-        """Change a column that a snapshot copies, but that no reply shows: until its scrub comes by, a running server
-        does answer from a damaged row."""
+        """Change a column that a snapshot copies, but that no reply shows. Return whether there was such a row.
+
+        Any other column would cause wrong replies: a running server answers from a damaged row until its periodic check
+        of the tables (the scrub) reaches that row.
+        """
         table = victim.disk.tables["requests"]
         rows = [(key, value) for key, value in table.rows.items() if value[0] == "ok"]
         if rows:
@@ -197,6 +211,7 @@ class Faults:
         self._world.after(self._random.uniform(0.01, self._profile.down_high), restart)
 
     def _pick_victim(self) -> Server:
+        """Return a random server, with a preference for coordinators."""
         servers = list(self._cluster.servers.values())
         coordinators = [
             server
@@ -208,6 +223,8 @@ class Faults:
         return self._random.choice(servers)
 
     def _partition(self) -> None:
+        """Split the servers into two random groups for a while. The cut may be one-way, and one server (the bridge) may
+        keep all its links to the others."""
         names = list(self._cluster.servers)
         first_group = {name for name in names if self._random.random() < 0.5}
         bridge = self._random.choice(names) if self._random.random() < BRIDGE else ""
@@ -275,6 +292,7 @@ class Churn:
         self._last_broken: Server | None = None
         """The server whose disk was erased or damaged last."""
         self.changes = 0
+        """How many actions were carried out. Each action returns whether it was."""
 
     def happen(self, random: random.Random) -> None:
         """Erase or damage a disk, or add, promote or remove a server. Do nothing if that is not allowed now."""

@@ -2,6 +2,18 @@
 
 The check shares no code with `core.chat`. It learns from the clients' records which code each request had, and which
 digits each request for a name got.
+
+How names work, as the model here has it:
+
+- `protect` binds a free name to a secret *code*. From then on, requests as that user need the code. The log holds only
+  its hash.
+- `claim` asks the teacher for a protected name, with a new code. The reply has *digits* that identify this claim.
+- The teacher decides with `moderate`. `confirm` (by the digits) and `code` (with a new code) give the name away for
+  good, with its private messages. `free` and `free_all` leave names without an owner.
+- `admit` gives each name to its only claimant, unless the owner has used it since the claim. This is provisional: the
+  new owner cannot read the earlier private messages, and an earlier holder takes the name back with `protect`.
+
+The *contested* names are the few that all rivals use.
 """
 
 from __future__ import annotations
@@ -38,6 +50,7 @@ class Rivals(SessionClient):
         self._latest_by_name = latest_by_name
 
     def _draw(self) -> Request:
+        """Return a random request. An item that is repeated in a list of choices is more likely."""
         choice = self._random.choice
         unique_text = f"{self.name}.{len(self.operations)}"
         for operation in self.operations[-2:]:
@@ -115,6 +128,7 @@ class _Claim(msgspec.Struct):
     digits: int = 0
     """0 if no client has got a reply."""
     is_owner_here: bool = False
+    """Whether the name was used since this claim, which prevents `admit`."""
 
 
 class _ContestedName:
@@ -124,10 +138,13 @@ class _ContestedName:
         self.holders: list[_Holder] = []
         """The last one is the owner, and each earlier one can take the name back."""
         self.former: _Holder | None = None
+        """Who had the name when it was last freed. With the same code, this person gets the private messages back."""
         self.claims: dict[str, _Claim] = {}
+        """The claims, by the hash of their code."""
 
     @property
     def owner(self) -> str:
+        """The hash of the owner's code; empty if the name is free."""
         return self.holders[-1].code_hash if self.holders else ""
 
     def codes(self) -> list[str]:
@@ -137,7 +154,7 @@ class _ContestedName:
         return {code: claim for code, claim in self.claims.items() if abs(time - claim.time) <= REQUEST_SECONDS}
 
     def protect(self, code_hash: str) -> bool:
-        """Return whether this code may have the name."""
+        """Give a free name to this code, or give it back to an earlier holder. Return whether the code owns it now."""
         if not self.holders:
             if self.former and self.former.code_hash == code_hash:
                 self.holders = [self.former]
@@ -148,12 +165,14 @@ class _ContestedName:
         return self.owner == code_hash
 
     def admit(self, time: float) -> None:
+        """Admit the claimant, if there is exactly one, who is not a holder yet, and the owner is away."""
         match list(self.open_claims(time).items()):
             case [(code_hash, claim)] if not claim.is_owner_here and code_hash not in self.codes():
                 self.holders.append(_Holder(code_hash))
                 self.claims = {}
 
     def confirm(self, code_hash: str) -> None:
+        """Make this code the only holder, with the private messages of the first holder."""
         mail = self.holders[0].mail if self.holders else set()
         self.holders = [_Holder(code_hash, mail)]
         self.claims = {}
@@ -181,6 +200,7 @@ class _ChatWithNames(ChatModel):
         }
         self._names = {name: _ContestedName() for name in CONTESTED}
         self.private: set[int] = set()
+        """The log indexes of the direct messages to a name that had an owner."""
 
     def _execute(self, index: int, command: Command, source: str) -> bool:
         if command.kind == "claim":
@@ -195,6 +215,7 @@ class _ChatWithNames(ChatModel):
         return super()._execute(index, command, source)
 
     def _claim(self, index: int, command: Command) -> bool:
+        """Record or renew a claim. Return whether it succeeds: only a name with an owner can be claimed."""
         name = self._names[command.user]
         time = self._entries[index].time
         if not name.holders:
@@ -233,6 +254,9 @@ class _ChatWithNames(ChatModel):
                 name.free()
 
     def _deliver(self, index: int, command: Command) -> str:
+        """Give a direct message to every holder of the receiver's name. Return why it was not allowed, or an empty
+        string: a sender who asked for a warning must be refused if the owner is only admitted, and new to this
+        sender."""
         holders = self._names[command.target].holders
         is_new_to_sender = len(holders) > 1 and command.user not in {command.target, *holders[-1].senders}
         for holder in holders:

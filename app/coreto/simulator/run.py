@@ -4,6 +4,13 @@ The first phase tests safety: requests are allowed to fail, but every reply must
 liveness: every role is running, and the network works. Within a time limit there must be one coordinator, every server
 must have applied all committed entries, a new write must succeed, and every subscriber must have all messages
 (replication.md §13). Some runs then replace every disk, or test a majority on slow links (`slow_links`).
+
+The *seed* decides everything that is random in a run, so a run can be repeated. An *operation* is a client's request
+with its reply. A *plain* client never retries, like a student's program; a *session* client retries, like Coreto's own.
+In a *handover*, the coordinator passes its role to a server with a higher rank.
+
+`checkers` watches the servers during the run. The `_judge…` methods here check the clients' records and the final state
+afterwards. A violation carries the code of its invariant (I8, L1, …) or rule (M1, M5) in docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -54,6 +61,7 @@ REPLACED_MAX = 60.0
 PLAIN_ANSWER_MAX = 5.0
 """Maximum seconds until a `PlainClient` gets its reply while the broker runs."""
 DEFINITE_FAILURES = frozenset({"no_quorum", "no_coordinator", "overloaded", "bad_request"})
+"""The codes of replies which promise that the request had no effect."""
 HANDOVER_MAX = 700.0
 """Maximum virtual seconds until the server with the highest rank is the coordinator."""
 HANDOVER_STEP = 5.0
@@ -75,17 +83,22 @@ class SeedReport(msgspec.Struct):
     violation: str = ""
     operations: int = 0
     codes: dict[str, int] = {}
+    """How many operations ended with each code."""
     faults: dict[str, int] = {}
     commits: int = 0
     coordinators: int = 0
     acknowledged: int = 0
+    """Number of replies to writes that were checked against the disks."""
     shown: int = 0
+    """Number of messages that subscribers have received."""
     reads: int = 0
     """Number of answered reads."""
     resent: int = 0
     """Number of retries, by clients and by the broker."""
     events: int = 0
+    """Number of actions that virtual time has run."""
     virtual: float = 0.0
+    """The virtual time at the end, in seconds."""
     direct: int = 0
     """Number of requests that were answered without the broker."""
     snapshots: int = 0
@@ -128,6 +141,7 @@ class Simulation:
         self.rivals = [Rivals(self.cluster, name, source, latest_by_name) for name, source in sources.items()]
         self.sessions += self.rivals
         topics = dict.fromkeys((*CHANNELS, *CHANGING_CHANNELS), False) | dict.fromkeys(USERS, True)
+        """What subscribers follow, and whether that is a user's direct messages (True) or a channel."""
         self.subscribers: list[Subscriber] = []
         self._topics = topics
 
@@ -149,6 +163,7 @@ class Simulation:
         """Run both phases and check the results; raise `ViolationError` if an invariant is violated."""
         world = self.cluster.world
         bandwidth = self.cluster.profile.bandwidth
+        # The phase with faults. Virtual time begins at 1.0.
         self.cluster.start()
         world.after(SETUP, self._set_up)
         world.after(SETUP, self.faults.start)
@@ -156,6 +171,7 @@ class Simulation:
         world.run_until(1.0 + FAULTS_SECONDS)
         while len(self.operations()) < OPERATIONS_MIN and world.now < FAULTS_SECONDS_MAX:
             world.run_until(world.now + EXTENSION)
+        # The calm phase. A new server must be able to join, and a write 8 s before the end must succeed.
         self.faults.calm()
         self.skews.calm()
         self.cluster.add_server().start()
@@ -177,6 +193,7 @@ class Simulation:
             SlowLinkCheck(self.cluster, bandwidth).run()
 
     def describe(self, report: SeedReport) -> None:
+        """Fill in the statistics of `report`."""
         operations = self.operations()
         report.operations = len(operations)
         report.codes = dict(Counter(operation.code or "open" for operation in operations))
@@ -199,6 +216,7 @@ class Simulation:
         return [*self.plain, *self.sessions]
 
     def _set_up(self) -> None:
+        """Create the users, the channels and the subscribers, and let the clients begin."""
         first = self.plain[0]
         for user in USERS:
             first.ask("login", {"user": user})
@@ -210,6 +228,7 @@ class Simulation:
             client.next_request()
 
     def _wait_until(self, condition: Callable[[], bool], seconds: float, step: float = SETTLE_STEP) -> bool:
+        """Advance virtual time in steps until the condition holds, for at most `seconds`. Return whether it holds."""
         world = self.cluster.world
         deadline = world.now + seconds
         while not condition():
@@ -219,6 +238,7 @@ class Simulation:
         return True
 
     def _is_settled(self) -> bool:
+        """Whether there is exactly one coordinator, and all servers have the same commit index."""
         nodes = self._nodes()
         coordinators = [node for node in nodes if node.replica.role is Role.COORDINATOR]
         return len(coordinators) == 1 and len({node.replica.commit_index for node in nodes}) == 1
@@ -236,6 +256,8 @@ class Simulation:
             )
 
     def _judge_replacement(self) -> None:
+        """Replace the disk of every voter in turn. Check that each votes again, and that a new server can still
+        join."""
         for server in list(self.cluster.servers.values()):
             if _is_voter(server):
                 server.crash()
@@ -292,6 +314,8 @@ class Simulation:
                 self._fail("I20", f"{server.name} has not noticed the damage in its tables")
 
     def _judge_operation(self, operation: Operation) -> None:
+        """Check that a request got exactly one reply, in time if its client is plain, and that a write's reply names
+        the right log entry."""
         if operation.answers != 1:
             self._fail("one answer", f"{operation} was answered {operation.answers} times")
         overlaps = (
@@ -306,9 +330,11 @@ class Simulation:
             self._judge_index(operation)
 
     def _judge_index(self, operation: Operation) -> None:
+        """Check that the log index in the reply to a write holds that very write."""
         entry = self.cluster.checkers.entries.get(operation.answer["index"])
         command = entry.body if entry is not None else None
         data = operation.data
+        # Each service has its own names for the author, the target and the text of a command.
         user = data.get("user") or data.get("src") or ""
         target = data.get("channel") or data.get("dst") or data.get("place") or ""
         if operation.service == "moderate":
@@ -351,6 +377,8 @@ class Simulation:
         ended_operations = deque(sorted(finished, key=attrgetter("ended")))
         succeeded = [operation for operation in self.operations() if operation.code == "ok"]
         reads = [operation for operation in succeeded if operation.service not in WRITES]
+        # Go through the reads in the order of their start. Keep the highest log index in the replies that had arrived
+        # by then: in those through the broker, and in those of each client.
         index_via_broker = 0
         index_by_client: Counter[str] = Counter()
         for operation in sorted(reads, key=attrgetter("began")):
@@ -385,6 +413,7 @@ class Simulation:
             self._fail("clocks", f"one is {largest_clock_error(self.cluster):.0f} s away from the true time")
 
     def _judge_subscriber(self, subscriber: Subscriber) -> None:
+        """Check that a subscriber has received every stored message of each topic once, and in order."""
         stored_counts = Counter((row.topic, row.message) for row in self._stored_messages())
         for topic in (*CHANNELS, *USERS):
             seqs = [publication.seq for publication in subscriber.shown if publication.topic == topic]

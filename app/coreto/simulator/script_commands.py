@@ -1,5 +1,18 @@
-"""The commands of scripts, one function for each. Each function receives the virtual cluster (`Stage`) and the
-command's arguments, and raises `UsageError` if the arguments are wrong."""
+"""The commands of protocol scripts, one function for each (docs/design/scripts.md is their manual).
+
+A script steers a virtual cluster, the `Stage`, in which no message arrives and no time passes without a command:
+
+    stage 3             three servers: s1, s2, s3
+    run 1               let one second pass, and deliver all messages
+    crash s1
+    expect s1 down
+
+`@command` registers a function under its usage. The function receives the stage and the words after the command's name,
+and raises `UsageError` if they are wrong. Helpers named `…_in` convert words to a value, and raise the same error:
+`server_in(stage, "s1")` returns that server.
+
+An epoch (Raft's term) is written `3.s1`: counter 3, begun by s1. `3.s1/7` is the log position of entry 7 in it.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +38,7 @@ KINDS = {*PEER_KINDS, *BACKEND_KINDS, "publication", "announcement", "rank", "he
 SECONDS_MAX = 10_000.0
 """Maximum virtual seconds of one command."""
 NTH_MAX = 10_000
-"""Maximum position by which a message can be selected."""
+"""Maximum position by which a message can be selected. It also limits counts, ranks and log indexes in commands."""
 
 SERVERS_MAX = 9
 """Maximum servers in a `Stage`."""
@@ -258,6 +271,7 @@ def _release(stage: Stage, arguments: list[str]) -> None:
 
 @command("forge FROM TO KIND FIELD=VALUE ...")
 def _forge(stage: Stage, arguments: list[str]) -> None:
+    """Send a message that FROM never sent."""
     if len(arguments) < 3 or arguments[2] not in PEER_KINDS:
         raise UsageError(N_("a message between servers"))
     source, target = server_in(stage, arguments[0]), server_in(stage, arguments[1])
@@ -274,6 +288,7 @@ def _forge(stage: Stage, arguments: list[str]) -> None:
 
 
 _FORGED_DEFAULTS = {"batches": [], "published": 0, "nonce": 1, "commit": 0, "prev": POSITION_ZERO}
+"""Values for the fields that `forge` does not require."""
 
 
 def _parse_field(word: str) -> tuple[str, object]:
@@ -292,6 +307,7 @@ def _parse_field(word: str) -> tuple[str, object]:
 
 @command("sync NAME ...")
 def _sync(stage: Stage, arguments: list[str]) -> None:
+    """Finish the oldest unfinished write of each server."""
     for server in servers_in(stage, arguments):
         if server.paused:
             raise UsageError(N_("{name} is paused"), name=server.name)
@@ -303,12 +319,14 @@ def _sync(stage: Stage, arguments: list[str]) -> None:
 
 @command("slow NAME SECONDS")
 def _slow(stage: Stage, arguments: list[str]) -> None:
+    """Make every write of a server take longer."""
     name, seconds = two_arguments(arguments)
     server_in(stage, name).sync_seconds = number_in(seconds, SECONDS_MAX)
 
 
 @command("fail NAME")
 def _fail(stage: Stage, arguments: list[str]) -> None:
+    """Make the next write of a server fail."""
     server_in(stage, one_argument(arguments)).disk_fails = True
 
 
@@ -324,6 +342,7 @@ def _run(stage: Stage, arguments: list[str]) -> None:
 
 @command("crash NAME [keep N]")
 def _crash(stage: Stage, arguments: list[str]) -> None:
+    """Crash a role. `keep N`: the oldest N unfinished writes of a server still reach its disk."""
     names, options = parsed_options(arguments, "keep")
     keep = int(number_in(options.get("keep", "0"), NTH_MAX))
     if names == [BROKER] and stage.broker is not None and stage.broker.is_up:
@@ -367,6 +386,7 @@ def _elect(stage: Stage, arguments: list[str]) -> None:
 
 @command("disconnect NAME FROM")
 def _disconnect(stage: Stage, arguments: list[str]) -> None:
+    """Tell NAME that its connection to FROM broke."""
     name, peer = two_arguments(arguments)
     running_in(stage, name).receive(ConnectionBroken(server_in(stage, peer).disk.replica))
 
@@ -401,6 +421,7 @@ def _partition(stage: Stage, arguments: list[str]) -> None:
 
 
 def _pairs(groups: list[list[str]]) -> Iterator[tuple[str, str]]:
+    """Yield every (source, target) whose two names are in different groups."""
     for group in groups:
         for other_group in groups:
             if other_group is not group:
@@ -431,18 +452,21 @@ def _client(stage: Stage, arguments: list[str]) -> None:
 
 @command("subscribe NAME CHANNEL")
 def _subscribe(stage: Stage, arguments: list[str]) -> None:
+    # This raises if there is no broker, through which a subscriber reads the history.
     _receiver_in(stage, {})
     stage.clients.add_subscriber(*two_arguments(arguments))
 
 
 @command("propose SERVER NAME")
 def _propose(stage: Stage, arguments: list[str]) -> None:
+    """Append an entry to the log, by sending the server a login of NAME."""
     server, name = two_arguments(arguments)
     stage.clients.ask(name, "login", {"user": name}, server_in(stage, server).name)
 
 
 @command("fill SERVER COUNT")
 def _fill(stage: Stage, arguments: list[str]) -> None:
+    """Make the log longer by COUNT logins."""
     server, count = two_arguments(arguments)
     with stage.without_details():
         stage.clients.fill(int(number_in(count, NTH_MAX)), undamaged_in(stage, server).name)
@@ -490,6 +514,7 @@ def _receiver_in(stage: Stage, options: dict[str, str]) -> str:
 
 
 def _ask(stage: Stage, service: str, arguments: list[str], fields: tuple[str, ...]) -> None:
+    """Send a request. `fields` names its arguments, of which the first is also the name of the client."""
     arguments, options = parsed_options(arguments, "at", "id")
     if len(arguments) != len(fields):
         raise UsageError(N_("wrong number of arguments"))
@@ -548,6 +573,7 @@ def _down_in(stage: Stage, name: str) -> Server:
 
 @command("erase NAME")
 def _erase(stage: Stage, arguments: list[str]) -> None:
+    """Give a stopped server an empty data folder. It keeps only its rank."""
     server = _down_in(stage, one_argument(arguments))
     rank = {key: value for key, value in server.disk.meta.items() if key == "rank"}
     server.insert(stage.blank_disk(server.name, server.disk.cluster, server.disk.initial_config))
@@ -562,6 +588,7 @@ def _copy(stage: Stage, arguments: list[str]) -> None:
 
 @command("put back NAME")
 def _put(stage: Stage, arguments: list[str]) -> None:
+    """Replace the data folder of a stopped server with the one that `copy` saved."""
     if arguments[:1] != ["back"]:
         raise UsageError(N_("write `put back NAME`"))
     server = _down_in(stage, one_argument(arguments[1:]))
@@ -573,6 +600,7 @@ def _put(stage: Stage, arguments: list[str]) -> None:
 
 @command("damage NAME INDEX [header]")
 def _damage(stage: Stage, arguments: list[str]) -> None:
+    """Damage the batch of log entries that holds INDEX. With `header`, its chain hash (checksum) is lost too."""
     if len(arguments) not in (2, 3) or arguments[2:] not in ([], ["header"]):
         raise UsageError(N_("this command takes a server and an index"))
     disk = server_in(stage, arguments[0]).disk
@@ -585,6 +613,7 @@ def _damage(stage: Stage, arguments: list[str]) -> None:
 
 @command("garble NAME")
 def _garble(stage: Stage, arguments: list[str]) -> None:
+    """Corrupt the state in a server's memory."""
     undamaged_in(stage, one_argument(arguments)).garble()
 
 
@@ -635,6 +664,7 @@ def _expect_coordinator(stage: Stage, arguments: list[str]) -> None:
 
 
 def _expect_coordinators(stage: Stage, arguments: list[str]) -> None:
+    """Check `expect coordinators at most N`: how many epochs have had a coordinator."""
     count_max = number_in(one_argument([word for word in arguments if word not in ("at", "most")]), COUNT_MAX)
     count = sum(checkers.coordinators for checkers in stage.checkers_by_cluster)
     _require(count <= count_max, N_("{count} epochs had a coordinator"), count=count)
@@ -647,6 +677,7 @@ def _expect_effects(stage: Stage, arguments: list[str]) -> None:
     nodes = [server.node for server in stage.servers.values() if server.node is not None]
     node = max(nodes, key=lambda node: node.chat.applied)
     rows = node.chat.tables.scan("messages", (), limit=ROWS_MAX)
+    # A row of this table begins with the log index of the message. The text is only in the log.
     entries = [node.log.entry(int(value[0])) for _, value in rows]
     bodies = [entry.body for entry in entries if entry is not None]
     count = sum(isinstance(body, Command) and body.text == arguments[0] for body in bodies)
@@ -679,6 +710,8 @@ _CLUSTER_EXPECTATIONS: dict[str, Callable[[Stage, list[str]], None]] = {
 
 
 def _expect_server(stage: Stage, server: Server, arguments: list[str]) -> None:
+    """Check `expect SERVER ASPECT …`. The aspect is `disk` (its last index there), `calls` (the pre-votes that it
+    started), `halted`, a role such as `follower`, or a key of `_NODE_STATES`."""
     aspect, *expected = arguments
     if aspect == "disk":
         last_index = server.disk.batches[-1].last if server.disk.batches else 0
@@ -736,6 +769,7 @@ def _expect_received(stage: Stage, name: str, arguments: list[str]) -> None:
 
 
 def _expect_answer(stage: Stage, name: str, arguments: list[str]) -> None:
+    """Check the reply to a client's last request: `CODE`, then optionally `index N`, `reads TEXTS` or `rule NAME`."""
     operation = stage.clients.last(name)
     if operation is None:
         raise UsageError(N_("no client named `{name}` has sent a request"), name=name)

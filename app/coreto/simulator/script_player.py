@@ -7,6 +7,11 @@ page shows the data in `Step`.
 A lesson is a script with a line `# lesson: TITLE | TÍTULO` at its top. Each comment is followed by its Portuguese
 translation, which starts with `pt:`. A line `# rule:` names the protocol rule that the lesson explains, in English and
 Portuguese.
+
+From text to screen: a `ScriptPlayer` is a parsed lesson, and consists of `Part`s. A `Game` executes one part at a time,
+and each gives a `Step`. The *story* of a part is the comment before its command. Its *checks* are the `expect` commands
+after it. The line `# mutation: NAME` names a rule that can be switched off (`removed_rules`), so that the player sees
+what goes wrong without it. docs/design/scripts.md lists the other header lines.
 """
 
 from __future__ import annotations
@@ -36,6 +41,7 @@ SCRIPT_BYTES_MAX = 1_000_000
 TRANSLATION_PREFIX = "pt:"
 _HEADER = re.compile(r"^(lesson|rule|mutation|verdict|watch|chapter|without|ending|ending-without): (.+)$")
 _NUMBER = re.compile(r"^[A-Z]+\d+\. ")
+"""The number with which a script's comment may begin, such as `S4. `. It is not shown."""
 
 
 class Words(msgspec.Struct, frozen=True):
@@ -56,6 +62,7 @@ class ServerView(msgspec.Struct, frozen=True):
     role: str
     """`coordinator`, `follower`, `candidate`, `establishing`, `learner`, `damaged` or `down`."""
     promised: str
+    """The highest epoch that the server has promised to follow, such as `2.s1`."""
     entries: tuple[tuple[str, str], ...]
     """The epoch and a short description of each log entry."""
     commit: int
@@ -154,6 +161,7 @@ def _read(file: Path) -> ScriptPlayer:
 
 
 def _parse_lesson(file: Path, text: str) -> ScriptPlayer:
+    """Group the commands of a script into parts. The headers before the first command describe the whole lesson."""
     commands = _commands_with_comments(parse(text))
     if not commands:
         raise ScriptError(1, Line(N_("a script begins with `stage` or `genesis`")))
@@ -161,6 +169,7 @@ def _parse_lesson(file: Path, text: str) -> ScriptPlayer:
     parts: list[Part] = []
     story = Words()
     for comments, command in commands:
+        # The comment before an `expect` is kept for the next command, unless that has its own.
         story = _text_of_comments(comments) if comments else story
         if command.words[0] == EXPECT and parts:
             parts[-1] = msgspec.structs.replace(parts[-1], checks=(*parts[-1].checks, command))
@@ -227,6 +236,7 @@ def _text_of_comments(comments: list[list[str]]) -> Words:
 
 
 def _paragraphs(lines: list[str]) -> str:
+    """Join the lines of each paragraph, and return one line for each. An empty line ends a paragraph."""
     parts = "\n".join(lines).split("\n\n")
     return "\n".join(" ".join(part.split()) for part in parts if part.strip())
 
@@ -312,8 +322,11 @@ class Game:
         return step
 
     def _play(self, part: Part) -> Step:
+        """Execute a part's command and its checks. A violated invariant or a failed check is no error here: it is
+        returned in `Step.broken`."""
         output: list[tuple[Line, int]] = []
         violation: Line | None = None
+        # In the handlers below, `command` is the one that has failed.
         command = part.command
         try:
             output += self._run.execute(command)

@@ -7,6 +7,10 @@ check every step.
 
 Some messages arrive without a command: client requests, their replies, and the HELLO messages of servers that have just
 started.
+
+The script's commands use three ways to go on: `deliver` hands over one message, `tick` lets time pass while all
+messages wait, and `run` lets time pass while messages arrive and writes finish. The output is a list of `Line`s.
+*Details* are the lines about single messages and writes, which `run` leaves out.
 """
 
 from __future__ import annotations
@@ -158,6 +162,7 @@ class WorldWithoutRandomness(World):
     def stream(self, purpose: str) -> random.Random:
         """Return an `IncarnationRandom` for a server that starts, and a `MidpointRandom` for every other purpose."""
         kind, _, number = purpose.partition(" ")
+        # `Cluster.random_for_incarnation` asks for the purpose "life N" at the Nth start of a server.
         return IncarnationRandom(int(number)) if kind == "life" else MidpointRandom()
 
 
@@ -168,8 +173,10 @@ class Clients:
         self._stage = stage
         self._clients: dict[str, PlainClient | SessionClient] = {}
         self._reported: set[tuple[str, int]] = set()
+        """The replies that were shown: the client's name, and the number of its request."""
         self.subscribers: dict[str, Subscriber] = {}
         self._reported_counts: dict[str, int] = {}
+        """How many messages of each subscriber were shown."""
         self._crowd_size = 0
         self._hidden_clients: set[str] = set()
         self.receiver = ""
@@ -180,6 +187,7 @@ class Clients:
         self._clients[name] = SessionClient(self._stage, name, WINDOW)
 
     def add_subscriber(self, name: str, topic: str) -> None:
+        # False: the topic is a channel, not a user's direct messages.
         self.subscribers[name] = Subscriber(self._stage, name, {topic: False})
 
     def ask(self, name: str, service: str, data: dict[str, Any], receiver: str) -> None:
@@ -188,6 +196,7 @@ class Clients:
         client = self._clients.get(name)
         if client is None:
             client = self._clients[name] = PlainClient(self._stage, name)
+        # A client that is not stopped would go on with random requests of its own.
         client.stopped = True
         self.receiver = receiver
         client.ask(service, data)
@@ -231,7 +240,7 @@ class Stage(Cluster):
         self.links = Links()
         self.clients = Clients(self)
         self.pre_vote_counts: Counter[str] = Counter()
-        """Number of bully rounds that each server has started."""
+        """Number of pre-votes (the bully round before an election) that each server has started."""
         self.disk_copies: dict[str, Disk] = {}
         """Copies of data folders, by server name."""
         self._has_ranks = False
@@ -256,6 +265,7 @@ class Stage(Cluster):
         return self._put_server(disk, len(self.servers) + 1 if self._has_ranks else 0)
 
     def _put_server(self, disk: Disk, rank: int) -> Server:
+        """Add a server to the latest cluster. `rank` is its priority in elections, or 0 if it has none yet."""
         if rank:
             disk.meta["rank"] = (rank,)
         server = self.servers[disk.name] = Server(self, disk, self.checkers_by_cluster[-1])
@@ -468,11 +478,12 @@ def new_stage(count: int, flags: Collection[str] = (), sink: Sink | None = None)
 
 
 def new_geneses(groups: list[list[str]], sink: Sink | None = None) -> Stage:
-    """Create a new cluster from each group of server names. Return the stage that contains these clusters."""
+    """Execute `genesis`: found one cluster for each group of server names, and return the stage with all of them."""
     stage = Stage(sink=sink)
     for group in groups:
         bootstraps = {name: ClusterBootstrap(name, REPLICA_PREFIX + name, len(group), "") for name in group}
         for bootstrap in bootstraps.values():
+            # This is what the reference would answer. Every founder derives the cluster's id from it.
             bootstrap.on_answer({"genesis": [[REPLICA_PREFIX + name, name] for name in group], "rank": 1})
         clusters = {bootstrap.cluster for bootstrap in bootstraps.values()}
         assert len(clusters) == 1, clusters

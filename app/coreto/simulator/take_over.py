@@ -3,6 +3,17 @@
 A run has two phases. First, machines crash, return, change their address and take over, also two at once, while
 messages are late or lost. Then the network heals and every machine returns. The checks read only what the effects have
 done: disks, connections and running brokers. The replicated log is left out, because no rule of the take-over reads it.
+
+Words used here (docs/design/take-over.md has the rules):
+
+- A *lab* is a cluster on several computers. Its *first machine* runs the broker, and its user is the teacher. In a
+  *take-over*, another computer becomes the first machine, with the teacher's key or with a new one.
+- A `FirstMachine` is a *description* of such a machine. Each take-over raises its *generation*, and the highest must
+  win.
+- In a *round* (a survey), a computer asks all servers which description they follow. It then *calls* those that must
+  change. A server that connects to a first machine gets its description as a *greeting*.
+
+`Claimant` and `FirstMachineFollower` are the real state machines. `Computer` and `JoinedServer` drive them.
 """
 
 from __future__ import annotations
@@ -34,6 +45,7 @@ CONNECT_SECONDS = 1.0
 CALM_DELAY = 0.01
 
 _BLANK = FirstMachine("lab", "", 0, 0.0, "", (1, "founder"))
+"""The description of the lab's founder before it has an address: generation 1."""
 
 
 class Computer:
@@ -43,6 +55,7 @@ class Computer:
         self._lab = lab
         self.name = self.host = name
         self.disk: StoreFirstMachine | None = None
+        """The description that it has stored; None until it has been a first machine."""
         self.key = TeacherKey(f"key of {name}", name.encode())
         self.claimant: Claimant | None = None
         """None while the computer is off."""
@@ -63,6 +76,7 @@ class Computer:
     def move(self, host: str) -> None:
         self.host = host
         if self.claimant is not None:
+            # The port and the rate limit are arbitrary: only the host changes in a run.
             self._perform(self.claimant.on_address(host, 5555, 25.0))
 
     def take_over(self, key: TeacherKey | None) -> None:
@@ -71,6 +85,7 @@ class Computer:
         self._lab.survey(partial(self._claim, key))
 
     def _claim(self, key: TeacherKey | None, survey: Survey) -> None:
+        """Finish a take-over: if the survey allows it, store a description of the next generation, and start."""
         tie_break = f"{self._lab.random.getrandbits(64):016x}"
         own = self.disk.first if self.disk else _BLANK
         first = next_with_key(survey, key, own, tie_break) if key else next_without_key(survey, own, tie_break)
@@ -86,6 +101,7 @@ class Computer:
             self._lab.survey(partial(self._end_round, self.claimant))
 
     def _end_round(self, claimant: Claimant, survey: Survey) -> None:
+        # A computer that has crashed during the round has no claimant, or a new one.
         if claimant is self.claimant:
             connected = [server.name for server in self._lab.servers if server.connected_to is self]
             self._perform(claimant.on_survey(survey, connected, self._lab.world.now))
@@ -139,6 +155,7 @@ class JoinedServer:
             self._perform(self.follower.on_call(first, self._lab.world.now))
 
     def _connect(self) -> None:
+        """Try to connect to the first machine, and schedule the next attempt."""
         self._lab.world.after(CONNECT_SECONDS, self._connect)
         first_machine = self._lab.broker_at(self._host)
         if first_machine is None or self.follower is None:
@@ -164,7 +181,7 @@ class JoinedServer:
 
 
 class Lab:
-    """One run. `run` returns the broken promises, as sentences."""
+    """One run. `run` returns the violations, as sentences."""
 
     def __init__(self, seed: int) -> None:
         self.world = World(seed)
@@ -186,12 +203,14 @@ class Lab:
     def run(self) -> list[str]:
         self._start_all()
         self.world.run_until(5.0)
+        # The phase with faults: one every 5 s on average.
         self._loss = self.random.choice([0.0, 0.2, 0.5])
         self._delay = self.random.choice([0.1, 1.0, 3.0])
         while self.world.now < FAULT_SECONDS:
             self._inject_fault()
             self.world.run_until(self.world.now + self.random.expovariate(1 / 5))
         self.world.run_until(self.world.now + SURVEY_SECONDS)
+        # The calm phase.
         self._loss = 0.0
         self._delay = CALM_DELAY
         self._start_all()
@@ -250,6 +269,8 @@ class Lab:
                 second_computer.take_over(self._kept_key)
 
     def _judge(self, winner: Computer) -> list[str]:
+        """Check the end: the winner is the only teacher, all servers are connected to it, and every former first
+        machine points to it."""
         violations = []
         teachers = [computer.name for computer in self.computers if computer.is_teacher]
         if teachers != [winner.name]:
