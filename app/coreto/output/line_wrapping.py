@@ -29,6 +29,7 @@ def fold_line(line: Line, columns: int, prefix: str = CONTINUATION) -> list[Line
         return [line]
     lines: list[Line] = [[]]
     used_columns = 0
+    # Only our own sentences, which `INDENT` continues, have commands that should stay in one line.
     for style, piece in _pieces(line, columns - width(prefix), keeps_commands=prefix == INDENT):
         if used_columns and used_columns + width(piece.rstrip()) > columns:
             lines.append([("note" if prefix.strip() else "", prefix)])
@@ -39,7 +40,8 @@ def fold_line(line: Line, columns: int, prefix: str = CONTINUATION) -> list[Line
 
 
 def _pieces(line: Line, max_columns: int, *, keeps_commands: bool) -> Iterator[Fragment]:
-    """With `keeps_commands`, a command in backticks counts as one word if it fits into a line."""
+    """Yield the pieces between which a line may break: words with their trailing space, none wider than `max_columns`.
+    With `keeps_commands`, a command in backticks counts as one word if it fits into a line."""
     for style, text in line:
         spans = _COMMAND.split(text) if keeps_commands else [text]
         for span in spans:

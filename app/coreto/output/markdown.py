@@ -1,4 +1,8 @@
-"""Converts pages from Markdown to plain text."""
+"""Converts pages from Markdown to plain text.
+
+Only the Markdown of Coreto's own manual is understood. `_BLOCK` splits a page into blocks, and the name of the group
+that matched is the kind of the block (`typed` is a fenced code block). Links and emphasis are reduced to their text.
+"""
 
 from __future__ import annotations
 
@@ -32,6 +36,7 @@ _LINKS = re.compile(r"^(?:\[[^]]+\]\([^)]*\)(?: · )?)+\n\n", re.MULTILINE)
 """A paragraph that contains only links."""
 _TAGS = re.compile(r"<summary>(.*)</summary>|</?details>|\A<!--.*-->\n")
 _CELL = re.compile(r"(?<!\\)\|")
+"""The `<details>` tags and a leading comment, which are removed. A `<summary>` becomes a heading."""
 
 
 def markdown_lines(text: str, max_columns: int) -> Iterator[str]:
@@ -85,7 +90,7 @@ def _plain(text: str) -> str:
 def _table(text: str, max_columns: int) -> Iterator[str]:
     """Yield the lines of a table. If it is too wide, it becomes a list."""
     heading, _separator, *rows = [_cells(line) for line in text.split("\n")]
-    lines = table_lines(Rows("", tuple(Column(name, name) for name in heading), tuple(map(tuple, rows))), columns=0)
+    lines = table_lines(Rows("", tuple(Column(name, name) for name in heading), tuple(map(tuple, rows))), line_width=0)
     if max(map(width, lines)) <= max_columns:
         yield from lines
         return

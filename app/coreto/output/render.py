@@ -1,6 +1,11 @@
 """Converts results into lines, and makes the control characters in them visible.
 
 A line is a sequence of fragments, each with the name of a style (see `styles`).
+
+The `paint…` functions return such styled lines, and the `render…` functions plain strings. `columns` is the width of
+the terminal. A message consists of stamps (time and Lamport value), marks, the speaker and the text:
+
+    12:00:05 [for you] geral <ana> oi, bia
 """
 
 from __future__ import annotations
@@ -139,6 +144,7 @@ def paint_burst(
     hidden = len(messages) - limit
     if hidden <= 0:
         return _paint_messages(messages, options, open_conversation, columns, date_separator)
+    # Of the messages before the last `limit`, keep the latest that the user wrote or that are meant for the user.
     personal = [message for message in messages[:hidden] if message.is_own or message.direct or message.mention][
         -limit:
     ]
@@ -187,6 +193,7 @@ def _stamps(message: ChatMessage, options: DisplayOptions) -> Line:
 
 
 def _marks(message: ChatMessage) -> Line:
+    """Return the labels before a message, such as ✓ or [direct]."""
     marks: Line = []
     if message.by_teacher:
         # It is first, and has a space in it: so neither a user's name nor a channel's can stand in its place.
@@ -205,6 +212,7 @@ def _marks(message: ChatMessage) -> Line:
 
 
 def _speaker(message: ChatMessage, open_conversation: str) -> Line:
+    """Return `geral <ana> `, whose first fragment is the channel, or `ana → bia ` for a direct message."""
     author = visible(message.user)
     if message.direct:
         return [(nick_style(message.user), author), ("note", f" → {visible(message.conversation)} ")]
@@ -213,6 +221,7 @@ def _speaker(message: ChatMessage, open_conversation: str) -> Line:
 
 
 def _block(style: str, sentence: str, columns: int) -> list[Line]:
+    """Return a text of our own as wrapped lines in one style."""
     first, *others = visible_lines(sentence)
     lines: list[Line] = [[(style, first)], *([("note", CONTINUATION), (style, line)] for line in others)]
     return [part for line in lines for part in fold_line(line, columns, INDENT)]

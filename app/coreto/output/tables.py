@@ -1,4 +1,16 @@
-"""Formats tables and named values as lines that fit into the width of a terminal."""
+"""Formats tables and named values as lines that fit into the width of a terminal.
+
+A *width* counts character cells of the terminal, and a *column* is a column of a table. `line_width` is the width that
+is available, or 0 for no limit. A table gets the first of four layouts that fits:
+
+1. Aligned: every row is one line.
+2. Last cell wrapped: as before, but the last cell continues on further lines, below its own beginning.
+3. Two cells wrapped, for a table with two columns: the first column is narrowed, and a first cell that is too long for
+   it stands above the second.
+4. Rows as text, without a heading: `s1: role follower, rank 2`.
+
+`visible` makes control characters harmless, so that a value cannot steer the terminal.
+"""
 
 from __future__ import annotations
 
@@ -12,14 +24,14 @@ from coreto.output.results import Column, Drawing, Fact, Facts, Rows
 from coreto.texts import _
 
 GAP = "  "
-COLUMNS_MIN = 20
-"""Minimum width of the last column; if there is less room, the cells of a row follow each other."""
-WORDS_MIN = 3
-"""A value with at least this many words is read without the heading of its column."""
+WRAP_WIDTH_MIN = 20
+"""Minimum width into which a last cell or a description is wrapped."""
+PHRASE_WORDS_MIN = 3
+"""A text with at least this many words is a phrase: as a value, it is understood without the heading of its column."""
 
 
-def table_lines(table: Rows, columns: int) -> list[str]:
-    """Return the heading and the rows, aligned. `columns`: the available width, or 0 for no limit."""
+def table_lines(table: Rows, line_width: int) -> list[str]:
+    """Return the heading and the rows in the first layout that fits. A table with one column has no heading."""
     table = table.without_hidden_columns()
     heading = [visible(column.label) for column in table.columns]
     cells = [[cell(value, column) for value, column in zip(row, table.columns, strict=True)] for row in table.rows]
@@ -28,14 +40,15 @@ def table_lines(table: Rows, columns: int) -> list[str]:
     widths = [max(width(row[index]) for row in [heading, *cells]) for index in range(len(heading))]
     rows = cells if len(heading) == 1 else [heading, *cells]
     width_before_last = sum(widths[:-1]) + len(GAP) * len(widths)
-    max_columns = columns - width_before_last if columns else 0
-    if not columns or widths[-1] <= max_columns:
+    room_for_last = line_width - width_before_last
+    fits_aligned = not line_width or widths[-1] <= room_for_last
+    if fits_aligned:
         return [padded(row, widths) for row in rows]
-    if max_columns >= COLUMNS_MIN:
-        return [line for row in rows for line in _row_with_wrapped_last_cell(row, widths, max_columns)]
+    if room_for_last >= WRAP_WIDTH_MIN:
+        return [line for row in rows for line in _row_with_wrapped_last_cell(row, widths, room_for_last)]
     if len(heading) == 2:
-        return [line for row in rows for line in _stacked(row, columns)]
-    return [line for row in cells for line in _row_as_text(row, heading, columns)]
+        return [line for row in rows for line in _two_cells_wrapped(row, line_width)]
+    return [line for row in cells for line in _row_as_text(row, heading, line_width)]
 
 
 def screen_reader_lines(result: Rows | Facts | Drawing) -> list[str]:
@@ -62,6 +75,7 @@ def _fact_sentence(fact: Fact) -> str:
 
 
 def _sentence(row: list[str], heading: list[str]) -> str:
+    """Return a row as a sentence, without its empty cells: `s1: role follower, rank 2.`"""
     first, *values = row
     phrases = [_labelled(label, value) for label, value in zip(heading[1:], values, strict=True) if value.strip(" -")]
     return f"{first}: {', '.join(phrases)}." if phrases else first
@@ -69,37 +83,37 @@ def _sentence(row: list[str], heading: list[str]) -> str:
 
 def _labelled(label: str, value: str) -> str:
     """Put the heading before a value that is no phrase. A long heading gets a colon, to keep the two apart."""
-    if sum(map(str.isalpha, value.split())) >= WORDS_MIN:
+    if sum(map(str.isalpha, value.split())) >= PHRASE_WORDS_MIN:
         return value
-    return f"{label}: {value}" if len(label.split()) >= WORDS_MIN else f"{label} {value}".strip()
+    return f"{label}: {value}" if len(label.split()) >= PHRASE_WORDS_MIN else f"{label} {value}".strip()
 
 
-def fact_lines(facts: Facts, columns: int) -> list[str]:
-    """Return a line for each named value."""
+def fact_lines(facts: Facts, line_width: int) -> list[str]:
+    """Return each named value beside its label. A value that users copy, such as an address, is never wrapped."""
     labels = [visible(fact.label) for fact in facts.facts]
     widest = max(map(width, labels), default=0)
-    max_columns = columns - widest - 2 * len(GAP) if columns else 0
+    max_width = line_width - widest - 2 * len(GAP) if line_width else 0
     pairs = [[label, cell(fact.value)] for label, fact in zip(labels, facts.facts, strict=True)]
-    if not columns or max_columns < COLUMNS_MIN:
+    if not line_width or max_width < WRAP_WIDTH_MIN:
         return [padded(pair, [widest, 0]) for pair in pairs]
     lines = []
     for pair, fact in zip(pairs, facts.facts, strict=True):
         if fact.is_copied:
             lines.append(padded(pair, [widest, 0]))
         else:
-            lines += _row_with_wrapped_last_cell(pair, [widest, 0], max_columns)
+            lines += _row_with_wrapped_last_cell(pair, [widest, 0], max_width)
     return lines
 
 
-def drawing_lines(drawing: Drawing, columns: int) -> list[str]:
-    """Return a diagram as lines of text, with the descriptions to the right of the lanes."""
+def drawing_lines(drawing: Drawing, line_width: int) -> list[str]:
+    """Return a diagram as lines of text, with each description to the right of the drawn part (the lanes)."""
     lines: list[str] = []
     for line in drawing.lines:
         lanes = visible(line.lanes)
         description = visible(line.description)
-        max_columns = columns - width(lanes) - len(GAP)
+        max_width = line_width - width(lanes) - len(GAP)
         first, *others = (
-            wrap_text(description, max_columns) if columns and max_columns >= COLUMNS_MIN else [description]
+            wrap_text(description, max_width) if line_width and max_width >= WRAP_WIDTH_MIN else [description]
         )
         lines.append(f"{lanes}{GAP}{first}".rstrip())
         lines += [f"{visible(line.continuation)}{GAP}{other}".rstrip() for other in others]
@@ -107,6 +121,7 @@ def drawing_lines(drawing: Drawing, columns: int) -> list[str]:
 
 
 def padded(row: list[str], widths: list[int]) -> str:
+    """Return a row as one indented line, with each cell filled up to its width. A width of 0 adds no spaces."""
     cells = (text + " " * (column_width - width(text)) for text, column_width in zip(row, widths, strict=True))
     return (GAP + GAP.join(cells)).rstrip()
 
@@ -139,12 +154,12 @@ def clock_time(seconds: float, timespec: str = "seconds") -> str:
         return "--:--:--"
 
 
-def wrap_text(text: str, max_columns: int) -> Iterator[str]:
-    """Wrap a string at spaces into lines of at most `max_columns` columns. A longer word gets a line of its own."""
+def wrap_text(text: str, max_width: int) -> Iterator[str]:
+    """Wrap a string at spaces into lines no wider than `max_width`. A longer word gets a line of its own."""
     line = ""
     for word in text.split(" "):
         longer = f"{line} {word}" if line else word
-        if line and width(longer) > max_columns:
+        if line and width(longer) > max_width:
             yield line
             line = word
         else:
@@ -152,29 +167,30 @@ def wrap_text(text: str, max_columns: int) -> Iterator[str]:
     yield line
 
 
-def _row_with_wrapped_last_cell(row: list[str], widths: list[int], max_columns: int) -> Iterator[str]:
-    first, *others = wrap_text(row[-1], max_columns)
+def _row_with_wrapped_last_cell(row: list[str], widths: list[int], max_width: int) -> Iterator[str]:
+    first, *others = wrap_text(row[-1], max_width)
     yield padded([*row[:-1], first], [*widths[:-1], 0])
     for other in others:
         yield padded([*([""] * (len(row) - 1)), other], [*widths[:-1], 0])
 
 
-def _stacked(row: list[str], columns: int) -> Iterator[str]:
-    """Write two cells side by side; a first cell that takes more than two fifths of the width has lines of its own."""
+def _two_cells_wrapped(row: list[str], line_width: int) -> Iterator[str]:
+    """Yield a row of two cells. The first column gets two fifths of the line, or nothing if the line is narrow. A first
+    cell that fits there stands beside the second; a longer one stands above it."""
     first, second = row
-    column_width = columns * 2 // 5 if columns >= 3 * COLUMNS_MIN else 0
+    column_width = line_width * 2 // 5 if line_width >= 3 * WRAP_WIDTH_MIN else 0
     if width(first) > column_width:
-        yield from (GAP + line for line in wrap_text(first, columns - len(GAP)))
+        yield from (GAP + line for line in wrap_text(first, line_width - len(GAP)))
         first = ""
     if first or second.strip():
         yield from _row_with_wrapped_last_cell(
-            [first, second], [column_width, 0], columns - column_width - 2 * len(GAP)
+            [first, second], [column_width, 0], line_width - column_width - 2 * len(GAP)
         )
 
 
-def _row_as_text(row: list[str], heading: list[str], columns: int) -> Iterator[str]:
+def _row_as_text(row: list[str], heading: list[str], line_width: int) -> Iterator[str]:
     first, *values = row
     phrases = ", ".join(_labelled(label, value) for label, value in zip(heading[1:], values, strict=True))
-    lines = wrap_text(f"{first}: {phrases}", columns - 2 * len(GAP))
+    lines = wrap_text(f"{first}: {phrases}", line_width - 2 * len(GAP))
     yield GAP + next(lines)
     yield from (GAP * 2 + line for line in lines)
