@@ -2,6 +2,18 @@
 
 `Cluster` only connects these parts (architecture.md §5). When something must change while it runs, one of the parts
 returns a new `ClusterDescription`. `_switch_to` gives it to the supervisor, in the control thread.
+
+Words used here:
+
+- A *role* is a server, the broker, the proxy or the reference. The *supervisor* starts the roles and restarts those
+  that crash. A *description* is the frozen statement of which roles should run, and at which addresses.
+- The *control endpoint* is a port on loopback at which the prompt sends requests, such as faults to inject. The
+  *control thread* answers them. After the start, only this thread changes the cluster.
+- A *lab* is a cluster with servers on other machines too. In a *take-over*, another machine (the *successor*) replaces
+  this one as the one that runs the broker.
+- A *resting* server is in the data folder but does not run, because its vote went to another machine.
+- The *stream* is NATS JetStream, which holds the log if the user has asked for that.
+- The *page* shows the cluster in a browser.
 """
 
 from __future__ import annotations
@@ -134,6 +146,7 @@ class Cluster:
         self._voters_elsewhere: tuple[str, ...] = ()
         """The voters that were not in this folder at the start."""
         self._next_trim_at = time.monotonic() + TRIM_SECONDS
+        """When unused memory is next returned to the system."""
 
     # Starting, changing and stopping.
 
@@ -158,6 +171,8 @@ class Cluster:
         self._control.announce()
 
     def _wait_until_ready(self, *, waits_for_lab: bool) -> None:
+        """Wait until users can log in. If voters on other machines are still missing after a moment, name them; without
+        `waits_for_lab`, return then."""
         is_awaiting = False
         if self._voters_elsewhere:
             is_awaiting = not wait_for_event(self._events.ready, AWAITED_SECONDS)
@@ -203,6 +218,7 @@ class Cluster:
         identities, self._voters_elsewhere = prepare_servers(self.folder, description, self._events.notify)
         description = replace(description, identities=identities)
         if description.addresses.is_open:
+            # Fix the address that other machines are told, so that it stays the same while this computer has it.
             addresses = replace(description.addresses, preferred=description.addresses.advertised_host)
             description = replace(description, addresses=addresses)
         if description.log or self.folder.stream.exists():
@@ -280,7 +296,8 @@ class Cluster:
         )
 
     def info(self) -> dict[str, Any]:
-        """Return the addresses of this cluster, and the id of each role that is a process."""
+        """Return the addresses of this cluster, and the id of each role that is a process. The addresses are those for
+        other machines; in a lab, `near` has those for this computer."""
         cluster = self.description
         advertised = cluster.addresses.advertised
         info: dict[str, Any] = {
@@ -316,11 +333,14 @@ class Cluster:
     # Reports from the threads of the roles.
 
     def _on_mark(self, name: str, number: int) -> None:
+        """Pass on that a NATS server has carried out its commands. The supervisor is created after the stream."""
         self._supervisor.on_mark(name, number)
 
     # The control thread.
 
     def _on_tick(self, now: float) -> None:
+        """Do the regular checks: has this computer a new address, has another machine taken over, should a server
+        rest?"""
         self._supervisor.publish()
         if now >= self._next_trim_at:
             self._next_trim_at = now + TRIM_SECONDS

@@ -3,6 +3,9 @@
 A request is a MessagePack map: `{"token", "command", …}` with the fields of a `ControlRequest`. The reply to a refused
 request is `{"error": code, "fields": {…}}`. The address and the token are in a file in the data folder. Requests
 without the token get no reply.
+
+The prompt and `coreto exec` use it to ask about the cluster, and to inject faults. Other threads hand *jobs* to its
+thread with `submit`, so that one thread makes every change to the cluster.
 """
 
 from __future__ import annotations
@@ -32,6 +35,7 @@ from coreto.store.files import write_whole
 from coreto.wire.codec import MALFORMED, typed_decoder
 
 DRAIN_MAX = 64
+"""Maximum requests that are read in one turn of the loop."""
 REPEAT_SECONDS = 60.0
 """Seconds before the same failure of a job is reported again."""
 _WAKE = b"wake"

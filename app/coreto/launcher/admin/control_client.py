@@ -1,4 +1,11 @@
-"""The client of the control endpoint, used by the prompt, `exec`, tests and scripts."""
+"""The client of the control endpoint, used by the prompt, `exec`, tests and scripts.
+
+A running `coreto up` listens on loopback for requests: for its addresses, for the events of its *journal*, or to inject
+a fault. That port is the *control endpoint*. Its address and a secret token are in a file in the data folder, which
+`ControlClient` reads. From another machine, `RemoteJournalClient` can only read the journal and the active faults.
+
+A cluster is *open* if other machines can reach it. Its *successor* is the machine that has replaced this one.
+"""
 
 from __future__ import annotations
 
@@ -163,6 +170,8 @@ class ControlClient(JournalClient):
         self._control_file = file
 
     def info(self) -> dict[str, Any]:
+        """Return the cluster's addresses (see `Cluster.info`). Only an open cluster has `near`: those for this
+        computer."""
         try:
             return self._exchange(Info(), INFO_TIMEOUT_MS)
         except TimedOutError:  # the cluster is paused, or was killed and left the file behind
@@ -189,7 +198,7 @@ class ControlClient(JournalClient):
         return msgspec.convert(self.ask(OpenToNetwork(host, terminals)), NetworkAccess)
 
     def wake(self, name: str) -> None:
-        """Start a server of the folder if it rests (see `resting_servers`)."""
+        """Start a server of the folder if it rests: it was stopped because its vote went to another machine."""
         if name in self.info().get("resting", ()):
             self.ask(Restart(name))
 

@@ -1,6 +1,15 @@
 """Injects faults into the roles of a running cluster, and records them.
 
 The injector runs in the thread that also supervises the roles, so no role is restarted while it is being killed.
+
+There are two kinds of faults. A *role fault* affects one role (a server, the broker, …): it is killed or paused, or its
+disk or clock misbehaves. A *link fault* affects the messages from one role to another. The roles apply most faults
+themselves, on a command. The injector remembers the active ones, so that a restarted role gets them again.
+
+A role is `running`, `paused`, `killed` (on purpose) or `down` (it has ended by itself, or did not start).
+
+A request is answered when its fault is in force. For that, each role gets a numbered `Mark` after its commands, and
+confirms it when it has carried them out.
 """
 
 from __future__ import annotations
@@ -152,8 +161,13 @@ class FaultInjector:
     # Called by the supervisor.
 
     def classify_exit(self, name: str) -> Literal["killed", "cut", "given up", "crashed"]:
-        """Return why a role stopped, and update its state. The reason `cut` means that an injected fault stopped the
-        role."""
+        """Return why a role stopped, and update its state.
+
+        - `killed`: a request has killed or stopped it.
+        - `cut`: an active fault has ended it.
+        - `given up`: it counted as down already, as after a failed start.
+        - `crashed`: none of these.
+        """
         former_state = self.state(name)
         is_stopped_by_fault = any(fault.affects == "life" for fault in self._faults_of(name))
         self._set_state(name, "killed" if former_state == "killed" or is_stopped_by_fault else "down")
@@ -182,6 +196,7 @@ class FaultInjector:
     def _set_state(self, name: str, state: RunState) -> None:
         """Record the state of a role that has stopped or restarted. Remove the faults that ended when it stopped."""
         self._states[name] = state
+        # A fault that has a command to undo it outlasts the run of its role.
         self._role_faults[name] = {fault.code(): fault for fault in self._faults_of(name) if fault.undo_command}
 
     # Called by faults.
@@ -242,6 +257,7 @@ class FaultInjector:
         """Inject all of these faults or none, and wait until they are in force."""
         for fault in faults:
             self._check_applicable(fault)
+        # If the clocks were compared between two of these jumps, the first would be corrected before the last happens.
         are_several_clock_jumps = len(faults) > 1 and faults[0].ends_with_comparison
         with self._between_clock_rounds() if are_several_clock_jumps else nullcontext():
             for fault in faults:

@@ -1,4 +1,10 @@
-"""Derives the configuration of every role from the description of a cluster. Nothing here reads a disk or a network."""
+"""Derives the configuration of every role from the description of a cluster. Nothing here reads a disk or a network.
+
+The *shared* roles exist once in a cluster: the reference (the list of servers), the proxy (publications) and the broker
+(requests). A *view* repeats the publications in another *dialect*: another format, or other names for the fields. In a
+*lab* (a cluster on several machines), another machine may have replaced this one. That *successor* runs the shared
+roles, and the servers here connect to them.
+"""
 
 from __future__ import annotations
 
@@ -99,6 +105,8 @@ def _server_config(cluster: ClusterDescription, folder: DataFolder, identity: Bo
             return cluster_addresses.tcp(offset, cluster.successor)
         return cluster_addresses.local(name, offset)
 
+    # After a take-over, the servers get their peers' addresses from the reference. Otherwise those of this folder are
+    # given.
     asks_reference = lab is not None and bool(lab.successor or lab.has_joined)
     peers = {}
     if not asks_reference:
@@ -112,6 +120,7 @@ def _server_config(cluster: ClusterDescription, folder: DataFolder, identity: Bo
         proxy_sub=shared_role_address("xpub", cluster.xpub),
         peers=peers,
         key=cluster.key,
+        # With this secret, a server recognises this computer's user as the teacher.
         owner=cluster.owner if lab is None or lab.is_teachers else None,
         stream=cluster.stream,
         roles={} if lab else {"proxy": cluster_addresses.for_clients("xpub", cluster.xpub)},

@@ -2,6 +2,10 @@
 
 A description never changes. To open the cluster, to move it or to hand it over to another machine, the launcher makes a
 new one, and the supervisor makes the running roles match it.
+
+A cluster is *open* if other machines can reach it; it is then a *lab*. The lab's *first machine* runs the broker, the
+proxy and the reference, and its user is the teacher. Another machine can *take over* that part, and is then this one's
+*successor*.
 """
 
 from __future__ import annotations
@@ -56,6 +60,7 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
     owner: OwnerSecret | None = None
     """The secret that servers on loopback share."""
     views: tuple[Format, ...] = ("text",)
+    """The formats in which publications are also offered, each on a port of its own."""
     with_foreign: bool = False
     """Whether external servers may also serve clients."""
     settings: Settings = DEFAULTS

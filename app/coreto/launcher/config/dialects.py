@@ -1,4 +1,9 @@
-"""The dialects of the protocol that come with the program, and those in files (see `wire.dialect`)."""
+"""The dialects of the protocol that come with the program, and those in files (see `wire.dialect`).
+
+A *dialect* is a TOML file that translates between Coreto's messages and those of a project with other names for
+services, keys or statuses. It has the sections `requests`, `replies` and `publications`, and each has tables of entries
+`from = "to"`.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,10 @@
 """The configuration of each kind of role: all that `role_builder` needs, whoever starts the role.
 
 `coreto up` derives these from its description (see `cluster_roles`), and a role command from its flags.
+
+A *role* is one program of a cluster, and a *role command* runs a single one, such as `coreto broker`. `binds` are the
+addresses at which a role listens. `key` is the cluster's key if other machines can reach it, and `owner` the secret by
+which programs of the same user recognise each other on loopback.
 """
 
 from __future__ import annotations
@@ -93,9 +97,11 @@ class ServerConfig(_AnsweringConfig, frozen=True, kw_only=True, tag="server"):
     addresses: ServerAddresses
     folder: Path
     genesis: int = 0
+    """The number of servers that found a new cluster together (`--genesis`), or 0."""
     has_launcher: bool = False
     """Whether a `coreto up` runs this server, or gets its reports."""
     expects_higher: bool = False
+    """Whether a server of a higher rank starts at the same time, so that the first election should wait for it."""
 
     @property
     def binds(self) -> tuple[str, ...]:
@@ -125,6 +131,7 @@ def commands_between(old: RoleConfig, new: RoleConfig) -> list[ControlRequest] |
     A role can begin to record messages, and a server that listens on every interface can advertise another one. No
     socket can change its address or its key.
     """
+    # Apply to `old` each change that a command can make. If it then still differs from `new`, a restart is needed.
     commands: list[ControlRequest] = []
     if new.detailed and not old.detailed:
         commands.append(RecordMessages())

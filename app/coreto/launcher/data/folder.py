@@ -20,6 +20,10 @@
 
 `start_decision` decides when servers are created (replication.md M0). Folders are created under another name and then
 renamed, so a crash in between leaves an empty folder or the old one.
+
+A *single* server is one that was started with `coreto server`: its file lies directly in its folder. A server's
+*identity* (`BootstrapRecord`) is its name, its replica id, its cluster and that cluster's first voters. A *lab* is a
+cluster on several machines.
 """
 
 from __future__ import annotations
@@ -139,8 +143,8 @@ class DataFolder:
         return self.path / SERVERS / name
 
     def take(self) -> bool:
-        """Create and lock the folder; return False if a running cluster uses it. Raise `FolderError` if the folder
-        cannot be used."""
+        """Create and lock the folder, and finish what an interrupted command has left undone. Return False if a running
+        cluster uses it. Raise `FolderError` if the folder cannot be used."""
         try:
             make_folder(self.path)
             if not self._lock.path.exists():
@@ -377,7 +381,8 @@ def new_identities(count: int) -> list[BootstrapRecord]:
 
 
 def bookmark_of(store: ServerStore) -> Bookmark:
-    """Return how far a stopped server has read the NATS stream."""
+    """Return how far a stopped server has read the NATS stream: the number of the last message, and the checksum of its
+    log up to there."""
     stream_sequence, index = store.stream_position()
     batch = store.log.batch_at(index)
     if batch is None:

@@ -59,6 +59,7 @@ def _read_server(path: Path, folder: DataFolder) -> UsableServer | StoreError | 
                 return None
             folder.refuse_retired(identity)
             with suppress(DamageError, DiskError):
+                # The latest voters in the log, or the first voters if the log has never changed them.
                 index, config = [(0, identity.initial_config), *store.log.configs()][-1]
                 return UsableServer(identity, config, index, store.was_started(), not store.log.is_blank())
             # The server repairs a damaged log from the others when it starts.

@@ -1,4 +1,9 @@
-"""Stores the cluster key in the data folder, in a file that only its owner can read."""
+"""Stores the cluster key in the data folder, in a file that only its owner can read.
+
+There are three secrets. The *cluster key* lets servers of other machines in; written as text, it is the *join code*.
+The *teacher's key* lets another machine replace the one that runs the broker. With the *owner's secret*, programs of
+the same user recognise each other on loopback.
+"""
 
 from __future__ import annotations
 
@@ -75,6 +80,7 @@ def own_secret(file: Path) -> OwnerSecret | None:
         make_folder(file.parent)
         if not file.exists():
             write_whole(staging, secrets.token_bytes(SECRET_BYTES))
+            # A link appears with its whole content, and never replaces a file.
             with contextlib.suppress(FileExistsError):  # another program may create it at the same moment
                 os.link(staging, file)
             staging.unlink()

@@ -16,6 +16,11 @@ the real one, and turns its servers away. So `coreto up` creates one only in a f
     … that was restored, and never started    CreateFromCopy        RefuseStart
 
 A refusal never advises wiping a server, unless a majority of the voters is known to be intact.
+
+Words used here: a *lab* is a cluster on several machines, and its *first machine* runs the broker. The *join code* is
+the key with which other machines enter. The *founders* are the cluster's first voters. A *single* server was started
+with `coreto server`. The *stream* is NATS JetStream, if that holds the log. Codes such as M5 are rules of
+docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -41,6 +46,7 @@ class UsableServer(msgspec.Struct, frozen=True):
     config: Config
     """The latest voters in its log."""
     config_index: int = 0
+    """The log index of `config`; 0 for the first voters."""
     was_started: bool = False
     has_log: bool = False
 
@@ -73,7 +79,8 @@ class FolderContents(msgspec.Struct, frozen=True):
 
     @property
     def relative(self) -> BootstrapRecord:
-        """A server of the folder's cluster. `coreto recover` may have moved a single server to another one."""
+        """The identity of one server of the cluster to which most servers here belong. New servers copy the cluster's
+        id and its founders from it. `coreto recover` may have moved a single server to another cluster."""
         servers_by_cluster = Counter(identity.cluster for identity in self.identities)
         [(cluster, _count)] = servers_by_cluster.most_common(1)
         return next(identity for identity in self.identities if identity.cluster == cluster)
@@ -174,9 +181,11 @@ def decide_up(
         return TakeOver()
     if not contents.usable:
         return _decide_without_servers(contents)
+    # An existing log cannot be moved into a stream by a start.
     has_run = any(server.was_started or server.has_log for server in contents.usable)
     if flags.wants_stream and not contents.has_stream and (has_run or contents.unusable):
         return RefuseStart(_log_on_disks_message(contents.path))
+    # Some servers are usable. Go on with them, unless too few voters still have their data.
     usable_names = {identity.name for identity in contents.identities}
     lost_names = sorted(contents.own_names - usable_names - contents.unusable.keys())
     warnings = tuple(_unusable_server_message(contents, name) for name in contents.unusable)
@@ -223,6 +232,7 @@ def _has_cluster_remains(contents: FolderContents) -> bool:
 
 
 def _decide_without_servers(contents: FolderContents) -> CreateCluster | RefuseStart:
+    """Decide for a folder without a usable server: create a cluster only if nothing is left of another."""
     for problem in contents.unusable.values():
         if not isinstance(problem, DamagedFileError):  # the disk may be full, or the file from a newer version
             return RefuseStart(str(problem))
@@ -245,6 +255,7 @@ def _decide_without_servers(contents: FolderContents) -> CreateCluster | RefuseS
 def _decide_up_on_single(
     contents: FolderContents, server: UsableServer | StoreError, flags: UpFlags
 ) -> CreateFromCopy | RefuseStart:
+    """Decide what `coreto up` does with the folder of a single server."""
     folder = contents.path
     if isinstance(server, StoreError):
         return RefuseStart(server.advising(Sentence("wipe_joined_server", {"folder": str(folder)})))

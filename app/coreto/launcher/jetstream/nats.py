@@ -3,6 +3,10 @@
 Three NATS servers run on this computer, unless the user names others. The addresses contain a password, so the roles
 read the addresses from a file. That file also records where the log is: it changes only after the stream at the new
 addresses has proved to continue the log.
+
+The *location* of the log is a tuple with three forms: the addresses of somebody's NATS servers, `OWN` for those that
+this module runs, or empty if none is known. A *bookmark* says how far one of Coreto's servers has read the stream, with
+a checksum of its log. The stream *continues the log* if it agrees with the bookmarks.
 """
 
 from __future__ import annotations
@@ -116,6 +120,7 @@ class LogStream:
         self._thread = ThreadGroup()
         self._closed = self._thread.stopping
         self._is_verified = False
+        """Whether `_verify` has accepted the stream. Until then, a server that fails is not reported to the user."""
 
     def open(self, requested_urls: Sequence[str]) -> None:
         """Find the NATS servers, and start those on this computer; raise `NatsError` if something is missing.
@@ -133,6 +138,7 @@ class LogStream:
             self._start_own_servers()
         else:
             self.urls = location
+        # A new location is recorded only by `_verify`.
         if recorded_location in ((), location):
             self._write_location()
 
@@ -204,6 +210,8 @@ class LogStream:
         location = OWN if self.servers else self.urls
         is_moved = recorded_location not in ((), location)
         try:
+            # An empty stream may be created only if no server has read one, and not at a new location of a cluster that
+            # has run.
             is_blank = not any(bookmark.stream_seq for bookmark in bookmarks)
             may_create = is_blank and not (is_moved and bookmarks)
             info = self.stream(cluster).describe(bookmarks, may_create=may_create)

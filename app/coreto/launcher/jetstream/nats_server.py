@@ -2,6 +2,9 @@
 
 The process inherits a locked file as its standard error. So the lock is held exactly as long as the process lives,
 even if it has outlived a killed `coreto up`, and a process id is never used after the system has given it to another.
+
+`start`, `stop` and `kill` set whether the server should run. Only `start_if_needed`, which one thread calls regularly,
+creates the process. The other methods are those with which faults are injected into any role.
 """
 
 from __future__ import annotations
@@ -140,6 +143,7 @@ class NatsServer:
         self._started.set()
 
     def _last_error(self) -> str:
+        """Return the server's own error message: from its standard error, else from its log, else its exit status."""
         for name, pattern in ((_OUTPUT, r"\A\s*(.+)"), (LOG, r"\[(?:FTL|ERR)\] (.+)")):
             with suppress(OSError), (self._folder / name).open("rb") as file:
                 size = file.seek(0, os.SEEK_END)

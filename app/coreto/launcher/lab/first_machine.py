@@ -2,6 +2,9 @@
 
 The *first machine* runs the broker, the proxy and the reference. In a *survey*, it asks each server which first machine
 that server follows. With a *call*, it tells a server to follow this one.
+
+A *lab* is a cluster on several machines. A question needs the cluster's `key`, which every server has. A call also
+needs the `teacher`'s key, so that a student's machine cannot redirect the servers.
 """
 
 from __future__ import annotations
@@ -36,10 +39,13 @@ def roles_at(host: str, base_port: int) -> dict[str, str]:
 
 
 def new_tie_break() -> str:
+    """Return the random text that decides between two machines that take over at the same time."""
     return secrets.token_hex(8)
 
 
 def sealing_key(teacher: ClusterKey) -> TeacherKey:
+    """Return the teacher's key in the form in which `core.take_over` signs (seals) the description of a first
+    machine."""
     return TeacherKey(teacher.public.decode(), teacher.secret)
 
 
@@ -91,7 +97,10 @@ class LabServerCaller:
         """Set this from any thread, and a survey ends early."""
 
     def survey(self, own_addresses: Sequence[str], seeds: Sequence[str]) -> Survey:
-        """`own_addresses`: those of this machine's servers. `seeds`: other addresses that may lead to the lab."""
+        """Ask the voters, and every other server that answers or has answered before, whom they follow.
+
+        `own_addresses`: those of this machine's servers. `seeds`: other addresses that may lead to the lab.
+        """
         voters = self._ask_voters(own_addresses)
         live_names = {
             server.address: server.name

@@ -1,4 +1,9 @@
-"""Drives the `FirstMachineFollower` of a server that has joined a lab (see `core.take_over`)."""
+"""Drives the `FirstMachineFollower` of a server that has joined a lab (see `core.take_over`).
+
+A *lab* is a cluster on several machines, and its *first machine* runs the broker. The server learns which machine that
+is in two ways: by a *greeting* from the machine to which it has connected, or by a *call* from a machine that has taken
+over. `FirstMachineFollower` decides whether to believe them. T2 is a rule of docs/design/take-over.md.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +32,8 @@ class FollowerDriver:
         self._own_rate = own_rate
         self._on_change = on_change
         self._has_moved = False
+        """Whether the server was ever told to reconnect, so that the `--host` of its command does not count any
+        more."""
         self._lock = threading.Lock()
 
     @property

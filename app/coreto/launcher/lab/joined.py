@@ -4,6 +4,10 @@ Theory of operation. A *joined server* is a server that was started with `coreto
 applies the faults that are injected here (see `launcher.lab.reporting`). So the journal and the injector treat it like
 a role of this process. Only programs with the cluster key can report. A cluster on loopback may have no key. Then only
 programs of the same user can report. Anybody who can reach the port can read the journal and the active faults.
+
+A *report* is a numbered batch of a server's events. The server repeats it until it is confirmed, and also reports when
+it has no events, as a sign of life. An *incarnation* identifies one run of the reporting program. A `Mark` is a
+numbered command that a server confirms when it has carried out all earlier ones.
 """
 
 from __future__ import annotations
@@ -117,6 +121,8 @@ class JoinedServerHandle:
 
 
 class _ReportingServer(msgspec.Struct):
+    """A joined server, and the connection on which it has last reported."""
+
     server: JoinedServerHandle
     incarnation: str
     connection: bytes
@@ -199,6 +205,7 @@ class JoinedServers(Worker):
             report = msgspec.json.decode(payload, type=EventBatch)
         except MALFORMED:
             return
+        # Without a key, the name of the connection must prove that the program belongs to the same user.
         if self._owner is not None and not self._owner.is_valid_peer_id(connection, self._addresses):
             return
         contact = self._find_or_add_contact(report, connection)
@@ -206,6 +213,7 @@ class JoinedServers(Worker):
             return
         contact.connection = connection
         contact.last_report_at = now
+        # A repeated report is confirmed again, but its events are recorded only once.
         if report.number > self._last_report_numbers.get(report.incarnation, -1):
             self._last_report_numbers[report.incarnation] = report.number
             if len(self._last_report_numbers) > INCARNATIONS_MAX:
@@ -261,6 +269,7 @@ class JoinedServers(Worker):
             log_crash(error)
             reply = msgspec.msgpack.encode({"error": "failed", "fields": {"reason": type(error).__name__}})
         send(socket, (*route, reply))
+        # After 10 ms of work the next reply waits for 30 ms, so strangers get at most a quarter of this thread's time.
         self._next_reply_at = now + (1 + PAUSE_FACTOR) * (time.monotonic() - now)
 
 

@@ -1,5 +1,10 @@
 """What `coreto up` needs once other machines can reach it: its keys, and the driver of its `Claimant` (see
-`core.take_over`)."""
+`core.take_over`).
+
+A *lab* is a cluster on several machines. Its *first machine* runs the broker, and another machine may replace it.
+`Claimant` is the state machine that decides whether this one still is the first. In each *round*, a *survey* asks the
+servers which machine they follow. The claimant then *calls* those that should follow another, or steps down.
+"""
 
 from __future__ import annotations
 
@@ -34,6 +39,7 @@ class ClaimantDriver:
         self._key = own_key(folder)
         teacher_key = own_key(folder, TEACHER_KEY_FILE)
         initial_state = LabState(FirstMachine(cluster, "", 0, 0.0, "", (1, new_tie_break())))
+        """For a folder that has never served a lab: generation 1, and no address until `describe` gives one."""
         stored_state = read_lab_state(folder, cluster)
         self._file = LabFile(folder, notify, stored_state)
         self._state = stored_state or initial_state
@@ -45,6 +51,7 @@ class ClaimantDriver:
         self._survey: Future[Survey] | None = None
         self._calls: deque[Future[None]] = deque()
         self._gatekeeper = ZapHandler(context, self._key)
+        """Checks the key of each incoming connection."""
         self._gatekeeper.start()
 
     @property
@@ -68,6 +75,7 @@ class ClaimantDriver:
         )
 
     def hurry(self) -> None:
+        """Begin the next round as soon as possible."""
         self._claimant.hurry()
 
     def poll(self, own_addresses: Sequence[str], seeds: Sequence[str], connected: Collection[str], now: float) -> None:

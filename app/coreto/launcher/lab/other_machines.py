@@ -1,5 +1,14 @@
 """The side of a cluster that faces other programs and machines: its keys, the journal's port, and the calls to the
-servers of a lab."""
+servers of a lab.
+
+A *lab* is a cluster that is open to other machines. `OtherMachines` starts and stops two parts, as the cluster's
+description requires:
+
+- The *journal* (`JoinedServers`) is a port at which *joined* servers, those of `coreto server`, report their events. It
+  exists unless the cluster has no TCP ports, or another machine (the *successor*) has replaced this one.
+- The *claimant* (`ClaimantDriver`) exists only in a lab. It *calls* the servers to follow this machine, and finds out
+  if another has taken over.
+"""
 
 from __future__ import annotations
 
@@ -60,6 +69,7 @@ class OtherMachines:
         self._announced: tuple[ports.Addresses, float] | None = None
         """The addresses and the client rate that `lab.json` has."""
         self._successor = ""
+        """The successor that the user was last told about."""
         self._journal: JoinedServers | None = None
         self._journal_binding: _JournalBinding | None = None
         self._is_journal_down = False
@@ -96,6 +106,7 @@ class OtherMachines:
         if cluster.successor != self._successor:
             self._successor = cluster.successor
             self._events.notify(replaced_notice(cluster.successor))
+            # A replaced machine runs no broker, so its start must not wait for one.
             self._events.ready.set()
 
     def check_take_over(self, cluster: ClusterDescription) -> ClusterDescription:
@@ -197,11 +208,13 @@ class OtherMachines:
     def _joined_changed(self, name: str) -> None:
         server = self._journal.find(name) if self._journal else None
         self._supervisor.joined_changed(name, server)
+        # A server that has left may follow another machine, so ask at once.
         if server is None and self._claimant is not None:
             self._claimant.hurry()
         elif server is not None and server.is_alive():
             self._send_first_machine(name)
 
     def _send_first_machine(self, name: str) -> None:
+        """Greet a joined server with the description of the lab's first machine, the one that runs the broker."""
         if self._claimant is not None:
             self._supervisor.joined[name].send_command(encode_command(self._claimant.first))

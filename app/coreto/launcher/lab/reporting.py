@@ -11,6 +11,13 @@ itself.
 Each confirmation contains the time on the other computer's clock. That time was read about half a round trip before the
 confirmation arrived (Cristian's algorithm). So the server can convert the times of its events to the clock of the other
 computer.
+
+The life of one report:
+
+    sent                    `_is_confirmed` is false; it is sent again every `REPEAT_SECONDS`
+    confirmed               the next one follows `REPORT_SECONDS` after it if there is news, else `REPEAT_SECONDS`
+    unconfirmed for long    after `ALONE_SECONDS` the server is *alone*. It ends its injected faults, because nobody
+                            could end them from the other computer
 """
 
 from __future__ import annotations
@@ -109,6 +116,7 @@ class Reporting(Worker):
         self._confirmed_at = time.monotonic()
         self._clock = RemoteClock()
         self._is_registered = False
+        """Whether `on_contact` has been called for the computer that gets the reports now."""
         self.on_contact: Callable[[], None] = lambda: None
         """Called in this worker's thread when `coreto up` first confirms that it knows of the running server."""
         self.on_alone: Callable[[], None] = lambda: None
@@ -260,5 +268,6 @@ class RemoteClock:
     def correct(self, event: Event) -> Event:
         """Return the event with its time converted to the other computer's clock."""
         offset = min(self._readings).offset if self._readings else 0.0
+        # A better reading may lower the offset, but the times of the events must not go back.
         self._last_event_time = max(self._last_event_time, event.time + offset)
         return msgspec.structs.replace(event, time=self._last_event_time)

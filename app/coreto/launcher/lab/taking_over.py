@@ -1,4 +1,9 @@
-"""Prepares a data folder, so that `coreto up` on it replaces the first machine of a running lab."""
+"""Prepares a data folder, so that `coreto up` on it replaces the first machine of a running lab.
+
+A *lab* is a cluster on several machines. Its *first machine* runs the broker, and its user is the teacher. The servers
+follow the first machine with the highest *generation*, a number that each take-over raises. They do so by themselves
+only if it has the teacher's key; otherwise people must restart them. docs/design/take-over.md has the rules.
+"""
 
 from __future__ import annotations
 
@@ -46,6 +51,7 @@ def take_over(
     `host`: any machine with a server. `teacher`: the key that the user has given; without it, the folder's own is
     tried. If this raises `ExplainedError`, the folder is unchanged.
     """
+    # Find the lab's servers, and check that the folder has no other cluster.
     directory = Directory()
     live_servers = directory.ask_servers(
         context, [f"tcp://{host}:{base_port + offset}" for offset in ports.SERVER_PORTS]
@@ -65,6 +71,7 @@ def take_over(
                 folder=folder.path,
             )
         )
+    # Choose a generation above our own and those that the servers follow.
     former_state = read_lab_state(folder.path, discovery.cluster)
     if former_state:
         own_claim = former_state.first
@@ -73,6 +80,7 @@ def take_over(
     answers = ask_whom_they_follow(context, key, {server.name: server.address for server in live_servers})
     voters = directory.latest.servers if directory.latest else {}
     first_machine, teacher = _next_first_machine(Survey(answers, voters), own_claim, teacher, folder)
+    # Only from here on is the folder changed.
     if teacher is not None:
         keep_key(folder.path, teacher, TEACHER_KEY_FILE)
     keep_key(folder.path, key)

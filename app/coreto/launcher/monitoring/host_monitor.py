@@ -42,6 +42,8 @@ class HostMonitor:
         self._role = role
         self._folder = folder
         self._host = self._last_seen_host = host
+        """`_host` is the address that the roles use, and `_last_seen_host` the one that the computer had at the last
+        check."""
         self._follows = follows
         self._find_free = find_free
         self._address: RoomAddress | None = None
@@ -64,6 +66,7 @@ class HostMonitor:
         wall = wall_time(now)
         if wall is None:
             return
+        # The wall clock and the monotonic clock keep their distance, unless the computer sleeps or its time is set.
         jump = wall - now - self._wall_clock_offset
         if abs(jump) >= JUMP_MIN_SECONDS:
             self._wall_clock_offset += jump

@@ -1,5 +1,14 @@
 """Creates the messages that a server shows in its terminal: when it is promoted, elected, cut off, or waiting for other
-servers."""
+servers.
+
+The input is the server's reply to `status`, which is read regularly. These keys matter:
+
+    quorum              whether the server is in contact with a coordinator
+    genesis, present    while a new cluster forms: how many servers it needs, and how many have connected
+    lost_disks          the voters that came back without their data ("wiped")
+    has_lost_majority   whether they are too many for the cluster to go on
+    last, missing       the last index of the server's log, and how many entries it lacks
+"""
 
 from __future__ import annotations
 
@@ -53,6 +62,7 @@ class ServerMessages:
         ]
 
     def _waiting_reminders(self, status: Mapping[str, Any], now: float, *, has_faults: bool) -> list[str]:
+        """Return a reminder if one is due. It names the most specific cause that the status shows."""
         if self._alone_since is None:
             self._alone_since = now
         waited_seconds = now - self._alone_since
@@ -143,6 +153,7 @@ class ServerMessages:
         )
 
     def _vote_change(self, former_status: Mapping[str, Any], status: Mapping[str, Any]) -> list[str]:
+        """Say whether the server votes: at its first contact, and whenever that changes."""
         is_voter = self._is_voter(status)
         was_voter = self._is_voter(former_status)
         # A server that copies the log learns only on the way that a voter has its name.

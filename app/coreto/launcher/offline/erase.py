@@ -6,6 +6,9 @@ one ever listens to it. The data folder remembers the old cluster, and refuses s
 
 The command may be killed at any moment. So the new servers come with a note that the old files must go, and whoever
 takes the folder next obeys it. A server on its own has a single file, which is replaced last.
+
+The *best* log is the most up-to-date one of the usable servers. The *note* is the file `ERASED`, with the old cluster's
+id.
 """
 
 from __future__ import annotations

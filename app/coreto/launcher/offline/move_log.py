@@ -92,11 +92,14 @@ def _append_rest_of_stream(store: ServerStore, stream: Stream, folder: Path) -> 
     from coreto.roles.nats_offline import NoStreamError  # only this needs the NATS client
 
     _sequence, index = store.stream_position()
+    # Truncate the log after the last entry that came from the stream: later ones may never have reached it. In a
+    # `Persist`, an index stands for a truncation.
     last_batch = store.log.last_batch()
     if last_batch is not None and last_batch.last > index:
         store.persist(Persist(0, (index + 1,)))
 
     def append_message(sequence: int, batches: tuple[Batch, ...]) -> None:
+        """Check that a message of the stream continues the log, and store its batches with the new stream position."""
         previous_batch = store.log.last_batch()
         next_index = previous_batch.last + 1 if previous_batch else 1
         chain = previous_batch.chain if previous_batch else 0

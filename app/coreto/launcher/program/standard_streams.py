@@ -41,6 +41,8 @@ RETRY_SECONDS = 0.05
 
 
 class _Chunk(NamedTuple):
+    """Bytes that wait for the output. `written` is set when they are written; it is None if nobody waits for that."""
+
     data: bytes
     queued_at: float
     written: StoppableEvent | None
@@ -98,6 +100,7 @@ class OutputQueue:
     def close(self, *, waits: bool) -> None:
         """End the thread, and report the lines that are left. `waits`: whether to wait for a reader, as in `write`."""
         if waits and self._chunks:
+            # An empty write returns when everything before it is written.
             self.write(b"")
         is_drained = self.drain()
         with self._changed:
@@ -184,6 +187,8 @@ class _RawStream(io.RawIOBase):
 
 
 class _QueuedWriter(_RawStream):
+    """A file that passes its bytes to a method of an `OutputQueue`."""
+
     def __init__(self, stream: TextIO, write: Callable[[bytes], None]) -> None:
         super().__init__(stream)
         self._write = write
@@ -198,6 +203,8 @@ class _QueuedWriter(_RawStream):
 
 
 class _StoppableReader(_RawStream):
+    """Standard input, whose reads raise `StopRequested` when the program is asked to stop."""
+
     def __init__(self, stream: TextIO) -> None:
         super().__init__(stream)
         self._file = _unbuffered(stream)
@@ -218,6 +225,8 @@ class _StoppableReader(_RawStream):
 
 
 class _TextOutput(io.TextIOWrapper):
+    """Takes the place of `sys.stdout` or `sys.stderr`. `without_waiting` is its twin that never waits for a reader."""
+
     def __init__(self, stream: TextIO, write: Callable[[bytes], None], without_waiting: TextIO | None = None) -> None:
         super().__init__(_QueuedWriter(stream, write), stream.encoding, stream.errors, write_through=True)
         self.without_waiting = without_waiting or self

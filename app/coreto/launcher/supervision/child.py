@@ -3,6 +3,9 @@
 The child writes one JSON line for each journal event, and for the three messages below. It reads one command from each
 line of its input, and stops at the end of the input. So a child exits when its parent does, even if the parent was
 killed.
+
+`ParentPipes` runs in the child, and `Child` in the parent. A `Mark` is a numbered command that does nothing: its
+confirmation tells the parent that all earlier commands have been carried out.
 """
 
 from __future__ import annotations

@@ -8,6 +8,11 @@ paused one stays paused.
 One thread at a time uses a supervisor: the one that starts the cluster, then the control thread, and last the one that
 stops it. So no role is restarted while it is being killed. Only `on_event` and `on_mark` are for any thread.
 Other threads read `description` and `snapshot`, which are frozen.
+
+A *role* is a server, the broker, the proxy, the reference or a view. The *runner* runs the cluster's own roles, as
+threads or processes. *Joined* servers (of `coreto server`) and NATS servers are started elsewhere, but faults can be
+injected into them too. The *injector* applies those faults, and knows whether each role is running, paused, killed or
+down. A role *halts* if it stops itself to protect its data. Codes such as D8 are rules of docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -121,12 +126,14 @@ class Supervisor:
             name: commands_between(old_configs[name], new_configs[name]) for name in old_configs if name in new_configs
         }
         outdated_names = [name for name in old_configs if commands_by_role.get(name) is None]
+        # Stop the roles that are gone, or that no command can bring to their new configuration.
         self.runner.stop([name for name in outdated_names if name in self.runner.roles])
         if description.detailed and not self.description.detailed:
             for server in self.joined.values():
                 server.send_command(encode_command(RecordMessages()))
         self.description = description
         self._configs = new_configs
+        # Forget those that are gone, send the others their commands, and start what is new or was stopped.
         for name in self.runner.roles.keys() - new_configs.keys():
             self.runner.forget(name)
             self.injector.forget(name)
@@ -172,8 +179,10 @@ class Supervisor:
     # Reports.
 
     def on_event(self, event: Event) -> None:
+        """Record an event of a role. After a comparison of the clocks, the injected jumps that it has corrected end."""
         if isinstance(event, ClockRound) and event.agreed:
             corrected_names = [clock.name for clock in event.clocks if clock.adjustment is not None]
+            # The event does not say when the comparison began, so assume that it took as long as it may.
             round_started_at = time.monotonic() - self.description.settings.sync_deadline
             self._submit(partial(self.injector.on_clocks_compared, corrected_names, round_started_at))
         self._events.record(event)
@@ -203,7 +212,8 @@ class Supervisor:
                 self._finish_start(name)
 
     def _record_exit(self, name: str, cause: str, role_exit: RoleExit) -> None:
-        """`cause`: the result of `FaultInjector.classify_exit`."""
+        """Add the end of a role to the journal. `cause`: the result of `FaultInjector.classify_exit`, in which `cut`
+        means that an active fault has ended the role."""
         if cause in ("killed", "cut"):
             reason = "killed"
         elif cause == "given up" or role_exit.final_message:
@@ -232,6 +242,7 @@ class Supervisor:
     # One role.
 
     def _stays_down(self, name: str) -> bool:
+        """Whether a role was killed or is down, so that a new description must not start it."""
         return name in self.runner.roles and self.injector.state(name) not in ("running", "paused")
 
     def _start_together(self, names: Sequence[str]) -> None:
@@ -256,6 +267,8 @@ class Supervisor:
         self._finish_start(name)
 
     def _begin(self, name: str, starting_names: Collection[str] = ()) -> None:
+        """Start a role without waiting; `_finish_start` waits. `starting_names`: the roles that start together with
+        it."""
         self.down_for_good.discard(name)
         external_server = self.joined.get(name) or self._nats.get(name)
         if external_server is None:
@@ -286,10 +299,12 @@ class Supervisor:
         self._send_first_machine(name)
 
     def _send_first_machine(self, name: str) -> None:
+        """In a cluster on several machines, tell a server which of them runs the broker."""
         if self.description.lab and isinstance(self._configs.get(name), ServerConfig):
             self.runner.roles[name].send_command(encode_command(self.description.lab.follow_command))
 
     def _may_restart(self, name: str, role_exit: RoleExit) -> bool:
+        """Count a crash, and tell the user of it. Return False if the role has crashed too often to be restarted."""
         is_admitted = self._restarts.admit(name, time.monotonic())
         if is_admitted:
             template = N_("{name} crashed ({reason}) and is being restarted.")
