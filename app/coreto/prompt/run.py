@@ -1,4 +1,8 @@
-"""Runs the prompt in a terminal, or in line mode."""
+"""Runs the prompt in a terminal, or in line mode.
+
+The *terminal* prompt (prompt-toolkit) has a status line and completion. *Line mode*, also called *plain*, only reads
+and writes whole lines: for scripts, pipes and screen readers. Both execute the same commands on one `ChatSession`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,21 @@
-"""The state of one prompt: the user, the conversations, and the known names."""
+"""The state of one prompt: the user, the conversations, and the known names.
+
+Every command gets the `ChatSession` as its first argument. Words used here:
+
+- A *conversation* is a channel (`geral`) or a direct chat (`@bia`); the servers call it a *place*. The user may have
+  *joined* many, and one of them is *open*. To *follow* a channel is to subscribe to it.
+- A message's `seq` is its number in its channel, and its `index` the position in the servers' log.
+- A *check* (`refresh`) asks the servers for the state of the cluster, and stores it in `cluster`.
+- The *supervisor* is the `coreto up` that runs the cluster. Only a prompt on its computer has `control`, the connection
+  for injecting faults. The *journal* is its record of events.
+
+A session serves one of four uses:
+
+    a full terminal            interactive, is_watched
+    a person in line mode      is_watched
+    a script                   neither
+    `coreto exec`              is_one_command
+"""
 
 from __future__ import annotations
 
@@ -58,7 +75,7 @@ class ChatSession:
         self.chat = chat
         self.interactive = interactive
         self.has_skipped_refresh = False
-        """Whether the state of the cluster is older than usual, because the prompt rests."""
+        """Whether `cluster` is older than usual, because an idle prompt has skipped a check."""
         self.is_watched = interactive
         """Whether `refresh` is called regularly."""
         self.control: ControlClient | None = None
@@ -373,6 +390,7 @@ class ChatSession:
                 cause = _("No server answers. This prompt keeps trying, and says when they are back.")
             else:
                 cause = str(error)
+            # No server has answered. Keep what is still known, with the supervisor's reason if it has one.
             view = self.cluster
             if not view.servers and (names := self.stopped_servers()):  # this prompt has never heard a server
                 view = msgspec.structs.replace(view, servers=names, voters=dict.fromkeys(names, "down"))
@@ -419,6 +437,8 @@ class ChatSession:
         return () if any(role.name in names and role.state == "running" for role in roles) else names
 
     def _why_unreachable(self, view: ClusterView) -> str:
+        """Return why no server answers, as far as the supervisor explains it, or an empty string. Also set
+        `is_abandoned`."""
         self.is_abandoned = self.control is not None and not self.control.is_running()
         if self.is_abandoned:
             return _(
@@ -508,6 +528,8 @@ class ChatSession:
         self.unread_counts.clear()
 
     def _update_view(self, view: ClusterView, *, is_reported: bool = False) -> None:
+        """Store a new state of the cluster, and add notices about the changes. `is_reported`: a command has just told
+        the user of them."""
         former_view = self.cluster
         self.cluster = view
         if former_view.cluster and view.cluster not in ("", former_view.cluster):
@@ -529,4 +551,5 @@ class ChatSession:
 
 
 def _in_front(front_names: Iterable[str], other_names: Iterable[str]) -> tuple[str, ...]:
+    """Join two lists of names without duplicates, up to `NAMES_KEPT` of them."""
     return tuple(dict.fromkeys([*front_names, *other_names]))[:NAMES_KEPT]

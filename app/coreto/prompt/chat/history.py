@@ -44,6 +44,8 @@ def _last_position(session: ChatSession, conversation: str, rows: Sequence[Histo
     """Return the `after` that asks for the page that follows these rows, or 0 if there are none."""
     if not rows:
         return 0
+    # A chat with another user mixes the messages to two recipients, each with its own numbers, so it is paged by log
+    # index.
     is_with_other_user = conversation.startswith("@") and conversation[1:] != session.user
     position = rows[-1].index if is_with_other_user else rows[-1].seq
     return position or 0

@@ -1,4 +1,13 @@
-"""Processes what a prompt's subscriptions deliver: messages, and changes of channels."""
+"""Processes what a prompt's subscriptions deliver: messages, and changes of channels.
+
+An *arrival* is a message, or the news that a channel was renamed, removed or given a topic. It takes this way:
+
+    the connection -> `_backlog` -> `_process` -> `_to_show` -> the screen, through `take`
+
+While the user is *entering* a conversation, its arrivals wait in `_held_back`, so that they appear after its history. A
+*conversation* is a channel, or `@` and the other user's name. A message's `seq` is its number in its channel, and its
+`index` the position in the servers' log. It is *confirmed* if the servers are known to have stored it.
+"""
 
 from __future__ import annotations
 
@@ -184,6 +193,8 @@ class Arrivals:
             return None
         session = self._session
         is_by_user = message.user == session.user and message.confirmed
+        # True: sent at this prompt. None: sent here, and already shown. False: by somebody else, or from another
+        # prompt.
         was_sent_here: bool | None = False
         if is_by_user:
             was_sent_here = session.own_messages.recognise(message.topic, message.seq or 0, message.message)
@@ -194,6 +205,7 @@ class Arrivals:
         session.unread_counts.on_message(conversation, message.index, counts=not is_by_user, mention=is_for_user)
         if was_sent_here is None:
             return None  # it was shown when it was sent
+        # Messages of other conversations are only counted, unless they concern the user or all are to be shown.
         if not (session.view.all or was_sent_here or is_for_user or conversation == session.open_conversation):
             return None
         chat_message = _as_chat_message(message, is_own=was_sent_here, mention=is_mention)
@@ -210,6 +222,7 @@ class Arrivals:
         return message.index > last_index
 
     def _record_authors(self, arrivals: list[ReceivedMessage]) -> None:
+        """Remember the authors of these messages, for completion and for the list of active users."""
         authors = {message.user: message.time for message in reversed(arrivals) if message.confirmed}
         self._session.remember(users=authors)
         for user, written_at in authors.items():

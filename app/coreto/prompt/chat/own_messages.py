@@ -2,6 +2,15 @@
 
 Theory of operation. A message that the user sends also arrives through the subscription, before or after the reply to
 the request. The message is shown when it and the reply have arrived. If it does not arrive in time, it is shown anyway.
+
+A sent message is remembered in one of four ways, until `recognise` sees it arrive:
+
+    `_sending`          its request has no reply yet
+    `_awaited`          the reply has come, and the message is shown when it arrives
+    `_already_shown`    it was shown without arriving, so its arrival is ignored
+    `_maybe_stored`     the request's result is unknown
+
+The `topic` of a message is its channel or its recipient, and `seq` its number there.
 """
 
 from __future__ import annotations
@@ -36,6 +45,7 @@ class OwnMessages:
         self._sending: tuple[str, str] | None = None
         """The message whose request has no reply yet: the channel or the recipient, and the text."""
         self._arrived_before_reply: MessageKey | None = None
+        """The message in `_sending`, if the subscription has delivered it already."""
         self._awaited: dict[MessageKey, _AwaitedMessage] = {}
         """Messages that are stored, but have not arrived yet."""
         self._already_shown: dict[MessageKey, None] = {}

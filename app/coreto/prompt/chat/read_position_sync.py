@@ -3,6 +3,9 @@
 Theory of operation. Each prompt regularly sends its own changes (request `place`), and asks for the changes made at the
 other prompts (request `places`). The servers never move a read position backwards. A request that fails is sent again
 the next time.
+
+A *read position* is the log index of the last message that the user has read in a conversation. A *place* is the
+servers' word for a conversation.
 """
 
 from __future__ import annotations
@@ -81,6 +84,7 @@ class ReadPositionSync:
         self.name_refusal = ""
         if user != self._user:
             return  # logged out meanwhile
+        # An update is refused if a later message has arrived meanwhile. Then ask from the same index next time.
         were_applied = [self._unread_counts.update(conversation, state.index) for conversation in state.places]
         if all(were_applied):
             self._index = state.index

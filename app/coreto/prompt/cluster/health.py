@@ -26,6 +26,7 @@ class ServerHealth(msgspec.Struct, frozen=True):
     name: str
     state: VoterState
     part: str
+    """Its role: `coordinator` or `voter`."""
     behind: int | None = None
     """Log entries that the server's disk lacks, or None if no coordinator reports it."""
     silent: float | None = None

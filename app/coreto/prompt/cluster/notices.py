@@ -1,4 +1,11 @@
-"""Notices about changes in the cluster: new coordinators, problems, and servers that started or stopped."""
+"""Notices about changes in the cluster: new coordinators, problems, and servers that started or stopped.
+
+The prompt *checks* the cluster every few seconds, and each check gives a `ClusterView`. `compare` turns the difference
+between two views into notices. Every notice is *kept* for /log; most are also *shown* at once.
+
+A view's `trouble` is a sentence about its worst problem. While there is one, other changes are not reported. When it
+ends, the new view is compared with the last one before it, so an election gives one notice, not one for each step.
+"""
 
 from __future__ import annotations
 
@@ -33,6 +40,7 @@ class Notices:
         self._trouble = ""
         """The latest problem in the notices, or an empty string if it has been resolved."""
         self._was_trouble_shown = False
+        """Whether the latest problem was shown. Only then is its end shown too."""
         self._last_coordinator: tuple[str, int | None] = ("", None)
         """The latest coordinator that was seen, and the number of its epoch."""
         self._before_trouble: ClusterView | None = None
@@ -84,6 +92,7 @@ class Notices:
         self._before_trouble = None
         for text in _change_notices(baseline, new_view):
             self._record(text, is_shown=not is_reported)
+        # Two coordinators in a row with the same epoch number look like a fault, so explain it.
         has_new_coordinator = former_coordinator and new_view.coordinator not in ("", former_coordinator)
         if has_new_coordinator and new_view.epoch == former_epoch and not _is_other_cluster(old_view, new_view):
             self.add(explain_equal_epoch_numbers(former_coordinator, new_view.coordinator, new_view.epoch or 0))

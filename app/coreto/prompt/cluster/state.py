@@ -2,6 +2,11 @@
 
 It combines three sources: the status of a server, the reference's list of live servers, and the supervisor of a cluster
 on this computer. The supervisor reports a change immediately, the other two a few seconds later.
+
+The *reference* is the program that lists the servers. The *supervisor* is `coreto up`; its report (`FaultsInForce`)
+says which programs run, and which faults are active. A *check* is one such reading by the prompt. *Trouble* is a
+sentence about the worst problem. In a server's status, `quorum` means that it is in contact with a coordinator, and
+`no_quorum` that it refuses writes. During an election both can be false.
 """
 
 from __future__ import annotations
@@ -209,8 +214,11 @@ def _voter_names(value: object) -> tuple[str, ...]:
 def _describe_trouble(
     cluster_status: ClusterStatus, view: ClusterView, role_states: Mapping[str, RunState], *, has_supervisor: bool
 ) -> str:
-    """`has_supervisor`: whether the supervisor reported which roles are running. If not, we rely on the reference's
-    list, which is incomplete just after the reference has started."""
+    """Return the worst problem as a sentence, or an empty string. The cases are tested from the worst down.
+
+    `has_supervisor`: whether the supervisor reported which roles are running. If not, we rely on the reference's list,
+    which is incomplete just after the reference has started.
+    """
     if cluster_status.status.get("has_lost_majority") is True:
         return _lost_majority_text(cluster_status.status)
     total = len(_voter_names(cluster_status.status.get("voters")))

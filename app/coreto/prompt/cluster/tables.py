@@ -1,4 +1,11 @@
-"""Tables of servers, members and clocks."""
+"""Tables of servers, members and clocks.
+
+The rows come from three sources: the *listed* servers, which the reference knows to be alive; a *survey*, which has
+each server's reply to `status` (its *report*); and the prompt's `ClusterView`. Column keys are also the keys of the
+JSON output. Among them, `part` is a server's role, `last` the last index of its log, and `lag` how many entries of the
+longest log it has not applied. The role `foreign` is a listed server that is no member, such as one that students
+wrote.
+"""
 
 from __future__ import annotations
 
@@ -278,6 +285,7 @@ def risk_of(voters: Sequence[str], members: Members) -> str:
         )
     essential_machines = []
     for host, its_voters in machines.items():
+        # A machine is essential if the voters on the others are no majority.
         other_voters = len(voters) - len(its_voters)
         if 2 * other_voters <= len(voters):
             essential_machines.append(f"{host} ({', '.join(its_voters)})")

@@ -1,4 +1,9 @@
-"""The commands for chatting."""
+"""The commands for chatting.
+
+`@command` registers each function with its usage, its help and examples; `also` lists other names. A *place* or
+*conversation* is a channel (`geral`) or a direct chat (`@bia`). `session.start_channel` is None in a script, where a
+login opens no conversation.
+"""
 
 from __future__ import annotations
 
@@ -36,6 +41,7 @@ def _login(session: ChatSession, user: str) -> Done | Messages:
     if session.start_channel is not None and session.user not in ("", user):
         session.forget_user()
     session.set_user(user, after=reply.get("seq"))
+    # For a person, restore the conversations, unless this login only repeats the current one.
     if session.start_channel is not None and not (session.open_conversation and session.read_sync.is_on):
         return resume_conversations(session, reply.get("index") or 0)
     return Done(_("You are logged in as {user}.", user=user))
@@ -170,6 +176,11 @@ def _me(session: ChatSession, text: str) -> Sent:
 def _send(
     session: ChatSession, topic: str, text: str, request: Callable[[], Mapping[str, Any]], *, direct: bool = False
 ) -> Sent:
+    """Send a message with `request`. `topic` is its channel or its recipient.
+
+    The message may also arrive through the subscription, so `own_messages` is told of each step, and has it shown only
+    once.
+    """
     session.own_messages.begin(topic, text)
     try:
         reply = request()

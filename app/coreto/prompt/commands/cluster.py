@@ -1,4 +1,12 @@
-"""The commands for the cluster behind the chat: servers, members, clocks, and their history."""
+"""The commands for the cluster behind the chat: servers, members, clocks, and their history.
+
+`@command` registers each function with its usage, its help and examples; `also` lists other names. The words that the
+user types arrive as strings, in the parameters after `session`.
+
+A *survey* asks every live server for its status. The *journal* is the record of events that `coreto up` keeps; /why,
+/trace and /diagram read it. `session.control` is the connection to that program, and None at a prompt on another
+machine. A *lab* is a cluster on several machines.
+"""
 
 from __future__ import annotations
 
@@ -150,7 +158,9 @@ def _members(session: ChatSession) -> Rows:
     also="promover",
 )
 def _promote(session: ChatSession, server: str, now: str = "") -> Done:
+    """Promote a learner. If the voters would be on several machines, first explain the risk and ask."""
     if session.control is not None:
+        # A server that was stopped when it lost its vote must run again first.
         session.control.wake(server)
     if session.interactive and not now:
         name, members = session.chat.find_member(server)
@@ -164,6 +174,7 @@ def _promote(session: ChatSession, server: str, now: str = "") -> Done:
 
 
 def _advise_spare_key(session: ChatSession, members: Members) -> None:
+    """If the cluster could go on without this machine, advise the teacher to keep the command for a take-over."""
     if members.has_all_voters and may_fail(members.machines(members.voters)):
         session.notices.add(
             _("The lab can outlive this machine: type /invite teacher, and keep the command that it shows.")
@@ -362,6 +373,7 @@ def index_of(session: ChatSession, text: str = "") -> int:
 
 
 def _without_middle(steps: list[tuple[Event, str]]) -> list[tuple[Event, str]]:
+    """Shorten a long explanation: replace its middle with one row that counts the omitted steps."""
     hidden_steps = steps[FIRST_STEPS_SHOWN:-LAST_STEPS_SHOWN]
     if len(hidden_steps) < 2:
         return steps
@@ -375,6 +387,7 @@ def _trace(session: ChatSession, count: str = "", what: str = "") -> Rows:
     journal = session.need_journal()
     limit = int(count or TRACE_DEFAULT)
     events = journal.events(limit, traffic=bool(what))
+    # Heartbeats are recorded only while somebody looks. If there is no recent one, wait for some, and ask again.
     if what and not heartbeat_positions([event for event in events if event.time > time.time() - HEARTBEAT_WAIT]):
         cancellation.sleep(HEARTBEAT_WAIT)  # that request has begun their recording
         events = journal.events(limit, traffic=True)

@@ -1,4 +1,12 @@
-"""The commands of the lab: the path of learning, and one command for each fault."""
+"""The commands for learning (/learn, /page), and one command for each fault (/kill, /partition, …).
+
+The fault commands are not written out. Each class in `ROLE_FAULTS` (faults of one program, a *role*) and `LINK_FAULTS`
+(faults between two) has its command's name, help and parser. The loops at the end of this file register a command for
+each. It parses its arguments into a request, and sends that to the `coreto up` that runs the cluster.
+
+The *path* is the ordered list of things to learn. A *lesson* opens in the browser; a *scenario* runs at this prompt,
+one part for each /learn.
+"""
 
 from __future__ import annotations
 
@@ -37,6 +45,7 @@ _REQUEST_PARSERS: dict[str, Callable[..., ControlRequest]] = {}
     also="lab aprender guide guia experimento",
 )
 def _learn(session: ChatSession, lesson: str = "") -> Rows | Done:
+    """With a name, begin that step of the path. Without one, continue the scenario in progress, or list the path."""
     from coreto.prompt.cluster.scenario_player import (  # many files, which only this command needs
         ScenarioPlayer,
         lessons,
@@ -69,6 +78,7 @@ def _learn(session: ChatSession, lesson: str = "") -> Rows | Done:
 
 
 def _learning_path_table() -> Rows:
+    """Return the path as a table: the lessons, then the first steps at the prompt, then the rest."""
     from coreto.prompt.cluster.scenario_player import lessons
     from coreto.teaching.learning_path import KINDS, steps
 
@@ -125,6 +135,8 @@ def _page(session: ChatSession) -> Done:
 
 
 def _register_role_fault(fault: type[AnyRoleFault]) -> None:
+    """Register the command of a fault. After the role it takes flags, an amount, or nothing, as its label shows."""
+
     def read(role: str, amount: str = "", options: str = "") -> AnyRoleFault:
         return fault.read(role, amount or options)
 

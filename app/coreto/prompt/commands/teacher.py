@@ -1,4 +1,10 @@
-"""The teacher's commands."""
+"""The teacher's commands.
+
+`/class` has two groups of actions. Some decide who may write: close, open, slow, mute, hide. The others manage
+*protected* names, which can be used only with a secret code. A student who has lost the code asks for the name, and
+gets digits to show. `confirm` with those digits gives the name back; `admit` gives it without the earlier private
+messages; `code` makes a new code, and `free` ends the protection.
+"""
 
 from __future__ import annotations
 
@@ -80,6 +86,7 @@ def _class(session: ChatSession, decision: str = "") -> Done | Facts | Rows:
 
 
 def _manage_names(session: ChatSession, action: str, rest: str) -> Done | Rows:
+    """Carry out the remaining actions of /class: those about names, and `mute-author`."""
     user, _space, digits = rest.rpartition(" ")
     match action:
         case "requests" if not rest:

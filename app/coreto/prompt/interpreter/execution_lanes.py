@@ -113,9 +113,11 @@ class Lanes:
 
     def _deadline_for(self, lane: Lane) -> float:
         """Return the value of `PendingLine.until` for a new line in this lane."""
+        # Commands that need no server cannot get stuck, so others always wait for them.
         if lane not in ("chat", "cluster"):
             return math.inf
         queue = self._queues[lane]
+        # Lines that queue behind a stuck one share its deadline, so that their waits do not add up.
         return queue[0].until if queue else time.monotonic() + self._max_wait
 
     def _run_after(
@@ -132,6 +134,7 @@ class Lanes:
             if self._is_closed or pending_line.token.is_cancelled:
                 raise CancelledError
             pending_line.has_begun = True
+        # Tests add delays here, to find mistakes that depend on the order of threads.
         if seeded_delays.is_on:
             seeded_delays.delay(seeded_delays.LANE)
         return run_cancellable(run, pending_line.token)

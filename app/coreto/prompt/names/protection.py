@@ -1,4 +1,18 @@
-"""Protected names at the prompt: logging in with a code, the question whether to protect, and showing a code."""
+"""Protected names at the prompt: logging in with a code, the question whether to protect, and showing a code.
+
+A *protected* name can be used only with its secret *code*, and direct messages to it are private. Somebody without the
+code can ask the teacher for the name (a *claim*), and gets digits to show. The teacher *confirms* the claim, or only
+*admits* it: without the earlier private messages.
+
+Questions and codes appear in a *banner* above the input line, which the next line removes. A banner is one of three:
+
+    an offer to protect the name    `is_offering`: Enter or yes protects it, no declines
+    a request for a code            `awaits_code_of`: a code logs in, `ask` claims the name, Enter goes back
+    a code that is shown            Enter hides it
+
+A prompt with `session.control` runs on the teacher's machine. Its window may be on a projector, so it asks before it
+shows a code.
+"""
 
 from __future__ import annotations
 
@@ -69,6 +83,8 @@ def login_line(user: str) -> str:
 
 
 def _take_code(session: ChatSession, line: str) -> str:
+    """Handle a line that may contain a code. After `/login NAME`, keep the code for the login, and return the line
+    without it. Elsewhere, raise `CodeError`, so that no code is sent as a message."""
     first_word, *other_words = line.split()
     if first_word.startswith("/") and command_named(first_word[1:]) is BY_NAME["login"] and len(other_words) > 1:
         if not code_in(line):
@@ -124,6 +140,7 @@ def log_in(session: ChatSession, user: str) -> Mapping[str, Any]:
         return chat.login(user)
     except RefusedError as refusal:
         if refusal.rule != "name_protected":
+            # The cluster may have had another address when the code was saved. If so, try once more with that code.
             raise
         cluster = _cluster_id(session) if memory and not typed_code else ""
         if memory and cluster and (code := memory.code_of(user, cluster)):
@@ -169,6 +186,7 @@ def name_greeting(session: ChatSession, *, is_first: bool) -> str:
 
 
 def _is_reachable(session: ChatSession) -> bool:
+    """Whether other machines can reach the cluster."""
     return is_network_address(str(session.control.info()["broker"]) if session.control else session.chat.address)
 
 
@@ -224,6 +242,7 @@ def protect(session: ChatSession) -> Done:
 
 
 def _ask_to_confirm(session: ChatSession, user: str, code: str) -> Done:
+    """Claim a name that was only admitted, so that the teacher can confirm it."""
     return Done(
         _(
             "For your earlier private messages, type /login {user} and your earlier code on one line, or show the "
@@ -256,7 +275,7 @@ def forget_code(session: ChatSession, user: str) -> None:
 
 
 def _projector_warning(session: ChatSession, line: str) -> Done | None:
-    """In the teacher's window, ask before `line` shows a code."""
+    """In the teacher's window, return a question before `line` shows a code. Return None if the code may be shown."""
     dialogue = session.name_dialogue
     if (
         session.control is None

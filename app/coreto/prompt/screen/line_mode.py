@@ -5,6 +5,10 @@ be typing behind a pipe, as in the run window of an editor.
 
 The next line is read when the current command has finished, or has waited too long for the servers: the next line might
 be the /heal that reconnects them.
+
+It serves scripts, pipes, screen readers and terminals without cursor movement. `live` means that a person types the
+lines. Commands run in *lanes*, which are queues with a thread each. The *banner* is a question or a secret code that
+the session wants to show after a command.
 """
 
 from __future__ import annotations
@@ -77,6 +81,7 @@ class LineMode:
         self._output_lock = threading.Lock()
         self._output_error: OSError | None = None
         self._awaits_line = False
+        """Whether the main thread is waiting for the next line of input."""
         self.status = 0
         self.has_read = False
         """Whether there was any line to read."""
@@ -197,7 +202,8 @@ class LineMode:
                 write_lines(self._stdout, plain(burst))
 
     def _show_between_lines(self) -> None:
-        """While a command runs, wait: a script's output has the result of a command before its messages."""
+        """Show the received messages while a pipe brings no input. Show none while a command runs: a script's output
+        has the result of a command before its messages."""
         if self._awaits_line and all(command.done() for command in tuple(self._running)):
             try:
                 self._show_received()

@@ -6,6 +6,17 @@ positions with other prompts.
 
 When there is something new, but at most ten times a second, the input line is removed, the new messages are written,
 and the input line is drawn again below them. The terminal remains in raw mode, so that no keystroke is lost.
+
+Four loops run as tasks: `_read_loop` takes typed lines, `_paint_loop` writes what is new, `_refresh_loop` *checks* the
+state of the cluster, and `_sync_loop` synchronizes the read positions. An idle prompt saves processor time in two
+steps:
+
+    up to 3 s after any activity    *attentive*: it looks for news ten times a second
+    after that                      it paints only when it is woken
+    after 10 s                      it *rests*: a healthy cluster on this computer is checked every 8 s, not 2 s
+
+A *lane* is a queue of commands with its own thread. The *banner* is a question or a secret code above the input line,
+which disappears with the next line.
 """
 
 from __future__ import annotations
@@ -84,7 +95,8 @@ NAMES_EVERY = 15
 """Number of checks between two requests for the names of users and channels."""
 
 BACKGROUND_THREADS = ("look", "places")
-"""Names of the threads that do not execute commands."""
+"""Names of the threads that do not execute commands: `look` checks the cluster, and `places` synchronizes the read
+positions."""
 
 
 class TerminalPrompt:
@@ -169,12 +181,14 @@ class TerminalPrompt:
                     ]
                     background_tasks = [self._tasks.create_task(job) for job in coroutines]
                     await self._read_loop()
+                    # The user is leaving: finish the commands, and store the read positions.
                     while self._line_tasks:
                         await asyncio.wait(self._line_tasks)
                     await asyncio.to_thread(self._session.stop_syncing)
                     for job in background_tasks:
                         job.cancel()
             finally:  # also if the program is stopped, which must not wait for a reply
+                # After /plain, line mode goes on with the same connection.
                 if self.leave_result is None or self.leave_result.follow != "plain":
                     self._session.chat.cancel_background()
                     self._session.chat.give_up(for_good=True)
@@ -190,6 +204,7 @@ class TerminalPrompt:
             try:
                 # Signals are handled outside the prompt; Ctrl-C arrives here as a key.
                 line = await self._prompt.prompt_async(handle_sigint=False, set_exception_handler=False)
+            # Ctrl-D, or `_show` has ended the input after a `Leave`.
             except EOFError:
                 if self.leave_result is None and not self._lanes.is_busy("leave"):
                     self._submit("/quit", is_shown=False)
@@ -202,6 +217,8 @@ class TerminalPrompt:
                     self._submit(part)
 
     def _submit(self, line: str, *, is_shown: bool = True) -> None:
+        """Execute a line in its lane. `is_shown`: whether a command is repeated on the screen."""
+
         async def wait_for_execution() -> None:
             await asyncio.wrap_future(execution)
 
@@ -291,7 +308,7 @@ class TerminalPrompt:
                 self._prompt.app.invalidate()
 
     def _paint(self) -> bool:
-        """Write what is new; return whether there was anything."""
+        """Write what is new. Return whether there was anything, or more messages wait to be processed."""
         session = self._session
         received = session.take_received(ARRIVALS_MAX)
         if session.view.bell and any(
@@ -367,6 +384,7 @@ class TerminalPrompt:
         self._write_fragments(fragments)
 
     def _write_fragments(self, fragments: StyleAndTextTuples) -> None:
+        """Write above the input line: erase that line, print, and have it drawn again."""
         if not fragments:
             return
         app = self._prompt.app

@@ -2,6 +2,10 @@
 
 The faults are those of our own cluster, with the same words. There is no chat, and nothing is asked of the programs:
 every answer comes from what the tap has seen.
+
+The *tap* (`coreto tap`) runs a project's containers, and records the traffic between them. A *finding* is something in
+that traffic which looks wrong. `≈` marks what is inferred from the traffic. In a message, `lane` is the sender and
+`peer` the receiver. The table `COMMANDS` at the end connects each command's names to a method of `TappedProject`.
 """
 
 from __future__ import annotations
@@ -37,7 +41,9 @@ ROWS_DEFAULT, ROWS_MAX = 20, 200
 """Lines or messages that a command shows without a number, and at most."""
 MESSAGES_KEPT = 5_000
 NEWS_MAX = 100
+"""Maximum events that wait for `take_news`."""
 SLICE_SECONDS = 0.25
+"""Seconds of one slice of `wait`."""
 STATES = {
     "created": N_("not started"),
     "running": N_("running"),
@@ -209,6 +215,7 @@ class TappedProject:
         return self._coordinator
 
     def _name_and_count(self, rest: str) -> tuple[str, int]:
+        """Parse `[CONTAINER] [NUMBER]`. The name is empty if none is given."""
         words = rest.split()
         count = ROWS_DEFAULT
         if words and words[-1].isascii() and words[-1].isdecimal() and words[-1] not in self.run.containers:
