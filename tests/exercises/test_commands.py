@@ -81,6 +81,29 @@ def test_long_failure_repeats_its_sentence_and_says_that_steps_are_left_out():
     assert "Your code raised AssertionError" in below
 
 
+def test_failure_in_which_nothing_happens_shows_the_last_steps_and_the_timers():
+    Path("mine.py").write_text("""
+from coreto import Node
+class Stuck(Node):
+    exercise = "bully-election"
+    def on_start(self):
+        if self.id == 1:
+            self.send(2, {"type": "election"})
+            self.set_timer("answer", 200)
+""")
+    output = coreto("simulate", "mine.py", "--page", "failure.html").stdout
+    marked_lines = [line for line in output.splitlines() if line.startswith("!")]
+    assert any('node 2 receives {"type": "election"}' in line for line in marked_lines)
+    assert 'node 1 still waits for its timer "answer", which was set to 200 s' in output
+    assert "node 2 has no running timer" in output
+    assert "mine.py:" not in output
+    assert Path("failure.html").exists()
+
+
+def test_plan_of_a_lesson_begins_with_its_exercise():
+    assert coreto("learn", "bully").stdout.splitlines()[0].endswith("coreto learn bully-election")
+
+
 def test_endless_loop_inside_a_builtin_is_answered_with_its_line():
     Path("mine.py").write_text("import itertools\nsum(itertools.count())\n")
     finished = coreto("simulate", "mine.py")

@@ -21,6 +21,8 @@ SHORT_STEPS = 12
 """A counterexample of up to this many steps is read at a glance."""
 STEPS_MAX = 200
 """Of a longer counterexample, only the beginning and the end are told."""
+LAST_STEPS_PER_NODE = 3
+"""How many steps are told of a node that has failed to do something."""
 _NOT_STARTED = NodeState(False, {}, {}, [])
 
 
@@ -50,13 +52,17 @@ class ToldStep(msgspec.Struct, frozen=True):
     actions: list[str]
     lost_receivers: list[int]
     is_evidence: bool
-    """Whether the failure's sentence is about this step."""
+    """Whether the failure's sentence is about this step, or this is the last step of a stuck node."""
     nodes: list[ToldNode]
 
 
 def relevant_steps(run: Run) -> list[Step]:
     """Return the steps of an inspected run that explain its failure."""
     steps = _causes_of_failure(run)
+    for node_steps in _steps_of_stuck_nodes(run):
+        last_steps = node_steps[-LAST_STEPS_PER_NODE:]
+        steps.update(last_steps)
+        steps.update(step.cause for step in last_steps if step.cause is not None)
     # If there is room, also show messages that changed nothing: ignoring one may be the bug.
     for _hop in range(2):
         arrivals = {step for step in run.steps if step.kind is StepKind.MESSAGE and step.cause in steps}
@@ -71,9 +77,28 @@ def has_untold_steps(run: Run) -> bool:
     return any(step.kind is not StepKind.START for step in untold_steps)
 
 
+def timer_sentences(run: Run) -> Iterator[str]:
+    """Say what each stuck node still waits for when the run ends."""
+    for node_steps in _steps_of_stuck_nodes(run):
+        last_step = node_steps[-1]
+        assert last_step.state is not None
+        if not last_step.state.timers:
+            yield _("At the end, node {node} has no running timer.", node=last_step.node)
+        actions = [action for step in node_steps for action in step.actions]
+        seconds_by_name = {action.name: action.seconds for action in actions if isinstance(action, SetTimer)}
+        for name in last_step.state.timers[:ACTIONS_MAX]:
+            yield _(
+                "At the end, node {node} still waits for its timer {name}, which was set to {seconds} s.",
+                node=last_step.node,
+                name=_short(describe(name)),
+                seconds=describe(seconds_by_name[name]),
+            )
+
+
 def tell(run: Run, node_count: int) -> list[ToldStep]:
     """Describe the relevant steps of an inspected run that has failed."""
     assert run.failure is not None
+    evidence = run.failure.evidence or [node_steps[-1] for node_steps in _steps_of_stuck_nodes(run)]
     numbers = {step: number for number, step in enumerate(relevant_steps(run), 1)}
     states = dict.fromkeys(range(1, node_count + 1), _NOT_STARTED)
     for step in run.steps:  # a fault at time 0 is shown with the nodes as they start
@@ -99,7 +124,7 @@ def tell(run: Run, node_count: int) -> list[ToldStep]:
             changes=changes,
             actions=list(_action_sentences(step))[:ACTIONS_MAX],
             lost_receivers=sorted({send.receiver for send in step.actions if isinstance(send, Send) and send.is_lost}),
-            is_evidence=step in run.failure.evidence,
+            is_evidence=step in evidence,
             nodes=[_told_node(state) for state in states.values()],
         )
         told_steps.append(told_step)
@@ -127,6 +152,30 @@ def _causes_of_failure(run: Run) -> set[Step]:
         elif step.kind in (StepKind.CRASH, StepKind.RESTART, StepKind.NETWORK):
             steps.add(step)
     return steps
+
+
+def _steps_of_stuck_nodes(run: Run) -> list[list[Step]]:
+    """Return the steps of each stuck node since its last start.
+
+    Nodes count as stuck only if the judge can point at no step, because the failure is that nothing happened. They are
+    the nodes that are up and have reported nothing, or else all that are up.
+    """
+    assert run.failure is not None
+    if run.failure.evidence or not run.failure.is_late:
+        return []
+    steps_by_node: dict[int, list[Step]] = {}
+    for step in run.steps:
+        if step.kind is StepKind.CRASH:
+            steps_by_node.pop(step.node, None)
+        elif step.kind is not StepKind.NETWORK:
+            steps_by_node.setdefault(step.node, []).append(step)
+    steps_of_up_nodes = [steps_by_node[node] for node in sorted(steps_by_node)]
+    steps_of_silent_nodes = [steps for steps in steps_of_up_nodes if not _has_report(steps)]
+    return steps_of_silent_nodes or steps_of_up_nodes
+
+
+def _has_report(steps: list[Step]) -> bool:
+    return any(isinstance(action, Report) for step in steps for action in step.actions)
 
 
 def _changing_steps(steps: list[Step]) -> set[Step]:

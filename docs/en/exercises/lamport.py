@@ -8,7 +8,7 @@ A client's request is {"to": 2, "text": "m1"}. Send the text to that node, and r
 1. A send has a higher clock than everything that its node has reported before.
 2. A receipt has at least the clock of its send, and a node's clock never goes back, not even after a crash.
 
-You need not repeat a message that the network loses, nor drop a duplicate.
+You need not add 1 on receipt (Lamport does, the course does not), nor repeat a lost message, nor drop a duplicate.
 
 This file runs, and fails. See why: coreto simulate lamport.py
 What a node can do: coreto guide exercises

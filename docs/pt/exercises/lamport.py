@@ -8,7 +8,7 @@ A requisição de um cliente é {"to": 2, "text": "m1"}. Envie o texto a esse n�
 1. Um envio tem relógio maior do que tudo o que o mesmo nó informou antes.
 2. Um recebimento tem pelo menos o relógio do envio, e o relógio de um nó nunca volta, nem depois de uma queda.
 
-Não é preciso reenviar uma mensagem que a rede perdeu, nem descartar uma duplicata.
+Não é preciso somar 1 ao receber (Lamport soma; a disciplina, não), reenviar o que se perdeu, nem descartar duplicatas.
 
 Este arquivo roda, e falha. Veja por quê: coreto simulate lamport.py
 O que um nó pode fazer: coreto guide exercises

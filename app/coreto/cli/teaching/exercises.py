@@ -15,7 +15,7 @@ import msgspec
 from coreto.cli.printing import CountingLine, columns, say, show_data
 from coreto.cli.statuses import DONE, FAILED, USAGE, CommandError
 from coreto.exercises.catalogue import EXERCISES, Exercise
-from coreto.exercises.counterexample import ToldStep, has_untold_steps, tell
+from coreto.exercises.counterexample import ToldStep, has_untold_steps, tell, timer_sentences
 from coreto.exercises.drawing import draw
 from coreto.exercises.search import FailedRun, Search
 from coreto.exercises.solution import Solution
@@ -61,6 +61,13 @@ def write_starter(name: str, *, as_json: bool) -> int:
     return DONE
 
 
+def offer_exercises(lesson: str) -> None:
+    """Name the exercises that go with a lesson."""
+    for exercise in EXERCISES.values():
+        if exercise.lesson == lesson:
+            _print(_("This lesson has an exercise: {command}", command=f"coreto learn {exercise.name}"), "")
+
+
 def solved_exercises(data_folder: str | None) -> set[str]:
     solved = _progress_file(data_folder).read().solved
     return {name for name in EXERCISES if EXERCISE + name in solved}
@@ -104,6 +111,7 @@ class _Session:
         self._failed_seed: int | None = None
         self._steps: list[ToldStep] = []
         self._has_untold_steps = False
+        self._timer_sentences: list[str] = []
 
     def test(self) -> None:
         search = Search(Solution(self._path, self._source))
@@ -123,6 +131,7 @@ class _Session:
                 self._failed_seed = failed_run.schedule.seed
                 self._steps = tell(failed_run.run, failed_run.schedule.node_count)
                 self._has_untold_steps = has_untold_steps(failed_run.run)
+                self._timer_sentences = list(timer_sentences(failed_run.run))
                 return
             self._print_progress(f"✓ {heading}")
             self._passed_levels.append(level)
@@ -165,6 +174,8 @@ class _Session:
         if self._has_untold_steps:
             legend += " " + _("Steps that do not explain it are left out.")
         _print("", *diagram, "", *_wrap(legend))
+        for sentence in self._timer_sentences:
+            _print(*_wrap(sentence))
         if len(diagram) > SHORT_DIAGRAM_LINES:
             _print("", *verdict, "")
         if not self._is_debugging:

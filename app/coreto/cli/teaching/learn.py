@@ -14,7 +14,7 @@ from coreto.cli.launch.role_options import cluster_folder
 from coreto.cli.parser import parse
 from coreto.cli.printing import show_data
 from coreto.cli.statuses import DONE, USAGE, CommandError
-from coreto.cli.teaching.exercises import solved_exercises, write_starter
+from coreto.cli.teaching.exercises import offer_exercises, solved_exercises, write_starter
 from coreto.client.errors import ClientError
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.data.folder import DataFolder
@@ -72,6 +72,8 @@ def run_learn(options: argparse.Namespace) -> int:
         if options.step.lower() in (str(number), name, numbered[name].name):
             if numbered[name].kind == "exercise":
                 return write_starter(name, as_json=options.json)
+            if numbered[name].kind == "lesson" and not options.json:
+                offer_exercises(name)
             chosen = parse([*_command(numbered[name]), "--lang", language, *(["--json"] * options.json)])
             return int(chosen.run(chosen))
     return _read_file(options)
