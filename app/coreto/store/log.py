@@ -182,9 +182,10 @@ class StoredLog:
         else:
             row = self._last_row()
             last = intact_batch(row) if row is not None else None
-            # A repair alone never moves the end to a lower index.
+            # If the last rows are still damaged or missing, keep the recorded end: it is the only sign of their loss.
             end = self._recorded_end()
-            if last is None or (end is not None and last.last + 1 < end.next_index):
+            are_rows_missing = last is None or (end is not None and last.last + 1 < end.next_index)
+            if are_rows_missing:
                 return
         end_of_log = (last.last, last.chain) if last is not None else (0, 0)
         values = (*end_of_log, end_checksum(*end_of_log))

@@ -220,12 +220,16 @@ class Moderation:
         return bool(self._tables.resident("moderation"))
 
     def check(self, incoming: Incoming, write_id: object, now: float) -> None:
-        """Raise `RefusalError` if a write is not allowed now. `write_id` is the same for all copies of the write."""
+        """Raise `RefusalError` if a write is not allowed now. `write_id` is the same for all copies of the write.
+
+        In slow mode, a message that is allowed is also recorded, and begins its sender's pause.
+        """
         request = incoming.request
         source = incoming.source
         if source == TEACHER:
             return
         decisions = self._tables.resident("moderation")
+        # A muted student must not get a new name. A closed class and slow mode do not apply to these three requests.
         if isinstance(request, Login) and not user_exists(self._tables, request.user):
             self._check_not_muted(decisions, request.user, source)
         if isinstance(request, Protect) and self._tables.get("owners", (request.user,)) is None:

@@ -58,7 +58,7 @@ class ClockFollower:
     def on_request(self, message: ClockRequest, now: float) -> None:
         """Send our time to the coordinator. Ignore requests from earlier rounds or epochs (replication.md §11)."""
         round_id = RoundId(message.epoch, message.round)
-        if message.epoch < self._replica.epoch or round_id < self._last_answered or round_id <= self._last_corrected:
+        if self._is_over(round_id) or round_id < self._last_answered:
             return
         self._last_answered = round_id
         time = self._clock.read_corrected(now)
@@ -68,10 +68,14 @@ class ClockFollower:
     def on_adjust(self, message: ClockAdjust, now: float) -> None:
         """Apply a correction if it belongs to the latest round that we answered."""
         round_id = RoundId(message.epoch, message.round)
-        if message.epoch < self._replica.epoch or round_id != self._last_answered or round_id <= self._last_corrected:
+        if self._is_over(round_id) or round_id != self._last_answered:
             return
         if math.isfinite(message.seconds):
             self.correct(now, round_id, message.seconds, message.round_trip, message.error)
+
+    def _is_over(self, round_id: RoundId) -> bool:
+        """Whether a round is from an earlier coordinator, or we have corrected our clock in it or in a later one."""
+        return round_id.epoch < self._replica.epoch or round_id <= self._last_corrected
 
     def on_clock_jumped(self) -> None:
         """Ignore corrections that were computed before the clock jumped."""

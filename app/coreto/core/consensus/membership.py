@@ -190,7 +190,8 @@ class Membership:
             return
         if self._replica.coordinator_state.is_voter(message.sender):
             return
-        if message.sender not in self.learners and len(self._first_join_at) >= LEARNERS_MAX:
+        has_room = message.sender in self.learners or len(self._first_join_at) < LEARNERS_MAX
+        if not has_room:
             return
         # Connect even if nothing seems to have changed: a late HELLO may have led us to an old address of the learner.
         self._connect_sender(message)
@@ -482,7 +483,8 @@ class Membership:
             if voter.name == message.name and voter.replica != message.sender:
                 is_our_name = voter.replica == self._identity.replica
                 last_reply_at = coordinator_state.check_quorum.last_reply_at(voter.replica)  # infinity if not a peer
-                return is_our_name or grace_end < last_reply_at < inf
+                has_replied_after_grace = grace_end < last_reply_at < inf
+                return is_our_name or has_replied_after_grace
         for replica, learner in self.learners.items():
             joined_earlier = self._first_join_at[replica] < first_join_at
             if learner.name == message.name and joined_earlier and learner.last_join_at > grace_end:

@@ -107,19 +107,11 @@ class Registry:
         whether the sender has used the cluster key. `machine`: the sender's address, or an empty string if it is
         unknown.
         """
-        incoming = read(raw)
-        is_coreto_server = isinstance(incoming.request, RankRequest | Heartbeat) and bool(incoming.request.replica)
-        if is_coreto_server and not external:
-            self._lamport.receive(incoming.clock)
-        else:
-            self._lamport.receive_external(incoming.clock)
-        if machine and isinstance(incoming.request, RankRequest | Heartbeat) and not is_coreto_server:
-            address = _reachable_address(incoming.request.address, machine)
-            incoming.request = msgspec.structs.replace(incoming.request, address=address)
-
+        incoming = self._read_request(raw, machine, is_external=bool(external))
         if external and not self._admission.rate_limit.take_token(external, now):
             self._admission.rate_limit.delay_refusal(external, (route, incoming), now)
             return
+        # A computer that the teacher has muted may put no further server on the list.
         rule = self._admission.silencing_rule(machine) if external else ""
         if rule and self._would_add_to_list(incoming, now):
             data = error_data("refused", rule, self._catalogue)
@@ -129,6 +121,20 @@ class Registry:
             except RefusalError as refusal:
                 data = self._refusal_data(refusal)
         self._replies.append((route, incoming, data))
+
+    def _read_request(self, raw: bytes, machine: str, *, is_external: bool) -> Incoming:
+        """Decode a request, and advance our Lamport clock. A server by another author often reports the address at
+        which it listens, such as `tcp://*:5555`. That is replaced with one that others can connect to."""
+        incoming = read(raw)
+        is_coreto_server = isinstance(incoming.request, RankRequest | Heartbeat) and bool(incoming.request.replica)
+        if is_coreto_server and not is_external:
+            self._lamport.receive(incoming.clock)
+        else:
+            self._lamport.receive_external(incoming.clock)
+        if machine and isinstance(incoming.request, RankRequest | Heartbeat) and not is_coreto_server:
+            address = _reachable_address(incoming.request.address, machine)
+            incoming.request = msgspec.structs.replace(incoming.request, address=address)
+        return incoming
 
     def mark_stopped(self, name: str) -> None:
         """Remove a stopped server from the list until its next heartbeat."""

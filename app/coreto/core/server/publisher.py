@@ -53,8 +53,9 @@ class Publisher:
         if not consensus.is_established or consensus.published_index >= last or last < consensus.noop_position.index:
             return
         first = max(consensus.published_index, last - REPUBLISH_MAX) + 1
-        has_backlog = first <= last - len(just_applied)
-        if has_backlog:
+        first_just_applied = last - len(just_applied) + 1
+        has_backlog = first < first_just_applied
+        if has_backlog:  # a new coordinator has not kept the outcomes of the entries that it applied earlier
             for index, seq, topic, entry in sorted(self._inherited_messages(first, last)):
                 self._publish_message(index, seq, topic, entry)
         else:

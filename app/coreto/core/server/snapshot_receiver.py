@@ -121,9 +121,13 @@ class SnapshotReceiver:
         """Ask the coordinator for a snapshot if that is cheaper than applying the log (N1)."""
         replica = self._replica
         entries_behind = replica.coordinator_commit_index - self._chat.applied
-        if entries_behind < self._behind_min or entries_behind * APPLY_COST < replica.coordinator_commit_index:
+        snapshot_pays = (
+            entries_behind >= self._behind_min and entries_behind * APPLY_COST >= replica.coordinator_commit_index
+        )
+        if not snapshot_pays:
             return
-        if self._download is not None or now < self._retry_at or self._chat.applied < self._rebuilds_to:
+        must_apply_log = self._chat.applied < self._rebuilds_to
+        if self._download is not None or now < self._retry_at or must_apply_log:
             return
         if replica.role is not Role.FOLLOWER or not replica.coordinator:
             return
