@@ -37,8 +37,18 @@ RENAMED_FUNCTIONS = {
         "waits": "core.broker.unanswered:is_in_flight",
     },
     "core.broker.external_servers": {"_answer": "_reply_with_error", "takes": "assign_request"},
-    "core.broker.rate_limit": {"_filled": "_refill", "due": "pop_due_refusals", "refuse": "delay_refusal"},
-    "core.broker.served_cluster": {"excludes": "must_stop", "note_refusal": "record_refusal"},
+    "core.broker.rate_limit": {
+        "_filled": "_refill",
+        "admits": "take_token",
+        "due": "pop_due_refusals",
+        "refuse": "delay_refusal",
+    },
+    "core.broker.served_cluster": {
+        "admits": "on_heartbeat",
+        "excludes": "must_stop",
+        "is_free_for": "on_waiting_heartbeat",
+        "note_refusal": "record_refusal",
+    },
     "core.chat.chat": {
         "_by_old_id": "core.chat.legacy_ids:_execute_without_session",
         "_channel": "_create_channel",
@@ -67,6 +77,7 @@ RENAMED_FUNCTIONS = {
     "core.chat.commands": {
         "_channel_change": "_channel_change_command",
         "_decision": "_moderate_command",
+        "_former_channel": "_login_target",
         "_plain": "_plain_command",
     },
     "core.chat.moderation": {
@@ -200,6 +211,7 @@ RENAMED_FUNCTIONS = {
     },
     "core.consensus.handover": {
         "_require_more": "_double_delay",
+        "begins_to_wait": "take_wait_report",
         "established": "on_elected",
         "failed": "on_candidacy_failed",
         "follow": "on_new_coordinator",
@@ -373,7 +385,11 @@ RENAMED_FUNCTIONS = {
         "takes_commands": "accepts_commands",
     },
     "core.proxy.connection_limits": {"wants": "subscriber_count"},
-    "core.proxy.view": {"_pass_text": "_forward_plain_text", "take": "flush"},
+    "core.proxy.view": {
+        "_is_repeated": "_record_and_detect_repeat",
+        "_pass_text": "_forward_plain_text",
+        "take": "flush",
+    },
     "core.reference.registry": {
         "_check_cluster": "core.reference.admission:check_cluster",
         "_data": "_answer",
