@@ -165,9 +165,9 @@ class Reporting(Worker):
         if message == _WAKE:
             return
         self._address = with_host(self._address, message.decode())
-        self._clock, self._is_registered = RemoteClock(), False
         self._clock = RemoteClock()
         self._is_registered = False
+        self.drop(self._socket)
         self.open()
 
     def deadline(self, now: float) -> float:
