@@ -41,14 +41,14 @@ class Subscription:
     def __init__(
         self,
         client: object,
-        state: SubscriptionState,
+        cursor: SubscriptionState,
         context: Context | None,
-        open_driver: Callable[[Context], SubscriptionDriver],
+        open_reader: Callable[[Context], SubscriptionDriver],
     ) -> None:
         self._client = client
         """Kept alive, so that its `LocalCluster` is too."""
-        self._state = state
-        self._guard = SocketGuard(self, context, open_driver)
+        self._state = cursor
+        self._guard = SocketGuard(self, context, open_reader)
         self._waiting_tasks: set[AsyncWait] = set()
 
     def receive(self, timeout: float | None = None) -> Publication:

@@ -121,6 +121,13 @@ def test_reports_without_news_sleep_until_there_is_some(join, listen, monkeypatc
     wait_until(lambda: len(heard.events) == 2, "the second event")
 
 
+def test_server_that_follows_another_first_machine_closes_its_old_socket(join):
+    server, _orders = join()
+    old_socket = server._socket
+    server.send_command(b"127.0.0.2")
+    wait_until(lambda: old_socket.closed, "the socket to the former first machine is closed")
+
+
 def test_messages_above_the_limit_are_dropped_but_other_events_are_kept(join, listen):
     server, _orders = join()
     for _number in range(MESSAGES_PER_REPORT + ROUNDS):
