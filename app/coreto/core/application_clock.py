@@ -62,7 +62,9 @@ class ApplicationClock:
         if abs(jump) < JUMP_FROM:
             return 0.0
         self._wall_offset += jump
-        # Which is closer to the new wall clock: this clock as it is, or shifted? An injected error does not count.
+        # Usually this clock must jump too. But suppose that the computer was 60 s slow, Berkeley has corrected that,
+        # and then the user sets the computer's time right. A shift would add 60 s again. So take whichever is closer
+        # to the new wall clock: this clock as it is, or shifted. An injected error does not count.
         lag = wall - (self.read_corrected(now) - self._uncorrected_skew)
         lag_if_shifted = lag - jump
         if abs(lag) <= abs(lag_if_shifted):

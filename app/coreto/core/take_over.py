@@ -10,6 +10,11 @@ There is no election. Each take-over has a *generation*: the newest number that 
 text that breaks a tie. The highest generation wins. Servers store the description of the machine that they follow
 (`FirstMachine`), and show it to anybody in the lab who asks. So machines learn of each other only through servers.
 
+For example, the first machine A has generation 1:
+
+    A loses its network.   B takes over with generation 2, and calls the servers. They follow B.
+    A returns.             It asks the servers, finds generation 2 with a valid seal, and steps down.
+
 Three parts decide. T1 to T8 are the rules of docs/design/take-over.md.
 
 - `next_with_key` and `next_without_key` make the description with which a take-over begins (T1).

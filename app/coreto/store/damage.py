@@ -94,6 +94,8 @@ def claimed_last(row: Row) -> int:
 
 def chain_before(batch: Batch) -> int:
     """Return the chain hash of the entry before an intact `batch`, by running CRC-32 backwards over its bytes."""
+    # One step forwards is `state = TABLE[(state ^ byte) & 0xFF] ^ (state >> 8)`. The highest byte of the result comes
+    # from the table alone, and differs for each of its values. So it shows which one was used.
     state = batch.chain ^ _MASK_32
     for byte in reversed(batch.body):
         table_index = _CRC_INDEX_BY_HIGH_BYTE[state >> 24]

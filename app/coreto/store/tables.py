@@ -59,6 +59,7 @@ class StoredTables:
 
     def get(self, table: str, key: Key) -> Value | None:
         """Return the value of a row, or None if there is no such row. A table without value columns gives `()`."""
+        # Each write looks up its id in `requests`, and the id is nearly always new. A filter in memory saves the query.
         if table == "requests" and not self._request_ids.might_contain(age=key[0], request_id=key[1]):
             return None
         row: Value | None = self._connection.execute(self._get_statements[table], key).fetchone()

@@ -14,6 +14,9 @@ The test. An invalid frame is damage if a valid frame of a *later* transaction f
 the sync of the invalid one. So after an invalid frame, we look for a commit frame whose checksum the next frame
 continues. Frames left from an earlier use of the file continue frames that have been overwritten, and prove nothing.
 
+    valid  valid  INVALID  commit                 may be a power cut in the last transaction: accepted
+    valid  valid  INVALID  commit  continues it   the invalid frame had been synced: damage
+
 The limits. Some damage looks like a power cut and is not detected: damage to the last transaction, and damage to the
 field that marks the commit frame before it. If the header of that commit frame lies in two sectors, no damage to its
 transaction is detected. The other servers remember how much of the log this server had, and refuse this server if it

@@ -24,6 +24,7 @@ MALFORMED = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
 """Errors that a typed decoder of msgspec raises for malformed bytes."""
 
 _ERRORS = "coreto-unreadable"
+"""The name of our handler for bytes that are not UTF-8: `_mark_unreadable`."""
 _SURROGATE_ESCAPE = re.compile(r"\\u[dD][89a-fA-F]")
 _SURROGATE = re.compile(r"[\ud800-\udfff]")
 

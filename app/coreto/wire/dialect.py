@@ -189,8 +189,8 @@ def _encode_like(raw: bytes, value: Map) -> bytes:
 
 
 def _with_our_keys(fields: Map, keys: Translations) -> Map:
-    """Rename the clients' keys to Coreto's. If the map contains both keys of a field, the value of Coreto's key is
-    used."""
+    """Add a copy of each value under Coreto's key. If the map contains both keys of a field, the value of Coreto's key
+    is used."""
     renamed = {keys[key]: value for key, value in fields.items() if key in keys}
     return renamed | fields
 

@@ -7,6 +7,9 @@ compared word by word and letter by letter, and only these differences are ignor
 - a digit, or a letter of another script, that looks like a Latin letter;
 - a capital I where only an l can stand, and an l where only a capital I can;
 - any symbol or letter of another script inside a Latin word: no table has all that look alike.
+
+So `j0ao` and `JOAO` pass for `João`, but `Joana` does not. Each name is reduced to a `_Skeleton` without these
+differences, and the skeletons are compared.
 """
 
 from __future__ import annotations
@@ -49,9 +52,9 @@ _AS_LATIN = {
 _LATIN_VARIANT = re.compile(r"LATIN .*?(?:LETTER|CAPITAL|DOTLESS) ([A-Z])\b")
 """Finds the plain letter in a Unicode name such as LATIN SMALL LETTER O WITH STROKE."""
 _I_FOR_L = re.compile(r"(?<=[a-z])I(?![a-z]{4})|(?<=[A-Z])I(?=[a-z])")
-"""AIice and heIena, but not AnaIsabel."""
+"""A capital I that stands for a small l, as in AIice and heIena. In AnaIsabel it begins a word, and is kept."""
 _L_FOR_I = re.compile(r"\bl(?=[bcdfgmnprstvz])")
-"""lgor: no name begins with these two letters."""
+"""A small l that stands for a capital I, as in lgor. No real name begins with l and one of these consonants."""
 _WILDCARD = "?"
 """Stands for any Latin letter."""
 

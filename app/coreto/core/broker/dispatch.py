@@ -337,7 +337,10 @@ class Dispatch:
         return self._servers.choose(tried_links, needs_coordinator=not _is_session_read(request.incoming))
 
     def _is_read_blocked(self, incoming: Incoming) -> bool:
-        """Whether a read must wait because the broker does not know yet what clients may have seen."""
+        """Whether a read must wait because the broker does not know yet what clients may have seen.
+
+        A broker that has restarted has forgotten its earlier replies. The log index of its new session is above them.
+        """
         return not self._session.max_index_returned and _is_session_read(incoming)
 
     def _send_copy(self, request: UnansweredRequest, server: ConnectedServer, now: float) -> None:
@@ -371,7 +374,9 @@ class Dispatch:
         if request is None:
             return
         is_final = answer.code in FINAL_CODES
-        if answer.code == "bad_request":  # no server logs such a write, but another copy of it may be in the log
+        if answer.code == "bad_request":
+            # Copy 1 of a write may be in the log, unanswered, when the teacher mutes its author and copy 2 is refused.
+            # So this refusal is final at once only if no other copy was sent.
             is_final = not request.is_write or len(request.copies) == 1
         if is_final:
             self._complete(request, answer.body, answer.index)

@@ -77,8 +77,8 @@ class ExternalDispatch:
         self._effects: list[Effect] = []
 
     def assign_request(self, route: Route, raw: bytes, *, is_reachable: bool) -> bool:
-        """Return whether a request should go to an external server. `is_reachable`: whether an external server is
-        connected. If the broker has both kinds of server, the first case that applies decides:
+        """Return whether a request goes to an external server, and remember the choice for its client. `is_reachable`:
+        whether an external server is connected. With both kinds of server, the first case that applies decides:
 
         1. The client belongs to Coreto's servers already: no.
         2. No external server is connected, or the client needs Coreto's servers: no, from now on.

@@ -23,7 +23,8 @@ class ConnectedServer(msgspec.Struct):
     max_index_returned: int
     """The highest log index that any client had seen when this heartbeat arrived."""
     is_up_to_date: bool
-    """Whether the server has applied everything that clients had seen at the time of its previous heartbeat."""
+    """Whether the server has applied everything that clients had seen at the time of its previous heartbeat. If they
+    had seen index 90 then, and have seen 100 by now, 90 is enough: under load every follower is a little behind."""
 
 
 class ServerTable:
@@ -36,7 +37,7 @@ class ServerTable:
         """Of the servers that claim to be the coordinator, the one with the newest epoch."""
         self._heartbeat_timeout = heartbeat_timeout
         self._oldest_heartbeat_at = -inf
-        """No server's latest heartbeat is older than this."""
+        """No server's latest heartbeat is older than this. `find_timed_out` updates it, to skip most of its scans."""
         self._round_robin = 0
 
     def connections_of(self, replica: str) -> list[ConnectedServer]:

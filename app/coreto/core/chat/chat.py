@@ -104,7 +104,8 @@ class Chat:
             outcome = self._store_message(index, "channel", command)
         else:
             outcome = self._execute_other(index, entry, command)
-        if outcome.code != "ok" or command.kind == "claim":  # the sender of a claim is not known to be its user
+        # The rest records that this user has written. Anybody can send a claim for a name, so a claim does not count.
+        if outcome.code != "ok" or command.kind == "claim":
             return outcome
         if isinstance(command, _COMMANDS_WITH_MACHINE) and command.machine:
             self._record_machine(command.user, command.machine, is_login=command.kind == "login")
@@ -172,7 +173,7 @@ class Chat:
         read_index, joined_index, _changed_index = self.tables.get("places", key) or (0, 0, 0)
         if command.joined is not None:
             joined_index = index if command.joined else 0
-        # Nobody can have read later messages: a wrong position would hide every message up to it.
+        # A client could claim to have read up to index 10**9. That would mark all future messages as read.
         claimed_index = min(command.read, index)
         self.tables.put("places", key, (max(int(read_index), claimed_index), joined_index, index))
         return succeeded(index)

@@ -12,7 +12,12 @@ tried in this order:
 An id identifies a request only together with its content. So a client cannot block another client's request by using
 the same id. A refused request may succeed later, so a retry of it is executed.
 
-How long a key or id is remembered depends only on log indexes, so all servers forget at the same entry.
+But a refusal must stay true. Suppose that attempt 1 (seq 7) is delayed, attempt 2 (seq 9) is refused because the
+channel does not exist, and then somebody creates the channel. If attempt 1 reaches the log after that, it must not be
+executed: the client was told that its write had failed. So each id is stored with the key of its latest attempt.
+
+How long a key or id is remembered depends only on log indexes, so all servers forget at the same entry. The log is
+divided into *windows* of `ID_WINDOW` entries, and an id is looked up in the current window and in the one before.
 
 Sources: Ongaro's thesis §6.3, VR Revisited (client table).
 """
@@ -134,7 +139,7 @@ class Deduplicator:
             return earlier.outcome
 
         order: Value = (command.key.session_id, command.key.seq)
-        if not command.key.is_from_broker:  # only a broker's keys say which attempt came first
+        if not command.key.is_from_broker:  # a server made up this key, so it does not say which attempt came first
             order = earlier.order if earlier is not None else (0, 0)
         elif earlier is not None and order < earlier.order:
             return earlier.outcome  # a late copy of an earlier attempt: its sender already has the refusal

@@ -6,6 +6,9 @@ state, so these rules never change. A client gives each write an *id*, and a ret
 
 - `<client session>:<number>`. The table `sessions` has each client session, and `session_outcomes` its latest outcomes.
 - Any other text. The table `ids` has its outcome, and `id_order` lists these ids by log index, so that they can expire.
+
+A client numbers the writes of its session 0, 1, 2 … After number 300, the outcomes of 45 to 300 are stored, and the
+session's `last_expired` is 44. A retry of number 40 is then refused, because nobody knows whether it was executed.
 """
 
 from __future__ import annotations

@@ -43,7 +43,8 @@ class NameRequest(NamedTuple):
     """1 if the owner has written since the request."""
 
     def is_open(self, time: float) -> bool:
-        return abs(time - self.time) <= REQUEST_SECONDS  # a lesson may turn the clocks back
+        # `abs`: if a teacher turns the clocks back by an hour, the request must not stay open for that hour.
+        return abs(time - self.time) <= REQUEST_SECONDS
 
 
 class NameRequests:
@@ -95,7 +96,9 @@ class NameRequests:
         has_machine_too_many = command.machine and machines.count(command.machine) >= REQUESTS_PER_MACHINE
         if len(machines) >= REQUESTS_MAX or has_machine_too_many:
             raise RefusalError("requests_many")
-        seed = crc32(f"{index} {time} {code_hash}".encode())  # the sender does not know the time beforehand
+        # The digits must be the same on every server, so they come from the log entry, not from a random generator.
+        # The sender cannot choose them, because it does not know the entry's time beforehand.
+        seed = crc32(f"{index} {time} {code_hash}".encode())
         digits = self._unused_digits(user, seed)
         self._put(NameRequest(user, code_hash, digits, time, command.machine))
         return digits

@@ -317,7 +317,8 @@ def _withhold_text(message: dict[str, Any], reader: str, chat: Chat, catalogue: 
     rule = withholding_rule(chat.tables, message["index"], _author(message), message["message"])
     if not is_readable(message, reader, chat.owners):
         rule = "message_private"
-        message["id"] = str(message["index"])  # with the real id, a retry could test a guess of the text
+        # With the real id, the reader could send a guess of the text, and see whether it counts as a retry.
+        message["id"] = str(message["index"])
     if rule:
         message["message"] = catalogue.sentence(rule)
         message["rule"] = rule

@@ -110,7 +110,8 @@ class _Search:
         bitmap = full_bitmap(self.before - segment.first)
         work_at_start = segment.work
         for word in self._words:
-            if bitmap and segment.work - work_at_start < WORK_MAX:  # `_matching_message` tests all words
+            # Skipping a word only leaves more candidates: `_matching_message` tests all words again.
+            if bitmap and segment.work - work_at_start < WORK_MAX:
                 bitmap &= segment.with_word(word)
         if bitmap.bit_count() > FEW_MATCHES:
             bitmap &= segment.with_head(lambda head: self._may_show(Head.decode(head), segment))
@@ -186,7 +187,11 @@ class _Search:
         return seq if index_of(seq) == index else 0
 
     def _channels_once_called(self, name: str) -> list[str]:
-        """Return those of the searched channels that may have had this name, the most likely one first."""
+        """Return those of the searched channels that may have had this name, the most likely one first.
+
+        If `a` was renamed to `b`, and there is a new `a`, a message that the log has under `a` may be in either. The
+        tables do not keep every old name, so each renamed channel is a candidate.
+        """
         if name not in self._channels_by_old_name:
             exists = channel_exists(self._tables, name)
             channels = [name] if exists else []

@@ -98,7 +98,7 @@ class Tables:
         self._in_flight: list[int] = []
         """The numbers of the disk writes under way."""
         self._tracked: list[Changes] = []
-        """The collections that `track` has returned."""
+        """The collections that `track` has returned: one for each snapshot that this server is sending."""
         self._cache: dict[str, dict[Key, Value | None]] = {name: {} for name in CACHED}
         """Rows in memory: all rows of a resident table, some rows of a cached one."""
         self._cache |= {name: self._read_whole_table(name) for name in RESIDENT}
@@ -208,7 +208,7 @@ class Tables:
             for key, value in changes[table].items():
                 if key[:prefix_length] == prefix and (not after or key > after) and (not before or key < before):
                     changed_rows[key] = value
-        # Each change may delete a row, so read that many more.
+        # Each change may delete a row of the disk. For 10 rows with 3 changes, read 13, so that 10 surely remain.
         rows = self._view.scan(table, prefix, after, before, limit + len(changed_rows), reverse)
         if not changed_rows:
             return list(rows)

@@ -175,7 +175,9 @@ class Inbox:
             self._follow_rename(topic, page.renamed, now)
             return
         if page.created != topic.created and (old_subscription := self._topic_of_channel(page.created)):
-            self._fetch(old_subscription, now)  # that subscription will move here, and knows what it has delivered
+            # We follow this channel as `a`, it was renamed to `b`, and the user subscribes to `b` before we notice.
+            # Delivering this page could repeat messages. So let `a` find its new name, and replace this subscription.
+            self._fetch(old_subscription, now)
             return
         self._on_page(topic, fetch, page, now)
 

@@ -202,7 +202,8 @@ def _earlier_attempt_may_succeed(request: OpenRequest, refusal: dict[str, Any]) 
     """Whether an earlier attempt of a refused write may still arrive, and be stored."""
     if not request.may_be_in_log or request.service not in WRITES:
         return False
-    # A rule without a log index means that the teacher forbids the write. The log has no trace of such a refusal.
+    # A rule without a log index means that the write was refused before the log, for example because the user is
+    # muted. The log has no trace of that. So a delayed earlier attempt succeeds if the teacher unmutes the user.
     is_forbidden = "index" not in refusal and "rule" in refusal
     return request.was_direct or is_forbidden
 

@@ -72,7 +72,7 @@ class HandoverTarget:
             self._caught_up_since = now
 
     def take_wait_report(self) -> bool:
-        """Whether the delay is running. True only once for each coordinator, so that it is reported once."""
+        """Return whether to report that the delay is running; if so, note it. True once for each coordinator."""
         if not self._is_enabled or self._has_begun_to_wait or self._caught_up_since == inf:
             return False
         self._has_begun_to_wait = True

@@ -224,6 +224,7 @@ class Membership:
         elif message.sender not in self._log.voters:
             # The sender may have become a voter while we were down, and need our answers to win an election.
             self._connect_sender(message)
+            # If it has the name of a voter, that voter has lost its disk. `lost_disks` tells the user so.
             namesakes = {voter.replica for voter in self._log.config.voters if voter.name == message.name}
             self._superseded_voters |= namesakes - {self._identity.replica}
 

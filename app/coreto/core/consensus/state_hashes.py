@@ -69,7 +69,7 @@ class StateHashes:
     def update_agreed(self, me: str, config: Config) -> None:
         """Set `agreed` to the latest hash that all voters have, or a majority without the unverified ones."""
         if config is self._counted_config:
-            return
+            return  # neither the voters nor any hash has changed since the previous call
         self._counted_config = config
         voters = [voter.replica for voter in config.voters]
         self._peer_reports = {peer: report for peer, report in self._peer_reports.items() if peer in voters}

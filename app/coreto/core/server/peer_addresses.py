@@ -124,11 +124,13 @@ class PeerAddresses:
     def connect_sender(self, replica: str, name: str, address: str) -> None:
         """Connect to the sender of a HELLO, if the sender or its address is new to us."""
         self.record_advertised(replica, address)
+        # A voter that has moved to another address.
         for voter in self._log.config.voters:
             if voter.replica == replica:
                 old_address = self._addresses.get(replica) or voter.address
                 if old_address and address != old_address:
                     self._connect(voter, address)
+        # Any other server needs a connection too, for our reply. Its address is not stored on disk.
         if replica not in self._log.voters and self._non_voters.get(replica) != address:
             self._non_voters[replica] = address
             if len(self._non_voters) > NON_VOTERS_MAX:

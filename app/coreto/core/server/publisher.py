@@ -124,5 +124,6 @@ def _max_messages_by_topic(entries: Iterable[Entry]) -> Counter[str]:
             counts[command.target] += 1
         elif isinstance(command, ChannelCommand) and command.change == "rename":
             old_name, new_name = command.target, command.text
-            counts[new_name] = max(counts[new_name], counts[old_name])  # the command may have been refused
+            # The messages have moved to the new name, unless the renaming was refused. Allow for both.
+            counts[new_name] = max(counts[new_name], counts[old_name])
     return counts

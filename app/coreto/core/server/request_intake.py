@@ -68,7 +68,9 @@ class RequestIntake:
     def on_forward(self, message: Forward, now: float) -> None:
         """Handle a request that a follower has forwarded."""
         if message.epoch <= self._promised_at_start:
-            return  # we coordinate no epoch of an earlier run, so it was sent before this server restarted
+            # Any epoch that we have led since our start is newer. So this was sent to our earlier incarnation, which
+            # may have answered it already.
+            return
         if not self._duplicates.record_if_new(message.sender, message.number):
             return
         origin = PeerOrigin(message.sender, message.number)

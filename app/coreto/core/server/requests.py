@@ -116,6 +116,7 @@ class RequestTable:
             return
         is_refused_write = request.incoming.is_write and reply.code in DEFINITE_REFUSALS
         needs_other_coordinator = reply.code in ("no_quorum", "no_coordinator")
+        # If an earlier coordinator may have logged this write, the refusal is not the whole truth. So try again.
         if is_refused_write and (needs_other_coordinator or request.may_be_in_log):
             request.refused_by = (request.forwarded_to, request.forwarded_in)
             if not request.may_be_in_log and not self._has_other_copy_in_flight(request):
@@ -383,7 +384,8 @@ class RequestTable:
         request.state = RequestState.READING
         self._reading[request.number] = request
         if request.incoming.level == "session" and is_past_the_end(request.incoming.request, self._chat):
-            # Either we are behind, or the channel was created again. Only the coordinator knows which.
+            # The client asks for the messages after number 50, and our channel has 30. Either we are behind, or the
+            # channel was deleted and created again. Only the coordinator knows which.
             request.incoming = msgspec.structs.replace(request.incoming, level="linear")
         if request.incoming.level == "linear":
             if not self._consensus.is_established:

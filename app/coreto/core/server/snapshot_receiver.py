@@ -133,7 +133,9 @@ class SnapshotReceiver:
             return
         self.is_active = replica.awaits_snapshot = True
         is_link_fast = self._is_local or replica.commit_index - self._chat.applied >= self._behind_min
-        if not is_link_fast:  # or not known to be: let entries pile up for a moment
+        if not is_link_fast:
+            # Stop applying, and see whether `_behind_min` entries pile up. Each APPEND brings us here again. If the
+            # time runs out first, `tick` goes back to applying the log.
             self._measure_until = min(self._measure_until, now + PROBE_SECONDS)
             return
         self._measure_until = inf

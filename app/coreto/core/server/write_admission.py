@@ -8,6 +8,9 @@ state is known to be current (J2).
 A write waits, and `admit` is called for it again, in two cases: a decision in the log is not applied yet, or the write
 looks forbidden and our state is not yet confirmed. The teacher's own decisions never wait.
 
+For example, we have muted Ana and are then cut off. A new coordinator unmutes her. Our table still forbids her write,
+but a refusal would be false. So we first ask a majority whether we are still the coordinator.
+
 Codes such as J2 name rules of docs/design/replication.md.
 """
 
@@ -90,7 +93,7 @@ class WriteAdmission:
         return True
 
     def _may_refuse(self, request: PendingRequest, now: float) -> bool:
-        """Whether our state is current, as for a linearizable read. The first call in an epoch asks a majority.
+        """Whether our state is current, as for a linearizable read. Asks a majority, once per request and epoch.
 
         Otherwise another coordinator may have lifted the ban, or an entry that we have not applied may be an earlier
         attempt of this write.
