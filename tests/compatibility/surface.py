@@ -127,8 +127,8 @@ def observed():
         documents("wait", "--coordinator", *folder)
         for line in LINES:
             yield from paths(documents("exec", "--user", "ana", *folder, line)[-1], f"json {line}: ")
-        # The releases recorded the keys of a search that is refused, as one without a user is.
-        yield from paths(documents("exec", *folder, "/search oi")[-1], "json /search oi: ")
+        # The releases recorded the keys of a search that is refused, as one under a reserved name is.
+        yield from paths(documents("exec", "--user", "servers", *folder, "/search oi")[-1], "json /search oi: ")
         for commands, where in ((BY_PORT, port), (BY_FOLDER, folder), (ALONE, ())):
             for command in commands:
                 yield from paths(documents(*command.split(), *where)[-1], f"json {command}: ")
