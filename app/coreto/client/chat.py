@@ -97,15 +97,22 @@ class NetworkChat(Client):
         directory: Directory | None = None,
         is_command_line: bool = True,
     ) -> None:
-        """`name` returns the client's routing id (see `Client`). If the id comes from `OwnerSecret.new_routing_id`, the
-        client has the rights of the cluster's owner.
+        """`broker`, `proxy` and `reference` are addresses: for requests, subscriptions, and the list of servers.
+
+        `name` is not a user's name: it returns the ZeroMQ routing id for each new connection. If the id comes from
+        `OwnerSecret.new_routing_id`, the client has the rights of the cluster's owner.
+
+        `directory` holds what is known about the servers' addresses. All four clients and the inbox share it.
 
         `inbox` is a running inbox that several clients share. By default, this client starts its own.
         `key` returns the cluster's key; a cluster gets one when it is opened to other machines.
 
         `is_reference_guessed`: whether the reference may belong to another cluster than the broker. If so, the client
         never falls back on the servers which that reference lists.
+
+        `is_command_line`: whether errors advise the flags of Coreto's commands, such as `--host`.
         """
+        # What all four clients share.
         self._owns_context = context is None
         shared_context = context or make_context()
         trusted_reference = "" if is_reference_guessed else reference
@@ -117,6 +124,8 @@ class NetworkChat(Client):
             "reference": trusted_reference,
             "directory": self.directory,
         }
+
+        # The clients and the inbox.
         super().__init__(broker, context=shared_context, name=name, **client_options)
         self._new_client = partial(Client, broker, context=shared_context, settings=POLL_SETTINGS, **client_options)
         self._context = shared_context
@@ -125,7 +134,7 @@ class NetworkChat(Client):
         """False if the reference did not answer in the previous `poll_cluster`."""
         self._poll_client = self._new_client()
         self.background = self._new_client(name=name)
-        self.background.codes = self.codes
+        self.background.codes = self.codes  # the codes of protected names
         self._has_own_inbox = inbox is None
         self._inbox = inbox or InboxWorker(
             shared_context, proxy, broker, timestamp, trusted_reference, self.directory, name
@@ -139,14 +148,19 @@ class NetworkChat(Client):
         self._admin_lock = threading.Lock()
         for client in (self, self._poll_client, self.background, self._admin):
             client.is_command_line = is_command_line
-            client.serves_chat = True
+            client.serves_chat = True  # the user is at a prompt or a browser tab, and is not writing a script
             client.lists_all_conversations = False  # a prompt or a tab subscribes to each of them
         self._membership = Membership(shared_context, self._live_servers, timestamp, self._ask_as_admin)
+
+        # What shortens the waits after a failure.
         self._skips_reference_until = -math.inf
         """Until this time, `servers` does not ask the reference, because it has just failed to answer."""
         self._is_interactive = False
+        """Whether `serve_person` has been called."""
         self._timed_out_at = -math.inf
         """When the latest request timed out."""
+
+    # Time limits.
 
     def serve_person(self) -> None:
         """From now on, give up on a request before a person would take the prompt for frozen. The prompt itself
@@ -176,6 +190,8 @@ class NetworkChat(Client):
         super().give_up(for_good=for_good)
         self._admin.give_up(for_good=for_good)
 
+    # The list of servers.
+
     def servers(self) -> list[dict[str, Any]]:
         """Return the live servers: the reference's list or, while the reference is down, the servers that answer."""
         if time.monotonic() < self._skips_reference_until:
@@ -201,14 +217,20 @@ class NetworkChat(Client):
     def _live_servers(self) -> list[ListedServer]:
         return read_list(self.servers())
 
+    # Protected names.
+
     def is_protected(self, user: str) -> bool:
         with self._admin_lock:
             return user in self._admin.protected_names()
 
     def admitted_names(self) -> list[str]:
-        """Return the protected names that the teacher has given to another device, for a user who has lost the code,
-        without checking which device has asked."""
-        return list(self.ask("users", limit=1).get("admitted", ()))
+        """Return the protected names whose owner is only *admitted*.
+
+        A user who has lost a name's code asks for the name with a new one. The teacher can admit such users without
+        checking who they are. They may then write under the name, but cannot read its earlier private messages.
+        """
+        reply = self.ask("users", limit=1)  # the list of users itself is not needed
+        return list(reply.get("admitted", ()))
 
     def has_code(self, user: str, code: str) -> bool:
         """Whether this is the code of a name now. Uses `background`."""
@@ -219,6 +241,8 @@ class NetworkChat(Client):
                 raise
             return False
         return True
+
+    # Questions and commands for the cluster.
 
     def status(self) -> dict[str, Any]:
         return self._ask_as_admin("status")
@@ -253,6 +277,8 @@ class NetworkChat(Client):
         """Set the clock of a server, given by name or rank. Return the server's name and its new time."""
         server, new_time = set_clock_of(self._context, self._live_servers(), name_or_rank, unix_time, self._key())
         return server.name, new_time
+
+    # The regular check of the cluster's state.
 
     def poll_cluster(self, is_doubtful: Callable[[ClusterStatus], bool] = lambda _cluster: True) -> ClusterStatus:
         """Return the state of the cluster; raise `ClientError` if no server answers.
@@ -320,6 +346,8 @@ class NetworkChat(Client):
         channels = names_in("channels", self._poll_client.ask("channels", level="local"))
         return users, channels
 
+    # Servers and members.
+
     def survey(self) -> list[SurveyedServer]:
         """Return the state of every live server."""
         return survey(self._context, self._live_servers(), self.directory.extended_timeout_ms(SURVEY_MS))
@@ -340,6 +368,8 @@ class NetworkChat(Client):
         """Demote a voter, given by name or rank, to learner. Return its name and the updated list of members."""
         return self._membership.remove(name_or_rank)
 
+    # The teacher's commands.
+
     def moderate(self, action: str, *, user: str = "", number: int = 0) -> dict[str, Any]:
         """Limit what users can write, or hide messages (see `wire.services.Moderate`); return the data of the reply."""
         return self.ask("moderate", action=action, user=user, number=number)
@@ -349,6 +379,8 @@ class NetworkChat(Client):
         code = new_code()
         self.ask("moderate", action="code", user=user, name_code=code)
         return code
+
+    # The inbox: subscriptions, and what they deliver.
 
     @property
     def lamport(self) -> int:

@@ -43,7 +43,7 @@ class _Block(NamedTuple):
     last: float
     """The earliest and the latest time of its events."""
     events_in_memory: list[Event]
-    """Its state events and late arrivals."""
+    """Its state events and late receipts."""
     subjects: frozenset[object]
     """What its snapshots are about."""
 
@@ -162,33 +162,43 @@ class StoredEvents(Sequence[Event]):
         for block, earliest_later_time in zip(self._blocks, earliest_later_times, strict=True):
             waiting += self._read(block)
             waiting.sort(key=_time)
-            count = bisect_right(waiting, earliest_later_time, key=_time)
-            yield from waiting[:count]
-            del waiting[:count]
+            ready_count = bisect_right(waiting, earliest_later_time, key=_time)
+            yield from waiting[:ready_count]
+            del waiting[:ready_count]
 
-    def time_before(self, until: float, count: int) -> float:
-        """Return a time that is about `count` blocks before `until`."""
+    def time_before(self, until: float, block_count: int) -> float:
+        """Return a time that is about `block_count` blocks before `until`, or minus infinity if there are no more."""
         block_starts = [block.first for block in self._blocks if block.first <= until]
-        return block_starts[-count] if len(block_starts) > count else -math.inf
+        return block_starts[-block_count] if len(block_starts) > block_count else -math.inf
 
-    def begin_of_last(self, count: int, seconds: float) -> float:
-        """Return a time after which about `count` periods of this length have events; minus infinity if all events
-        need fewer."""
-        periods = 0.0
+    def begin_of_last(self, periods_max: int, period_seconds: float) -> float:
+        """Return the time from which the rest of the journal fills about `periods_max` periods with events; minus
+        infinity if the whole journal fills no more than that.
+
+        A replay has a limited number of frames with messages, each for one period, and spends them on the journal's
+        end. With busy blocks for 0-10 s, 10-20 s and 20-30 s, 25 periods of 1 s suffice for the last two: the result
+        is 10. The last block is always included.
+        """
+        filled_periods = 0.0
         begin = math.inf
         for block in reversed(self._blocks):
-            periods += min(block.event_count, max(0.0, min(block.last, begin, self._until) - block.first) / seconds)
-            if periods > count and begin < math.inf:
+            uncounted_until = min(block.last, begin, self._until)  # blocks may overlap in time
+            block_seconds = max(0.0, uncounted_until - block.first)
+            # An event fills only one period, however long its block lasts.
+            filled_periods += min(block.event_count, block_seconds / period_seconds)
+            includes_a_block = begin < math.inf
+            if filled_periods > periods_max and includes_a_block:
                 return begin
             begin = min(begin, block.first)
         return -math.inf
 
-    def time_after(self, since: float, count: int) -> float:
-        """Return a time that is about `count` events after `since`, or infinity if there are fewer."""
+    def time_after(self, since: float, event_count: int) -> float:
+        """Return a time that is about `event_count` events after `since`, or infinity if there are fewer."""
+        remaining_events = event_count
         for block in self._blocks:
             if block.first >= since:
-                count -= block.event_count
-                if count < 0:
+                remaining_events -= block.event_count
+                if remaining_events < 0:
                     return block.last
         return math.inf
 
@@ -211,17 +221,19 @@ class StoredEvents(Sequence[Event]):
             if index in nearby_indexes:
                 events += self._read(block)
             else:
-                last_receipts = [
-                    receipt
-                    for offset, receipt in self._last_receipts.values()
-                    if offset == block.offset and receipt not in block.events_in_memory
-                ]
-                events += self._within_period(
-                    sorted([*block.events_in_memory, *last_receipts], key=_time)
-                    if last_receipts
-                    else block.events_in_memory
-                )
+                events += self._within_period(self._known_without_reading(block))
         return events
+
+    def _known_without_reading(self, block: _Block) -> list[Event]:
+        """Return a block's events in memory, and those of its receipts that are the last of their lane."""
+        last_receipts = [
+            receipt
+            for offset, receipt in self._last_receipts.values()
+            if offset == block.offset and receipt not in block.events_in_memory
+        ]
+        if not last_receipts:
+            return block.events_in_memory
+        return sorted([*block.events_in_memory, *last_receipts], key=_time)
 
     def _covers(self, block: _Block) -> bool:
         """Whether the whole block lies within the period of this view."""

@@ -14,6 +14,10 @@ How names work, as the model here has it:
   new owner cannot read the earlier private messages, and an earlier holder takes the name back with `protect`.
 
 The *contested* names are the few that all rivals use.
+
+Two fields of other modules are easy to misread. `operation.code` is no secret, but the status of a reply, such as "ok".
+`command.text` is the hash of the code in `protect`, `claim` and the decision `code`. In a message it is the message's
+text, which is unique here and so leads back to the client's operation.
 """
 
 from __future__ import annotations
@@ -38,6 +42,10 @@ CODES = ("aaa2-aaa2-aaa2-aaa2", "bbb3-bbb3-bbb3-bbb3", "ccc4-ccc4-ccc4-ccc4")
 """Each code stands for one person."""
 REQUEST_SECONDS = 900
 """A request for a name expires after this many seconds, as the manual says."""
+_USER_WINDOW = 2
+"""Maximum requests that a rival has open at once."""
+_TEACHER_WINDOW = 1
+"""The same for the teacher."""
 
 
 class Rivals(SessionClient):
@@ -46,14 +54,16 @@ class Rivals(SessionClient):
 
     def __init__(self, cluster: Cluster, name: str, source: str, latest_by_name: dict[str, Operation]) -> None:
         """`latest_by_name` is shared by all rivals. It has the latest successful `protect` or `claim` for each name."""
-        super().__init__(cluster, name, 1 if source == TEACHER else 2, source)
+        window = _TEACHER_WINDOW if source == TEACHER else _USER_WINDOW
+        super().__init__(cluster, name, window, source)
         self._latest_by_name = latest_by_name
 
     def _draw(self) -> Request:
         """Return a random request. An item that is repeated in a list of choices is more likely."""
         choice = self._random.choice
         unique_text = f"{self.name}.{len(self.operations)}"
-        for operation in self.operations[-2:]:
+        recent_operations = self.operations[-_USER_WINDOW:]  # these may have ended since the previous draw
+        for operation in recent_operations:
             if operation.code == "ok" and operation.service in ("protect", "claim"):
                 self._latest_by_name[operation.data["user"]] = operation
         user = choice(CONTESTED)
@@ -147,11 +157,13 @@ class _ContestedName:
         """The hash of the owner's code; empty if the name is free."""
         return self.holders[-1].code_hash if self.holders else ""
 
-    def codes(self) -> list[str]:
+    def holder_hashes(self) -> list[str]:
         return [holder.code_hash for holder in self.holders]
 
     def open_claims(self, time: float) -> dict[str, _Claim]:
-        return {code: claim for code, claim in self.claims.items() if abs(time - claim.time) <= REQUEST_SECONDS}
+        return {
+            code_hash: claim for code_hash, claim in self.claims.items() if abs(time - claim.time) <= REQUEST_SECONDS
+        }
 
     def protect(self, code_hash: str) -> bool:
         """Give a free name to this code, or give it back to an earlier holder. Return whether the code owns it now."""
@@ -160,14 +172,14 @@ class _ContestedName:
                 self.holders = [self.former]
             else:
                 self.holders = [_Holder(code_hash)]
-        elif code_hash in self.codes():
-            del self.holders[self.codes().index(code_hash) + 1 :]
+        elif code_hash in self.holder_hashes():
+            del self.holders[self.holder_hashes().index(code_hash) + 1 :]
         return self.owner == code_hash
 
     def admit(self, time: float) -> None:
         """Admit the claimant, if there is exactly one, who is not a holder yet, and the owner is away."""
         match list(self.open_claims(time).items()):
-            case [(code_hash, claim)] if not claim.is_owner_here and code_hash not in self.codes():
+            case [(code_hash, claim)] if not claim.is_owner_here and code_hash not in self.holder_hashes():
                 self.holders.append(_Holder(code_hash))
                 self.claims = {}
 
@@ -208,7 +220,7 @@ class _ChatWithNames(ChatModel):
         if isinstance(command, ModerateCommand) and command.action == "confirm":
             name = self._names[command.target]
             claims = name.open_claims(self._entries[index].time)
-            code_hash = next((code for code, claim in claims.items() if claim.digits == command.number), "")
+            code_hash = next((claimant for claimant, claim in claims.items() if claim.digits == command.number), "")
             if code_hash:
                 name.confirm(code_hash)
             return code_hash != ""
@@ -222,7 +234,8 @@ class _ChatWithNames(ChatModel):
             return False
         for contested_name in self._names.values():
             contested_name.claims = contested_name.open_claims(time)
-        claim = name.claims.setdefault(command.text, _Claim(time))
+        code_hash = command.text
+        claim = name.claims.setdefault(code_hash, _Claim(time))
         claim.time = time
         claim.digits = self._digits.get(index, claim.digits)
         return True
@@ -236,7 +249,7 @@ class _ChatWithNames(ChatModel):
         name = self._names[command.user]
         for claim in name.claims.values():
             claim.is_owner_here = True
-        is_owner = name.protect(command.text) if command.kind == "protect" else self._is_of_owner(command)
+        is_owner = name.protect(code_hash=command.text) if command.kind == "protect" else self._is_of_owner(command)
         if not is_owner:
             return "without the code of the name's owner"
         return self._deliver(index, command) if command.kind == "message" else ""
@@ -249,7 +262,7 @@ class _ChatWithNames(ChatModel):
             if command.action == "admit":
                 name.admit(self._entries[index].time)
             elif command.action == "code" and command.target == user:
-                name.confirm(command.text)
+                name.confirm(code_hash=command.text)
             elif command.action == "free_all" or (command.action == "free" and command.target == user):
                 name.free()
 
@@ -258,28 +271,32 @@ class _ChatWithNames(ChatModel):
         string: a sender who asked for a warning must be refused if the owner is only admitted, and new to this
         sender."""
         holders = self._names[command.target].holders
-        is_new_to_sender = len(holders) > 1 and command.user not in {command.target, *holders[-1].senders}
+        is_owner_only_admitted = len(holders) > 1
+        is_new_to_sender = is_owner_only_admitted and command.user not in {command.target, *holders[-1].senders}
         for holder in holders:
             self.private.add(index)
             holder.mail.add(index)
             holder.senders.add(command.user)
-        return (
-            "without a warning to its sender"
-            if is_new_to_sender and self._operations_by_text[command.text].data["warn"]
-            else ""
-        )
+        if is_new_to_sender and self._operations_by_text[command.text].data["warn"]:
+            return "without a warning to its sender"
+        return ""
 
     def explains(self, index: int, operation: Operation) -> bool:
         """Whether the reply to an operation is right, if it names the log index that was executed last."""
-        if operation.service != "history":
-            return (operation.code == "ok") == (index in self.executed)
+        has_succeeded = operation.code == "ok"
+        is_write = operation.service != "history"
+        if is_write:  # it succeeds exactly if its entry had an effect
+            return has_succeeded == (index in self.executed)
         name = self._names[operation.data["user"]]
         code_hash = _code_hash_of(operation)
         if code_hash != name.owner:
-            refusal = "name_admitted" if code_hash in name.codes() else "name_protected"
+            # A read with the wrong code is refused, and the rule says why: the name has gone from this holder to an
+            # admitted claimant, it belongs to somebody else, or it has no owner and so no code.
+            refusal = "name_admitted" if code_hash in name.holder_hashes() else "name_protected"
             return operation.answer.get("rule") == (refusal if name.owner else "name_freed")
-        if operation.code != "ok":
+        if not has_succeeded:  # a read with the right code fails only if the user does not exist
             return operation.data["user"] not in self.users
+        # A successful read has `PRIVATE` instead of the text of exactly those messages that the reader may not see.
         unreadable_indexes = self.private - (name.holders[-1].mail if name.holders else set())
         rows = [row for row in operation.answer["messages"] if row["message"] != HIDDEN]
         return all((row["message"] == PRIVATE) == (row["index"] in unreadable_indexes) for row in rows)

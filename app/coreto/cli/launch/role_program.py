@@ -21,6 +21,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from datetime import datetime
 from functools import partial
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -74,6 +75,18 @@ StartupNotice = Callable[[Worker], str]
 """Returns the text that is printed when a role is ready."""
 
 
+class _WatchedAddress(NamedTuple):
+    """The address of this computer that `HostMonitor` watches for changes."""
+
+    host: str
+    can_rebind: bool
+    """Whether the role can go on at a new address."""
+
+
+_NOTHING_TO_WATCH = _WatchedAddress(LOOPBACK, can_rebind=False)
+"""`HostMonitor` does not watch a loopback address, which never changes."""
+
+
 def run_role(
     config: RoleConfig,
     options: RoleOptions,
@@ -92,7 +105,8 @@ def run_role(
     if options.steered:
         return run_as_child(config, options, ParentPipes())
     folder = config.folder if isinstance(config, ServerConfig | ReferenceConfig) else None
-    monitor = HostMonitor(options.command, folder, *_address_to_watch(config, options))
+    watched = _address_to_watch(config, options)
+    monitor = HostMonitor(options.command, folder, watched.host, follows=watched.can_rebind)
     if follower is None or folder is None:
         program = _StandaloneRole(config, startup_notice, monitor)
     else:
@@ -115,17 +129,14 @@ def _run(program: _RoleProgram, options: RoleOptions) -> int:
         return program.run(sink)
 
 
-def _address_to_watch(config: RoleConfig, options: RoleOptions) -> tuple[str, bool]:
-    """Return which address of this computer to watch for changes, and whether the role can bind to a new address.
-
-    If there is nothing to watch, return loopback.
-    """
+def _address_to_watch(config: RoleConfig, options: RoleOptions) -> _WatchedAddress:
+    """Return which address of this computer to watch. A role that binds only to loopback has none to watch."""
     host = next((host_of(address) for address in config.binds if not is_loopback(host_of(address))), LOOPBACK)
-    if options.advertise:
-        return LOOPBACK, False
+    if options.advertise:  # the user has chosen the address that others are told
+        return _NOTHING_TO_WATCH
     if host in EVERY_INTERFACE:
-        return own_host(INTERNET), True
-    return host, isinstance(config, ServerConfig)
+        return _WatchedAddress(own_host(INTERNET), can_rebind=True)
+    return _WatchedAddress(host, can_rebind=isinstance(config, ServerConfig))
 
 
 def _at_current_address(config: RoleConfig) -> RoleConfig:
@@ -140,7 +151,15 @@ def _at_current_address(config: RoleConfig) -> RoleConfig:
 
 
 class _RoleProgram:
-    """Runs a role until it is stopped. The subclasses decide where the role's events go."""
+    """Runs a role until it is stopped. The subclasses decide where the role's events go.
+
+    `run` creates four more attributes, in this order, because it also shuts down what they hold:
+
+        `_context`        the ZeroMQ context
+        `_zap_handler`    authenticates connections; None if the cluster has no key
+        `_all_sinks`      passes each event to the result of `make_sink`, and to the journal
+        `_role`           the role's thread
+    """
 
     def __init__(self, config: RoleConfig) -> None:
         self._config = config
@@ -230,7 +249,10 @@ class _RoleProgram:
 
 
 class _StandaloneRole(_RoleProgram):
-    """A role that the user started directly; it prints its events."""
+    """A role that the user started directly; it prints its events.
+
+    `on_ready` creates `_recorder`, which records the changes on this computer as events of the role.
+    """
 
     def __init__(self, config: RoleConfig, startup_notice: StartupNotice, monitor: HostMonitor) -> None:
         super().__init__(config)
@@ -278,7 +300,11 @@ class _StandaloneRole(_RoleProgram):
 
 class _JoinedServer(_StandaloneRole):
     """A server that joined a running `coreto up`. It sends its events to that process, which can inject faults into the
-    server."""
+    server.
+
+    `make_sink` creates `_reporting`, the thread that sends the events and receives the launcher's commands. It needs
+    the ZeroMQ context, which does not exist before `run`.
+    """
 
     def __init__(
         self,
@@ -305,9 +331,9 @@ class _JoinedServer(_StandaloneRole):
         )
         self._reporting.on_contact = self._print_contact_notice
         self._reporting.on_alone = self._on_launcher_lost
-        return fan_out(self._print_notice, self._keep_join_code_if_admitted, self._reporting.record)
+        return fan_out(self._print_notice_if_useful, self._keep_join_code_if_admitted, self._reporting.record)
 
-    def _print_notice(self, event: Event) -> None:
+    def _print_notice_if_useful(self, event: Event) -> None:
         is_useless = isinstance(event, VoterMissing) and self._has_lost_first_machine  # nobody can type its advice
         if not is_useless:
             _print_notice(event)
@@ -318,9 +344,8 @@ class _JoinedServer(_StandaloneRole):
         return self._reporting.is_alone and bool(self._follower_driver.teacher)
 
     def _on_launcher_lost(self) -> None:
-        if self._was_stopped_by_command or isinstance(
-            self._role.failure, KilledError
-        ):  # nobody is left to type /restart
+        waits_for_restart = self._was_stopped_by_command or isinstance(self._role.failure, KilledError)
+        if waits_for_restart:  # nobody is left to type /restart
             self._restart_requested.set()
         if self._has_lost_first_machine:
             _print_with_time(
@@ -387,6 +412,9 @@ class _JoinedServer(_StandaloneRole):
         return DONE if isinstance(error, KilledError) else super()._on_failure(role, error)
 
     def with_hooks(self, hooks: RoleHooks) -> RoleHooks:
+        """`on_mark` confirms a `Mark`: a numbered command by which the launcher learns that all its earlier commands
+        have been carried out. `on_teacher` gets a *call*: a machine with the teacher's key says that it is the first
+        machine now."""
         return hooks._replace(on_mark=self._reporting.report_mark, on_teacher=self._follower_driver.on_call)
 
     def _on_command(self, command: bytes) -> None:
@@ -443,6 +471,8 @@ class _ChildRole(_RoleProgram):
         self._parent = parent
 
     def with_hooks(self, hooks: RoleHooks) -> RoleHooks:
+        """`on_abort` is called when the role is killed, and ends the whole process. `on_mark` confirms a `Mark`:
+        `ChildMarked` tells the parent that all its commands before that one have been carried out."""
         return hooks._replace(
             on_abort=_kill_this_process, on_mark=lambda number: self._parent.report(ChildMarked(number))
         )

@@ -44,13 +44,22 @@ class ClusterFormation:
         return cluster_id_of(self._initial_voters) if replica in self._initial_voters else ""
 
     def reply_if_occupied(self, replica: str, now: float) -> dict[str, Any] | None:
-        """If another cluster is served, return the reply that tells the server to wait or to give up; else None."""
+        """If another cluster is served, return the reply that tells the server to wait or to give up; else None.
+
+        A reference serves one cluster at a time. The servers that want to form a new one count as a second cluster,
+        which waits until the served one has fallen silent (see `ServedCluster`).
+        """
         if replica in self._initial_voters:
             return None
-        if self._served.on_waiting_heartbeat(_UNFORMED_CLUSTER, now, was_served=not self._initial_voters):
+        # If a cluster was formed here, its servers get time to come back after a restart of the reference. If none was,
+        # there is no such wait: `was_served` skips it.
+        has_formed_no_cluster = not self._initial_voters
+        is_wait_over = self._served.on_waiting_heartbeat(_UNFORMED_CLUSTER, now, was_served=has_formed_no_cluster)
+        if is_wait_over:
             return None
         if self._served.must_stop(_UNFORMED_CLUSTER):
             return {"status": "OK", "genesis": []}  # the server is not among the voters
+        # `waiting` makes the server ask again. Nobody is counted in during this wait, so the 1 is this server alone.
         return {"status": "OK", "waiting": 1}
 
     def add_server(self, request: RankRequest, now: float) -> dict[str, Any]:
@@ -65,7 +74,7 @@ class ClusterFormation:
     def _form_cluster(self, now: float) -> None:
         """Make the waiting servers the initial voters of a new cluster."""
         for replica in self._initial_voters:
-            self._store(TableWrite("genesis", (replica,), None))
+            self._store(TableWrite("genesis", (replica,), None))  # deletes the row
         self._initial_voters = {replica: name for name, replica in self._waiting.items()}
         self._waiting = {}
         for replica, name in self._initial_voters.items():

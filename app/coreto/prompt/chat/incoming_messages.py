@@ -7,6 +7,10 @@ An *arrival* is a message, or the news that a channel was renamed, removed or gi
 While the user is *entering* a conversation, its arrivals wait in `_held_back`, so that they appear after its history. A
 *conversation* is a channel, or `@` and the other user's name. A message's `seq` is its number in its channel, and its
 `index` the position in the servers' log. It is *confirmed* if the servers are known to have stored it.
+
+"Topic" has two meanings. In `message.topic` and `follows`, it is the publish-subscribe topic: the channel, or the
+recipient of a direct message. In `own_topic`, `topic_sentence` and the notices, it is the line that says what a channel
+is about.
 """
 
 from __future__ import annotations
@@ -172,7 +176,7 @@ class Arrivals:
     def drop(self, channel: str) -> None:
         """Forget a channel that no longer has this name. Unlike `leave`, tell neither the servers nor the inbox: the
         name may belong to another channel by now."""
-        self._session.read_sync.rename(channel, "")
+        self._session.read_sync.forget(channel)
         self._last_indexes.pop(channel, None)
         with self._session.known_names_lock:
             channels = tuple(name for name in self._session.known_names.channels if name != channel)
@@ -186,34 +190,40 @@ class Arrivals:
         if self.entering in (conversation, message.topic):
             self._held_back.append(message)
             return None
-        if not self._session.follows(message.topic, direct=message.direct) or not self._is_new(message, conversation):
-            return None  # arrived while the user was leaving, or was shown already
+        if not self._session.follows(message.topic, direct=message.direct):
+            return None  # it arrived while the user was leaving
+        is_first_arrival = self._record_arrival(message, conversation)
+        if not is_first_arrival:
+            return None  # it was shown already
         self._last_seqs[conversation] = max(self._last_seqs.get(conversation, 0), message.seq or 0)
         if message.user in self._session.ignored:
             return None
         session = self._session
         is_by_user = message.user == session.user and message.confirmed
-        # True: sent at this prompt. None: sent here, and already shown. False: by somebody else, or from another
-        # prompt.
-        was_sent_here: bool | None = False
+        # The user may also write at another prompt. A message that was sent at this one is shown only once: either it
+        # has waited for this arrival, or it is on the screen already.
+        is_awaited_own = False
+        is_already_shown = False
         if is_by_user:
-            was_sent_here = session.own_messages.recognise(message.topic, message.seq or 0, message.message)
-        if was_sent_here and session.last_sent is not None:
+            recognition = session.own_messages.recognise(message.topic, message.seq or 0, message.message)
+            is_awaited_own = recognition is True
+            is_already_shown = recognition is None
+        if is_awaited_own and session.last_sent is not None:
             session.last_sent = msgspec.structs.replace(session.last_sent, clock=message.clock)
         is_mention = not is_by_user and not message.direct and mentions(message.message, session.user)
         is_for_user = is_mention or message.direct
         session.unread_counts.on_message(conversation, message.index, counts=not is_by_user, mention=is_for_user)
-        if was_sent_here is None:
-            return None  # it was shown when it was sent
-        # Messages of other conversations are only counted, unless they concern the user or all are to be shown.
-        if not (session.view.all or was_sent_here or is_for_user or conversation == session.open_conversation):
+        if is_already_shown:
             return None
-        chat_message = _as_chat_message(message, is_own=was_sent_here, mention=is_mention)
+        # Messages of other conversations are only counted, unless they concern the user or all are to be shown.
+        if not (session.view.all or is_awaited_own or is_for_user or conversation == session.open_conversation):
+            return None
+        chat_message = _as_chat_message(message, is_own=is_awaited_own, mention=is_mention)
         session.shown_messages.append(chat_message)
         return chat_message
 
-    def _is_new(self, message: ReceivedMessage, conversation: str) -> bool:
-        """Return whether a message arrives for the first time, and record that it has arrived."""
+    def _record_arrival(self, message: ReceivedMessage, conversation: str) -> bool:
+        """Record that a message has arrived, and return whether this is the first time."""
         # Numbers begin again in the next channel with the same name, but log indexes always increase.
         if not message.confirmed or not message.index:
             return True
@@ -230,7 +240,8 @@ class Arrivals:
 
 
 def topic_sentence(channel: str, topic: str, author: str) -> str:
-    """The author comes first, so that the text of a topic cannot pass for its signature."""
+    """Return the sentence that shows a channel's topic. The author comes first, so that a topic which ends in "set by
+    ana" cannot pass for hers."""
     if author:
         return _("The topic of {channel}, set by {user}, is: {topic}", channel=channel, user=author, topic=topic)
     return _("The topic of {channel} is: {topic}", channel=channel, topic=topic)

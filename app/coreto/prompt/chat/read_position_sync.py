@@ -62,6 +62,10 @@ class ReadPositionSync:
         names = (new_name if conversation == channel else conversation for conversation in self._joined)
         self._joined = tuple(name for name in names if name)
 
+    def forget(self, channel: str) -> None:
+        """Stop synchronizing a channel that is gone, without telling the servers that the user has left it."""
+        self.rename(channel, new_name="")
+
     def record_user_action(self) -> None:
         """Record that the user is active at this prompt."""
         self._last_action_at = time.monotonic()

@@ -29,6 +29,9 @@ REPLY_SECONDS = 15.0
 """Maximum wait for a reply. A server may first wait for a dead peer, and then hold an election."""
 ROUTE_PREFIX = b"checker-"
 """The beginning of the routing frame of the checker's requests."""
+_CLOCK_LIMIT = 2**31
+"""A Lamport timestamp from this value on is not adopted: later requests would overflow a program that counts in 32
+bits."""
 
 
 class RequestStyle(NamedTuple):
@@ -75,6 +78,11 @@ class RequestSender:
         self._recorder = recorder
         self._number = 0
 
+    @property
+    def _lacks_reply(self) -> bool:
+        """Whether `last_exchange` holds only the request."""
+        return len(self.last_exchange) == 1
+
     def ask(self, service: str, /, *, jump: int = 0, **data: object) -> DecodedFrame | None:
         """Send a request whose Lamport timestamp is `jump` higher than required; return the reply, or None if none
         arrives in time."""
@@ -109,8 +117,8 @@ class RequestSender:
         send(self.socket, (*route, DELIMITER, raw))
         self.is_waiting = True
         deadline = self._recorder.deadline(seconds)
-        # Until the reply is there. One more poll follows the decision to give up, so a last reply is not missed.
-        while len(self.last_exchange) == 1:
+        # One more poll follows the decision to give up, so a last reply is not missed.
+        while self._lacks_reply:
             is_over = deadline.is_over or not self.is_alive() or is_hopeless()
             self.socket.poll(int(POLL_SECONDS * 1000))
             self.collect()
@@ -118,13 +126,13 @@ class RequestSender:
             if is_over:
                 break
         self.is_waiting = False
-        if len(self.last_exchange) == 1:
+        if self._lacks_reply:
             return None
         self.is_fresh = False
-        reply = content_of(self.last_exchange[1].frames[-1])
+        reply_message = self.last_exchange[-1]
+        reply = content_of(reply_message.frames[-1])
         clock = number_at(reply)
-        # A huge value is not adopted: later requests would overflow a program that counts in 32 bits.
-        if clock is not None and clock < 2**31:
+        if clock is not None and clock < _CLOCK_LIMIT:
             self.clock = max(self.clock, clock)
         return reply
 
@@ -132,9 +140,10 @@ class RequestSender:
         """Take the replies that have arrived: keep the one that is awaited, and pass on those for other programs."""
         for frames in receive_all(self.socket, DRAIN_MAX):
             number = frames[0].removeprefix(ROUTE_PREFIX)
-            if self.forward and not (frames[0].startswith(ROUTE_PREFIX) and number.isdigit()):
+            has_our_route = frames[0].startswith(ROUTE_PREFIX) and number.isdigit()
+            if self.forward and not has_our_route:
                 self.forward(frames)
-            elif self.is_waiting and len(self.last_exchange) == 1 and (not self.forward or int(number) == self._number):
+            elif self.is_waiting and self._lacks_reply and (not self.forward or int(number) == self._number):
                 self.last_exchange += (self._record(frames[-1], self._number, sent=True),)
 
     def _record(self, raw: bytes, number: int, *, sent: bool) -> ProgramMessage:

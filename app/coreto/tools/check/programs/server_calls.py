@@ -15,6 +15,7 @@ The evidence of an action is `(request,)` if no reply came, and else `(request, 
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import NamedTuple
 
 from coreto.texts import _
 from coreto.tools.check.dialects import outcome_of
@@ -30,11 +31,28 @@ READY_SECONDS = 15.0
 RETRY_SECONDS = 1.0
 INVALID_REQUEST_SECONDS = 3.0
 """Maximum wait for the reply to a request that makes no sense."""
+_JUST_STARTED_FACTOR = 5
+"""That wait is this many times as long for a program that has just started."""
 BUSY_LOOP_FACTOR = 2
-"""That wait also ends when the program has used this multiple of it in processor time. A loop that fails on a stuck
-socket for ever always waits for a processor on a busy computer, so its deadline would be extended again and again."""
+"""That wait also ends when the program has used this multiple of it in processor time. A deadline is extended while
+the computer is busy, so without this limit a program in an endless loop could extend its own again and again."""
 UNANSWERED_MAX = 3
 """The check ends after this many valid requests without a reply."""
+_UNKNOWN_SERVICE = "dancar"
+"""A service that no program offers: Portuguese for "to dance"."""
+
+
+class _Failure(NamedTuple):
+    """A valid request that the program has refused or left unanswered."""
+
+    evidence: tuple[ProgramMessage, ...]
+    details: dict[str, str]
+    """`said` is the refusal, or else the last error on the screen. `ended` is why the program has exited, if so."""
+
+    @property
+    def is_unanswered(self) -> bool:
+        """Whether the evidence holds only the request."""
+        return len(self.evidence) == 1
 
 
 class ProgramCaller:
@@ -89,47 +107,49 @@ class ProgramCaller:
         original_style = sender.style
         deadline = recorder.deadline(recorder.scaled_timeout(READY_SECONDS))
         while True:
-            failure = self._attempt(service, data)
+            failure = self._failure_of_request(service, data)
             if failure is None:
                 return True
             evidence, details = failure
             if self._try_other_styles(service, data):
                 if sender.style != original_style:
-                    names = "own" if sender.style.synonyms != original_style.synonyms else ""
+                    needs_own_field_names = sender.style.synonyms != original_style.synonyms
+                    names = "own" if needs_own_field_names else ""  # a detail is a string, and an empty one means no
                     recorder.record_action("manner", evidence, service=service, names=names, **details)
                 return True
-            if len(evidence) == 1 or deadline.is_over:
+            if failure.is_unanswered or deadline.is_over:
                 break
             recorder.pause(RETRY_SECONDS)
         if is_environment_error(details["said"]):
             raise StuckError(
                 _("The program lacks something that it has in its container: {reason}", reason=details["said"])
             )
-        recorder.record_action("unanswered" if len(evidence) == 1 else "rejected", evidence, service=service, **details)
+        action = "unanswered" if failure.is_unanswered else "rejected"
+        recorder.record_action(action, evidence, service=service, **details)
         return False
 
     def send_invalid_requests(self, service: str) -> None:
         """Send requests that make no sense, and record the first one without a reply. `service` needs some fields."""
         sender = self.sender
-        for raw in (
-            sender.encode_request("dancar", {}, sender.clock),
-            sender.encode_request(service, {}, sender.clock),
-            GARBAGE,
-        ):
-            if self.ask_unspecified(raw) is None:
+        for_unknown_service = sender.encode_request(_UNKNOWN_SERVICE, {}, sender.clock)
+        without_fields = sender.encode_request(service, {}, sender.clock)
+        for raw in (for_unknown_service, without_fields, GARBAGE):
+            reply = self.ask_unspecified(raw)
+            if reply is None:
                 self._recorder.record_action("no reply to nonsense", sender.last_exchange, ended=self._exit_reason())
                 break
         self._recorder.record_action("disturbed")
 
     def ask_unspecified(self, raw: bytes) -> DecodedFrame | None:
-        """Send a request on which the assignment is silent. The rules for valid requests do not judge the reply."""
+        """Send a request on which the assignment is silent; return the reply, or None if there is none. The rules for
+        valid requests do not judge the reply."""
         if not self.is_alive:
             self.restart()
         since = self._recorder.now
         program = self.program
         assert program is not None
         seconds = (
-            self._recorder.extended_timeout(INVALID_REQUEST_SECONDS * 5)
+            self._recorder.extended_timeout(INVALID_REQUEST_SECONDS * _JUST_STARTED_FACTOR)
             if self.sender.is_fresh
             else INVALID_REQUEST_SECONDS
         )
@@ -140,10 +160,8 @@ class ProgramCaller:
         self._recorder.mark_excused(since)
         return reply
 
-    def _attempt(
-        self, service: str, data: dict[str, object]
-    ) -> tuple[tuple[ProgramMessage, ...], dict[str, str]] | None:
-        """Return None if the program accepts a request; else the messages, and what the program said."""
+    def _failure_of_request(self, service: str, data: dict[str, object]) -> _Failure | None:
+        """Send a request once, and return how it has failed; None if the program has accepted it."""
         if not self.is_alive:
             self.restart()
         since = self._recorder.now
@@ -155,7 +173,7 @@ class ProgramCaller:
         if reply is None:
             self.kill()
         self._recorder.mark_excused(since)
-        return self.sender.last_exchange, {"said": error_text, "ended": exit_reason}
+        return _Failure(self.sender.last_exchange, {"said": error_text, "ended": exit_reason})
 
     def _try_other_styles(self, service: str, data: dict[str, object]) -> bool:
         """Return whether the program accepts a request in any other style; keep that style only if it is needed."""
@@ -163,11 +181,15 @@ class ProgramCaller:
         original_style = sender.style
         for style in original_style.alternatives():
             sender.style = style
-            if self._attempt(service, data) is None:
+            is_accepted = self._failure_of_request(service, data) is None
+            if is_accepted:
                 sender.style = original_style  # the program may simply have become ready
-                # A name that was just accepted may be refused as taken, so the second try has a new one.
-                fresh_data = {key: f"{value}b" if len(data) == 1 else value for key, value in data.items()}
-                sender.style = original_style if self._attempt(service, fresh_data) is None else style
+                # A name that was just accepted may be refused as taken, so the second try has a new one: "ana"
+                # becomes "anab". The requests that register a name (login, channel, rank) have no other field.
+                registers_name = len(data) == 1
+                fresh_data = {key: f"{value}b" if registers_name else value for key, value in data.items()}
+                accepts_original_style = self._failure_of_request(service, fresh_data) is None
+                sender.style = original_style if accepts_original_style else style
                 return True
         sender.style = original_style
         return False

@@ -1,8 +1,11 @@
 """Writes reports as HTML: a verdict, the report on a program or a system, a group, and the table of a class.
 
-A *card* is the HTML of one verdict. A verdict's `checked` is set if the teacher has overruled the check; it is then
-marked with `*`. The *reading* is the table of what the check takes each kind of a group's messages for. The *tap*
-decodes a system's traffic, and has findings of its own.
+A *card* is the HTML of one verdict. A verdict that the teacher has decided is marked with `*`. The *reading* is the
+table of what the check takes each kind of a group's messages for. The *tap* decodes a system's traffic, and has
+findings of its own.
+
+A group has a report on each of its single programs (`group.reports`), and may have one on its whole *system* of
+containers (`group.system`). `group.every_report()` returns both kinds.
 """
 
 from __future__ import annotations
@@ -34,6 +37,8 @@ from coreto.tools.check.rules.rule import MARKS, RESULTS, AnyVerdict
 from coreto.tools.check.system.report import ReadingRow, SystemReport
 
 REPLAY = "replay.jsonl"
+_SYSTEM_RULE_PREFIX = "P"
+"""The rules for a whole system are P1, P2 and so on. Those for single programs have other letters."""
 _SECTIONS = (
     (N_("What to fix"), ("wrong",)),
     (N_("Worth a look, and no points are lost"), ("fragile", "differs")),
@@ -90,39 +95,50 @@ def card(
 ) -> str:
     """Return a verdict with its cause, its evidence, its picture and its fix. `form` is HTML for its end, and `embed`
     turns an SVG document into HTML."""
+    explanation = _explanation(verdict, report)
+    picture = picture_of_verdict(verdict, report) if report else ""
+    figure = f"<figure>{embed(picture)}</figure>" if picture else ""
+    is_open = verdict.result != "ok" or _is_decided_by_teacher(verdict)
+    mark_and_rule = tag("b", f"{_mark(verdict)} {verdict.rule}")
+    return (
+        f'<details class="{_css_class(verdict)}"{" open" if is_open else ""}{attributes}>'
+        f"<summary>{mark_and_rule} {escape(headline(verdict))}{tag('span', verdict.part, 'soft')}</summary>"
+        f'<div class="sides"><div>{explanation}</div>{figure}</div>{form}</details>'
+    )
+
+
+def _explanation(verdict: AnyVerdict, report: Report | None) -> str:
+    """Return the paragraphs of a card: the teacher's decision, the cause, the failed rules on which this one depends,
+    what the assignment demands, hints, an example and the evidence. Empty ones are left out."""
     rule = EVERY_RULE[verdict.rule]
     paragraphs = [
         tag("p", decision_sentence(verdict), "teacher"),
         tag("p", verdict.remark and f"“{verdict.remark}”", "teacher remark"),
     ]
-    needed_verdicts = (
-        [needed_verdict for needed_verdict in report.verdicts if needed_verdict.rule in verdict.needs] if report else []
-    )
-    paragraphs += [
-        tag("p", verdict.cause),
-        *(
-            tag("p", f"{needed_verdict.rule} ({needed_verdict.title}): {needed_verdict.cause}")
-            for needed_verdict in needed_verdicts
-        ),
-    ]
+    paragraphs.append(tag("p", verdict.cause))
+    if report:
+        prerequisites = [other for other in report.verdicts if other.rule in verdict.needs]
+        paragraphs += [tag("p", f"{failed.rule} ({failed.title}): {failed.cause}") for failed in prerequisites]
     paragraphs += [tag("p", verdict.demand, "soft")]
     hints = hints_for(verdict, report) if report else []
     if verdict.result in EXPLAINED_RESULTS and rule.why:
-        hints.insert(len(verdict.findings), (_("Why it matters:"), _(rule.why)))
+        after_tap_findings = len(verdict.findings)  # the hints begin with these
+        hints.insert(after_tap_findings, (_("Why it matters:"), _(rule.why)))
     paragraphs += [f"<p>{tag('b', label)} {escape(text)}</p>" for label, text in hints]
     if verdict.result in EXPLAINED_RESULTS:
         paragraphs.append(block(rule.example.splitlines()))
     if evidence := block(evidence_lines(verdict)):
         paragraphs += [tag("p", _("What the check saw:"), "soft"), evidence]
-    picture = picture_of_verdict(verdict, report) if report else ""
-    figure = f"<figure>{embed(picture)}</figure>" if picture else ""
-    is_open = verdict.result != "ok" or verdict.checked
-    number = tag("b", f"{MARKS[verdict.result]}{'*' if verdict.checked else ''} {verdict.rule}")
-    return (
-        f'<details class="{_css_class(verdict)}"{" open" if is_open else ""}{attributes}>'
-        f"<summary>{number} {escape(headline(verdict))}{tag('span', verdict.part, 'soft')}</summary>"
-        f'<div class="sides"><div>{"".join(paragraphs)}</div>{figure}</div>{form}</details>'
-    )
+    return "".join(paragraphs)
+
+
+def _is_decided_by_teacher(verdict: AnyVerdict) -> bool:
+    """When the teacher's decision replaces `result`, the check's own result is kept in `checked`."""
+    return bool(verdict.checked)
+
+
+def _mark(verdict: AnyVerdict) -> str:
+    return MARKS[verdict.result] + ("*" if _is_decided_by_teacher(verdict) else "")
 
 
 def anchored_card(verdict: AnyVerdict, report: Report | None) -> str:
@@ -156,9 +172,10 @@ def group_body(group: GroupResults, write_card: Card, *, with_untried: bool = Fa
         causes = (report.error_text, *(verdict.cause for verdict in report.verdicts))
         reported_causes += [" ".join(cause.split()) for cause in causes if cause]
     parts = [tag("p", note) for note in group.notes if not any(cause in note for cause in reported_causes)]
+    has_program_reports = bool(group.reports)  # a report on the system alone needs no heading
     for report in reports:
-        parts += [tag("h1", report.kind) if group.reports else "", *_report(report, write_card)]
-    parts += [write_card(verdict, None) for verdict in group.untried if with_untried or verdict.checked]
+        parts += [tag("h1", report.kind) if has_program_reports else "", *_report(report, write_card)]
+    parts += [write_card(verdict, None) for verdict in group.untried if with_untried or _is_decided_by_teacher(verdict)]
     return "".join(parts)
 
 
@@ -185,10 +202,15 @@ def reading_table(rows: Iterable[ReadingRow], correction: Callable[[ReadingRow],
         f"<td>{tag('code', reading.example_of(row))}"
         f"<td>{tag('b', reading.meaning_text(row, row.meaning))} {tag('div', _(reading.BASES[row.basis]), 'soft')}"
         f"<td>{correction(row)}"
-        for row in sorted(rows, key=lambda row: row.basis == "shown")
+        for row in sorted(rows, key=_is_proven_by_behaviour)
     ]
     table = f"<table><thead><tr>{''.join(tag('th', head) for head in heads)}<tbody>{''.join(lines)}</table>"
     return f'<div class="reading" tabindex="0">{table}</div>'
+
+
+def _is_proven_by_behaviour(row: ReadingRow) -> bool:
+    """Whether the system's behaviour has shown the row's meaning. Others are guessed, unknown or set by hand."""
+    return row.basis == "shown"
 
 
 def group_corrections(report: SystemReport) -> str:
@@ -243,11 +265,12 @@ def class_table(groups: Sequence[GroupResults], weights: tables.Weights, link: C
     """Return the points and results of all groups. Programs and systems get a table each, so that both fit a laptop's
     screen. `link` gives the address of a group's page, or an empty string."""
     rules = tables.rules_in(groups)
-    of_systems = [rule for rule in rules if rule.startswith("P")]
+    of_systems = [rule for rule in rules if rule.startswith(_SYSTEM_RULE_PREFIX)]
     of_programs = [rule for rule in rules if rule not in of_systems]
     parts = [_table(groups, of_systems or of_programs, weights, link)]
     if of_systems and of_programs:
-        parts.append(_table([group for group in groups if group.reports], of_programs, weights, link))
+        groups_with_programs = [group for group in groups if group.reports]
+        parts.append(_table(groups_with_programs, of_programs, weights, link))
     legend = "".join(tag("li", line) for line in (*tables.legend(groups), _(PROPOSAL)))
     return f'{"".join(parts)}<ul class="legend">{legend}</ul>'
 
@@ -288,10 +311,11 @@ def _cell(verdict: AnyVerdict | None, address: str) -> str:
     if verdict is None:
         return '<td class="mark">'
     hint = escape(f"{verdict.rule} {verdict.title}: {decision_sentence(verdict) or _(RESULTS[verdict.result])}")
-    mark = MARKS[verdict.result] + ("*" if verdict.checked else "")
+    mark = _mark(verdict)
     # A keyboard would need a thousand steps to get past the table.
     mark = f'<a href="{escape(address)}#{verdict.rule}" tabindex="-1">{mark}</a>' if address else mark
-    return f'<td class="mark {_css_class(verdict)}{" decided" if verdict.checked else ""}" title="{hint}">{mark}'
+    decided_class = " decided" if _is_decided_by_teacher(verdict) else ""
+    return f'<td class="mark {_css_class(verdict)}{decided_class}" title="{hint}">{mark}'
 
 
 # Elements.
