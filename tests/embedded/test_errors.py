@@ -17,10 +17,16 @@ from coreto import (
 )
 from coreto.client.chat import NetworkChat
 from coreto.core.client.session import Session
+from coreto.core.settings import Settings
 from coreto.embedded.advice import with_arguments_for_flags
 from coreto.prompt.written_files import write_parts
 from tests.embedded.programs import run_python
 from tests.support.ports import free_base_port
+
+
+def test_deadline_that_is_no_number_is_named_at_once():
+    with pytest.raises(ArgumentError, match="client_deadline"):
+        Client("localhost:1", settings=Settings(client_deadline="3"))
 
 
 def test_client_takes_a_cluster_or_an_address_without_a_scheme():

@@ -142,6 +142,7 @@ class Client:
         arguments.check_choice("timestamp", timestamp, get_args(TimestampKind))
         arguments.check_callable("name", name)
         arguments.check_type("settings", settings, Settings)
+        arguments.seconds("settings.client_deadline", settings.client_deadline)
         if context is not None:
             arguments.check_type("context", context, zmq.Context)
         self._timestamp = timestamp
