@@ -228,7 +228,7 @@ def test_crash_of_a_reading_client_makes_the_verdict_unknown(monkeypatch, soon):
     def crash(_reader):
         raise KeyError("messages")
 
-    monkeypatch.setattr("coreto.teaching.scenarios.workload.Reader._act", crash)
+    monkeypatch.setattr("coreto.teaching.scenarios.workload.Reader._repeat", crash)
     report = run(built_in("first-election", readers=1))
     assert report.verdict == "unknown"
     assert "KeyError('messages')" in report.why_unknown[0]
