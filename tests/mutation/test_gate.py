@@ -122,7 +122,7 @@ def test_only_an_unexpected_error_of_a_route_is_reported():
 )
 def test_key_opens_the_routes_up_to_its_level_and_teaches_only_on_this_computer(key, remote, rights):
     answers = [admitted(request(remote=remote, **{KEY_HEADER: key}), least) for least in ACCESS_LEVELS]
-    assert [getattr(answer, "right", answer) for answer in answers] == rights
+    assert [getattr(answer, "access_level", answer) for answer in answers] == rights
 
 
 def test_request_without_a_key_reaches_only_the_open_routes():

@@ -130,6 +130,8 @@ def test_control_file_of_a_crashed_cluster_is_treated_like_a_missing_cluster(mon
 def test_error_distinguishes_a_missing_cluster_from_one_that_does_not_answer(tmp_path, monkeypatch):
     monkeypatch.setattr("coreto.launcher.admin.control_client.INFO_TIMEOUT_MS", 50)
     folder = DataFolder(tmp_path)
+    assert folder.take()  # a killed cluster leaves both its lock file and its control file behind
+    folder.release()
     folder.control.write_text(json.dumps({"address": free_address(), "token": "t"}))
     with pytest.raises(UnreachableError, match="No running cluster is using the folder"):
         ControlClient(folder.control).info()
