@@ -154,6 +154,7 @@ class SilentCluster(ControlClient):
 def test_wait_for_a_silent_cluster_ends_soon_after_the_given_time(tmp_path, monkeypatch):
     cluster = SilentCluster(tmp_path / "control.json")
     monkeypatch.setattr(time, "monotonic", lambda: cluster.now)
+    monkeypatch.setattr("coreto.net.cancellation.sleep", lambda _seconds: None)  # it would wait on the frozen clock
     with pytest.raises(UnreachableError):
         cluster.wait_info(5.0)
     assert cluster.now == 6.0
