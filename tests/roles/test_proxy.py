@@ -137,7 +137,9 @@ def test_paused_proxy_forwards_nothing_until_it_is_resumed(proxy, publisher, sub
     assert proxy.failure is None
 
 
-def test_publications_before_and_after_a_pause_are_each_reported_once(context, launch):
+def test_publications_before_and_after_a_pause_are_each_reported_once(context, launch, monkeypatch):
+    monkeypatch.setattr("coreto.roles.libzmq_proxy.ANSWER_MS", 0)  # as on a busy machine: the counters come late
+    counts = (5, 2, 7) * 50
     events: list[Any] = []
     address = free_address()
     proxy = make_proxy(context, ["inproc://xsub"], [address], None, events.append)
@@ -149,11 +151,11 @@ def test_publications_before_and_after_a_pause_are_each_reported_once(context, l
     ):
         subscriber.subscribe(b"geral")
         assert publisher.poll(ARRIVE_MS), "the subscription arrives"
-        for count in (5, 2, 7):
+        for count in counts:
             for _ in range(count):
                 send(publisher, (b"geral", b"x"))
             heard(subscriber, count)
             proxy.pause()
             proxy.resume()
-        wait_until(lambda: sum(event.count for event in events) >= 14, "all publications are reported")
-    assert sum(event.count for event in events) == 14
+        wait_until(lambda: sum(event.count for event in events) >= sum(counts), "all publications are reported")
+    assert sum(event.count for event in events) == sum(counts)

@@ -13,6 +13,7 @@ RESUME. So a pause terminates libzmq's proxy but keeps its sockets, and a resume
 from __future__ import annotations
 
 import struct
+import threading
 from collections.abc import Callable, Sequence
 
 import zmq
@@ -41,6 +42,8 @@ REPORT_SECONDS = 0.1
 """Seconds between two reports of how many publications were sent, while there are some or somebody watches."""
 ANSWER_MS = 20
 """Maximum wait for the counters, in milliseconds."""
+PAUSE_WAIT_SECONDS = 2.0
+"""Maximum wait for libzmq's proxy to return after a pause."""
 BYTE_COUNT_RESET_SECONDS = 3600.0
 """Seconds after which the bytes from each subscriber are counted from 0 again. Until then, all subscriptions of one
 subscriber count as one message."""
@@ -128,6 +131,7 @@ class ProxyRole(Worker):
         self._tcp_relay: TcpRelay | None = None
         self._subscribers: ConnectionLimiter | None = None
         self._is_paused = False
+        self._has_paused = threading.Event()
         self._frames_of_earlier_runs = 0
         self._frames_of_this_run = 0
         """Frames that libzmq's proxy has sent to subscribers, by its latest reply."""
@@ -170,9 +174,11 @@ class ProxyRole(Worker):
         if message == STOP:
             self._stopping.set()
             self._interrupt()
-        elif message in (PAUSE, RESUME):
-            self._is_paused = message == PAUSE
-            self._interrupt()
+        elif message == PAUSE:
+            self._pause_forwarding()
+        elif message == RESUME:
+            self._is_paused = False
+            super().send_command(_STATISTICS_COMMAND)  # wakes a paused `loop`, and does not end a run
         elif isinstance(command := decode_command(message), Mark):
             self.on_mark(command.number)  # confirms that all earlier commands have been carried out
         elif isinstance(command, RecordMessages | RecordHeartbeats) and self._tcp_relay is not None:
@@ -186,8 +192,16 @@ class ProxyRole(Worker):
         if self._subscribers is not None:
             self._subscribers.close()
 
+    def _pause_forwarding(self) -> None:
+        """End the run, and wait for that. libzmq forwards between two commands, so without the wait it could still
+        send a later publication, and not count it."""
+        self._has_paused.clear()
+        self._is_paused = True
+        self._interrupt()
+        self._has_paused.wait(PAUSE_WAIT_SECONDS)
+
     def _interrupt(self) -> None:
-        """Make `loop` look whether it must pause, resume or stop."""
+        """Make `loop` look whether it must pause or stop."""
         self._count_sent_publications()  # libzmq is about to forget its counters
         super().send_command(_TERMINATE_COMMAND)
 
@@ -217,7 +231,8 @@ class ProxyRole(Worker):
     def loop(self, control: Socket) -> None:
         while not self._stopping.is_set():
             if self._is_paused:
-                control.recv()  # until `_interrupt`
+                self._has_paused.set()
+                control.recv()  # until the next command
             else:
                 zmq.proxy_steerable(self._xsub, self._xpub, None, control)  # None: no socket captures the traffic
                 send(control, [_COUNTERS_RESET])
