@@ -137,9 +137,9 @@ def test_paused_proxy_forwards_nothing_until_it_is_resumed(proxy, publisher, sub
     assert proxy.failure is None
 
 
-def test_publications_before_and_after_a_pause_are_each_reported_once(context, launch, monkeypatch):
+def test_publications_around_a_pause_are_each_reported_once(context, launch, monkeypatch):
     monkeypatch.setattr("coreto.roles.libzmq_proxy.ANSWER_MS", 0)  # as on a busy machine: the counters come late
-    counts = (5, 2, 7) * 50
+    counts = (5, 2, 7) * 30 + (3000,) * 5
     events: list[Any] = []
     address = free_address()
     proxy = make_proxy(context, ["inproc://xsub"], [address], None, events.append)
@@ -154,8 +154,8 @@ def test_publications_before_and_after_a_pause_are_each_reported_once(context, l
         for count in counts:
             for _ in range(count):
                 send(publisher, (b"geral", b"x"))
-            heard(subscriber, count)
-            proxy.pause()
+            proxy.pause()  # some are still in flight
             proxy.resume()
+            heard(subscriber, count)
         wait_until(lambda: sum(event.count for event in events) >= sum(counts), "all publications are reported")
     assert sum(event.count for event in events) == sum(counts)

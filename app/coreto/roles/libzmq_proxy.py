@@ -28,11 +28,14 @@ from coreto.roles.role import DRAIN_MAX, Role
 
 _TERMINATE_COMMAND = b"TERMINATE"
 """Makes `zmq.proxy_steerable` return."""
+_HOLD_COMMAND = b"RESUME" if zmq.zmq_version_info() == (4, 3, 5) else b"PAUSE"
+"""Stops the forwarding for the rest of a run, so that its counters are final."""
 _STATISTICS_COMMAND = b"STATISTICS"
 """Requests libzmq's counters. The reply has one frame for each."""
-_COUNTERS_RESET = b""
-"""Sent among the replies when libzmq's proxy has returned: its next run counts from 0. Version 4.3.5 also sends this
-as its reply to TERMINATE."""
+_COUNTERS_RESET = b"reset"
+"""Sent among the replies when libzmq's proxy has returned: its next run counts from 0."""
+_ACKNOWLEDGEMENT = b""
+"""The reply of version 4.3.5 to any other command than STATISTICS."""
 _COUNTER = struct.Struct("=Q")
 _FRAMES_SENT_INDEX = 6
 """The position of the counter for frames sent to subscribers."""
@@ -173,12 +176,11 @@ class ProxyRole(Worker):
         """Carry out a command in the caller's thread, because the proxy's own thread is inside libzmq."""
         if message == STOP:
             self._stopping.set()
-            self._interrupt()
+            self._end_run()
         elif message == PAUSE:
             self._pause_forwarding()
         elif message == RESUME:
-            self._is_paused = False
-            super().send_command(_STATISTICS_COMMAND)  # wakes a paused `loop`, and does not end a run
+            self._resume_forwarding()
         elif isinstance(command := decode_command(message), Mark):
             self.on_mark(command.number)  # confirms that all earlier commands have been carried out
         elif isinstance(command, RecordMessages | RecordHeartbeats) and self._tcp_relay is not None:
@@ -193,15 +195,21 @@ class ProxyRole(Worker):
             self._subscribers.close()
 
     def _pause_forwarding(self) -> None:
-        """End the run, and wait for that. libzmq forwards between two commands, so without the wait it could still
-        send a later publication, and not count it."""
-        self._has_paused.clear()
+        """End the run, and wait for that, or libzmq could still forward a later publication."""
+        if self._is_paused:
+            return
         self._is_paused = True
-        self._interrupt()
+        self._has_paused.clear()
+        self._end_run()
         self._has_paused.wait(PAUSE_WAIT_SECONDS)
 
-    def _interrupt(self) -> None:
-        """Make `loop` look whether it must pause or stop."""
+    def _resume_forwarding(self) -> None:
+        if self._is_paused:
+            self._is_paused = False
+            super().send_command(RESUME)
+
+    def _end_run(self) -> None:
+        super().send_command(_HOLD_COMMAND)  # libzmq forwards between any two commands
         self._count_sent_publications()  # libzmq is about to forget its counters
         super().send_command(_TERMINATE_COMMAND)
 
@@ -220,7 +228,7 @@ class ProxyRole(Worker):
             if reply == [_COUNTERS_RESET]:
                 self._frames_of_earlier_runs += self._frames_of_this_run
                 self._frames_of_this_run = 0
-            else:
+            elif reply != [_ACKNOWLEDGEMENT]:
                 (self._frames_of_this_run,) = _COUNTER.unpack(reply[_FRAMES_SENT_INDEX])
 
     def _guard_subscribers(self, socket: Socket, addresses: Sequence[str]) -> None:
@@ -230,11 +238,15 @@ class ProxyRole(Worker):
 
     def loop(self, control: Socket) -> None:
         while not self._stopping.is_set():
-            if self._is_paused:
-                self._has_paused.set()
-                control.recv()  # until the next command
-            else:
-                zmq.proxy_steerable(self._xsub, self._xpub, None, control)  # None: no socket captures the traffic
-                send(control, [_COUNTERS_RESET])
+            zmq.proxy_steerable(self._xsub, self._xpub, None, control)  # None: no socket captures the traffic
+            send(control, [_COUNTERS_RESET])
+            self._has_paused.set()
+            self._wait_for_resume(control)
         if self._killed.is_set():
             self.abort()
+
+    def _wait_for_resume(self, control: Socket) -> None:
+        """Return at the command to resume or to stop. Commands for libzmq's proxy are discarded."""
+        while not self._stopping.is_set():
+            if control.recv() == RESUME:
+                return
