@@ -1,4 +1,4 @@
-"""A role that is blocked in any way survives clients that flood it and vanish (architecture.md §5).
+"""A role that is slow, or blocked in any way, survives clients that flood it and vanish (architecture.md §5).
 
 The cases run in a child process, because libzmq aborts the process if one fails.
 """
@@ -13,15 +13,19 @@ import threading
 import time
 from contextlib import ExitStack
 from pathlib import Path
+from unittest.mock import Mock
 
 import msgpack
 import pytest
 import zmq
 
+from coreto.client import proxy_connection
+from coreto.client.directory import Directory
+from coreto.client.proxy_connection import ProxyConnection
 from coreto.faults.roles import SlowDisk
 from coreto.net import sockets
 from coreto.net.role_commands import encode_command
-from coreto.net.security import make_key
+from coreto.net.security import inner_address, make_key, present_key
 from coreto.net.zap_handler import ZapHandler
 from coreto.roles.broker import BrokerRole
 from coreto.roles.proxy import make_proxy
@@ -42,9 +46,10 @@ from tests.support.waiting import wait_until
 HEARTBEAT_MS = 20
 QUEUE_MESSAGES = 50
 """Both are small, so that a short flood meets libzmq's condition."""
-FLOOD_SECONDS = 0.6
-"""How long the clients stay connected; much longer than a stall needs to be noticed."""
-CASES = [
+ANSWER_SECONDS = 10
+SLOW_TURN_SECONDS = 10 * HEARTBEAT_MS / 1000
+PING = b"\x04\x07\x04PING\x00\x00"
+WITH_BACKLOG = [
     ("server", "pause"),
     ("server", "injected slow disk"),
     ("server", "stalled write"),
@@ -55,6 +60,8 @@ CASES = [
     ("proxy", "pause"),
     ("libzmq proxy", "pause"),
 ]
+WITHOUT_BACKLOG = [(kind, how) for kind in ("server", "reference", "broker") for how in ("stalled read", "slow turns")]
+CASES = WITH_BACKLOG + WITHOUT_BACKLOG
 
 
 def build_role(kind, context, key, address, folder):
@@ -85,8 +92,22 @@ class EndlessRepair:
         return []
 
 
+def delay_turns(role, seconds, release):
+    """Make each turn wait, at a place that the role does not expect. Return when the first one waits."""
+    is_waiting = threading.Event()
+
+    def wait_and_turn(ready, now, turn=role.turn):
+        is_waiting.set()
+        release.wait(seconds)
+        turn(ready, now)
+
+    role.turn = wait_and_turn
+    role.resume()  # any command causes a turn
+    wait_until(is_waiting.is_set, "the turn waits")
+
+
 def block(role, how, context, address, patch, release):
-    """Return when the role has stopped reading. A stalled write ends at `release`."""
+    """Return when the role has stopped reading, or reads slowly. A stall ends at `release`."""
     is_writing = threading.Event()
 
     def stall(*_arguments):
@@ -100,6 +121,9 @@ def block(role, how, context, address, patch, release):
 
     if how == "pause":
         role.pause()
+        return
+    if how in ("stalled read", "slow turns"):
+        delay_turns(role, SLOW_TURN_SECONDS if how == "slow turns" else None, release)
         return
     if how == "repair":
         role._phase = Repairing(EndlessRepair(), role._sockets, role._store, role._recorder)
@@ -120,17 +144,36 @@ def flood(address, socket_type, count):
     """Send `count` short messages, which a proxy takes as subscriptions. Return the plain TCP connection, whose
     `close` resets it, as the end of a killed client does."""
     host, port = address.removeprefix("tcp://").split(":")
-    connection = socket.create_connection((host, int(port)))
+    connection = socket.create_connection((host, int(port)), ANSWER_SECONDS)
     linger_format = "HH" if sys.platform == "win32" else "ii"
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack(linger_format, 1, 0))
     greeting = b"\xff" + bytes(8) + b"\x7f\x03\x01" + b"NULL".ljust(52, b"\0")
     ready = b"\x05READY\x0bSocket-Type" + len(socket_type).to_bytes(4) + socket_type
     connection.sendall(greeting + bytes([4, len(ready)]) + ready)
-    received = b""
-    while b"READY" not in received:
-        received += connection.recv(1024)
+    receive_until(connection, b"READY")
     connection.sendall(b"\x00\x02\x01x" * count)
     return connection
+
+
+def flood_with_key(context, address, key, count):
+    """Send `count` messages to a server's port for peers, whose connections have heartbeats. Return the socket."""
+    peer = context.socket(zmq.DEALER)
+    present_key(key, peer)
+    peer.sndhwm = 0
+    peer.immediate = True  # so `send` waits for the connection
+    peer.sndtimeo = ANSWER_SECONDS * 1000
+    peer.connect(inner_address(address, key))
+    for _number in range(count):
+        peer.send(b"x")
+    return peer
+
+
+def receive_until(connection, command):
+    received = b""
+    while command not in received:
+        chunk = connection.recv(1024)
+        assert chunk, "the role has closed the connection"
+        received += chunk
 
 
 def run_case(kind, how, rng):
@@ -158,12 +201,18 @@ def run_case(kind, how, rng):
         block(role, how, context, address, patch, release)
 
         socket_type = b"SUB" if "proxy" in kind else b"DEALER"
-        counts = [rng.randint(2 * QUEUE_MESSAGES, 6 * QUEUE_MESSAGES) for _ in range(rng.randint(1, 3))]
+        counts = [rng.randint(20 * QUEUE_MESSAGES, 40 * QUEUE_MESSAGES) for _ in range(rng.randint(1, 3))]
         connections = [flood(address, socket_type, count) for count in counts]
-        time.sleep(FLOOD_SECONDS)
+        if (kind, how) in WITH_BACKLOG:  # libzmq gets to a client's own heartbeat only if the queue has room
+            for connection in connections:
+                connection.sendall(PING)
+                receive_until(connection, b"PONG")
+        if kind == "server":
+            connections.append(flood_with_key(context, address, key, counts[0]))
+        time.sleep(2 * HEARTBEAT_MS / 1000)  # libzmq reads the flood
         for connection in connections:
             connection.close()
-            time.sleep(rng.uniform(3, 6) * HEARTBEAT_MS / 1000)  # heartbeats go to the broken connection
+        time.sleep(rng.uniform(4, 8) * HEARTBEAT_MS / 1000)  # heartbeats go to the broken connections
 
         assert role.is_alive()
         role.stop()
@@ -171,6 +220,25 @@ def run_case(kind, how, rng):
         assert role.join()
         assert role.failure is None
     zap_handler.stop()
+    assert sockets.end_context(context)
+
+
+def flood_idle_subscriber():
+    """A program has subscribed at the proxy of another computer, and does not read."""
+    context = sockets.make_context()
+    directory = Directory()
+    directory.latest = Mock()  # the cluster is Coreto's
+    subscriber = ProxyConnection(context, directory, QUEUE_MESSAGES)
+    with context.socket(zmq.XPUB) as proxy, pytest.MonkeyPatch.context() as patch:
+        patch.setattr(proxy_connection, "is_network_address", lambda _address: True)
+        subscriber.open(f"tcp://127.0.0.1:{proxy.bind_to_random_port('tcp://127.0.0.1')}")
+        subscriber.subscribe("")
+        assert proxy.poll(ANSWER_SECONDS * 1000), "the subscription arrives"
+        for _number in range(4 * QUEUE_MESSAGES):
+            proxy.send(b"x")
+        time.sleep(2 * HEARTBEAT_MS / 1000)  # libzmq reads the flood
+    time.sleep(8 * HEARTBEAT_MS / 1000)  # heartbeats go to the broken connection
+    subscriber.close()
     assert sockets.end_context(context)
 
 
@@ -182,13 +250,18 @@ def test_blocked_roles_survive_clients_that_flood_them_and_vanish(seed):
     assert len(child.stdout.splitlines()) == len(CASES)
 
 
+def set_with_fast_heartbeats(zmq_socket, option, value, set_option=zmq.Socket.set):
+    set_option(zmq_socket, option, min(value, HEARTBEAT_MS) if option == zmq.HEARTBEAT_IVL else value)
+
+
 def main(seed):
-    sockets.CLIENT_HEARTBEAT_MS = HEARTBEAT_MS
+    zmq.Socket.set = set_with_fast_heartbeats
     sockets.QUEUE_MESSAGES = sockets.PUBLICATIONS_QUEUE = QUEUE_MESSAGES
     rng = random.Random(seed)
     for kind, how in rng.sample(CASES, len(CASES)):
         print(f"{kind}: {how}", flush=True)
         run_case(kind, how, rng)
+    flood_idle_subscriber()
 
 
 if __name__ == "__main__":

@@ -3,6 +3,8 @@
 A pulled cable closes no connection. So ZeroMQ sends *pings* (heartbeats) to a proxy on another computer, and drops the
 connection if they are not answered in time. The timeout follows the measured round trips: with a worst round trip of
 0.5 s it must be at least 1,500 ms, and so it is 2,400 ms, twice `PING_TIMEOUT_MS`.
+
+A subscriber that may stop reading needs a limited queue, and so cannot have pings (see `net.zmtp_heartbeats`).
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ import zmq
 from coreto.client.connections import Connection
 from coreto.client.directory import Directory
 from coreto.net.security import is_network_address
-from coreto.net.sockets import PUBLICATIONS_QUEUE, AddressError, Context, Frames, Socket, receive_all
+from coreto.net.sockets import AddressError, Context, Frames, Socket, receive_all
 
 PING_TIMEOUT_MS = 1_200
 """On a fast network, a proxy on another computer counts as lost after this many milliseconds without an answer. Then
@@ -30,8 +32,8 @@ _EVENTS = zmq.EVENT_CONNECTED | zmq.EVENT_DISCONNECTED | zmq.EVENT_CONNECT_RETRI
 class ProxyConnection:
     """A SUB socket, and the topics that it subscribes to whenever it is opened. Call `update` before each `receive`."""
 
-    def __init__(self, context: Context, directory: Directory, queue_max: int = PUBLICATIONS_QUEUE) -> None:
-        """`queue_max`: the maximum of publications that wait in this process."""
+    def __init__(self, context: Context, directory: Directory, queue_max: int | None = None) -> None:
+        """`queue_max`: the maximum of publications that wait in this process, for an owner that may stop reading."""
         self._context = context
         self._directory = directory
         self._queue_max = queue_max
@@ -63,7 +65,8 @@ class ProxyConnection:
         self.close()
         ping_timeout_ms = self._ping_timeout_ms(address)
         self._connection = Connection(self._context, zmq.SUB, address, _EVENTS, ping_timeout_ms=ping_timeout_ms)
-        self._connection.socket.rcvhwm = self._queue_max
+        if self._queue_max is not None:
+            self._connection.socket.rcvhwm = self._queue_max
         for topic in self._topics:
             self._connection.socket.subscribe(topic)
         self.on_opened(self._connection)
@@ -109,7 +112,8 @@ class ProxyConnection:
         is on another computer and known to be Coreto's: some ZeroMQ libraries of other people do not answer them."""
         is_coreto_cluster = self._directory.latest is not None  # only Coreto's servers send a list of servers
         is_remote = is_network_address(address)
-        if not is_coreto_cluster or not is_remote:
+        has_limited_queue = self._queue_max is not None
+        if not is_coreto_cluster or not is_remote or has_limited_queue:
             return 0
         minimum_ms = 1000 * PING_ROUND_TRIPS * self._directory.round_trips.worst
         timeout_ms = PING_TIMEOUT_MS

@@ -1,6 +1,7 @@
 """Keeps the messages that reach a role while it does not read them: during a pause, a slow write or a repair.
 
-They cannot wait in ZeroMQ's own queue, because libzmq can abort the process while that is full (architecture.md §5).
+They should not wait in ZeroMQ's own queue. On a socket with heartbeats it has no limit (see `net.zmtp_heartbeats`). On
+a ROUTER it would fill up, and libzmq would not answer the heartbeats that a client may send (architecture.md §5).
 """
 
 from __future__ import annotations
@@ -22,11 +23,7 @@ FRAME_OVERHEAD = 128
 
 
 def needs_backlog(socket: Socket) -> bool:
-    """Whether ZeroMQ's own heartbeats may cross a socket's connections: ours, or those of any client of a ROUTER. It is
-    a heartbeat on a broken connection with a full queue that makes libzmq abort. An XPUB needs no backlog, because its
-    queue has no limit."""
-    if socket.type == zmq.XPUB:
-        return False
+    """Whether ZeroMQ's own heartbeats may cross a socket's connections: ours, or those of any client of a ROUTER."""
     return socket.type == zmq.ROUTER or bool(socket.heartbeat_ivl)
 
 

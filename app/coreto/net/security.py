@@ -39,6 +39,7 @@ import zmq
 from zmq.utils import z85
 
 from coreto.net.own_address import host_of, is_loopback
+from coreto.net.zmtp_heartbeats import enable_heartbeats
 from coreto.texts import N_, _
 
 DOMAIN = "coreto"
@@ -162,8 +163,7 @@ def inner_address(address: str, key: ClusterKey | None) -> str:
 
 
 def _replace_dead_connections(socket: zmq.Socket[bytes]) -> None:
-    socket.heartbeat_ivl = HEARTBEAT_MS
-    socket.heartbeat_timeout = CONNECTION_TIMEOUT_MS
+    enable_heartbeats(socket, HEARTBEAT_MS, CONNECTION_TIMEOUT_MS)
     socket.connect_timeout = CONNECTION_TIMEOUT_MS
 
 

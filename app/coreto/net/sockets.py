@@ -29,6 +29,7 @@ from coreto.net.own_address import host_of
 from coreto.net.security import NEEDS_KEY, ClusterKey, is_network_address, is_network_trusted, present_key, require_key
 from coreto.net.tcp_ports import BUSY_ERRORS, has_overlapping_listener
 from coreto.net.threads import ThreadGroup
+from coreto.net.zmtp_heartbeats import enable_heartbeats
 from coreto.texts import N_, ExplainedError, _
 from coreto.wire.limits import FRAME_BYTES_CLIENT, FRAME_BYTES_PEER
 
@@ -50,10 +51,9 @@ Windows then keeps the port until every peer has closed its connection too (SO_E
 HANDSHAKE_MS = 15_000
 """A connection is closed if its handshake is not complete after this many milliseconds. A handshake takes about two
 round trips, and a congested network may need 3 s for each."""
-CLIENT_HEARTBEAT_MS = 10_000
 CLIENT_TIMEOUT_MS = 30_000
-"""Milliseconds between ZeroMQ's heartbeats to a client, and after which the connection is closed if the client does not
-answer them."""
+"""The connection of a client is closed if its computer takes no data, or answers no keepalive probe, for this many
+milliseconds."""
 BACKLOG = 512
 """Maximum connections that wait to be accepted."""
 KEEPALIVE_SECONDS = 10
@@ -209,7 +209,7 @@ def connected_socket(
     `key`: the cluster's key, if the address requires it.
     `routing_id`: the id under which a ROUTER sees this connection.
     `ping_timeout_ms`: if given, send heartbeats, and close the connection if they go unanswered for this long. The
-    other end must know ZMTP 3.1.
+    other end must know ZMTP 3.1, and the incoming queue has no limit then (see `net.zmtp_heartbeats`).
     `teacher`: a second key, which only the user who runs the cluster has, to present it in place of the cluster's.
     """
     socket = context.socket(kind)
@@ -224,11 +224,9 @@ def connected_socket(
     is_client_of_other_computer = key is None and is_network_address(address)
     if is_client_of_other_computer:
         socket.connect_timeout = CONNECT_MS
-        if sys.platform != "win32":  # under Wine, a socket with this option delivers nothing
-            socket.tcp_maxrt = UNACKNOWLEDGED_MS
+        _limit_retransmissions(socket, UNACKNOWLEDGED_MS)
     if ping_timeout_ms:
-        socket.heartbeat_ivl = CABLE_PING_MS
-        socket.heartbeat_timeout = ping_timeout_ms
+        enable_heartbeats(socket, CABLE_PING_MS, ping_timeout_ms)
     monitor = socket.get_monitor_socket(monitor_events) if monitor_events else None
     try:
         socket.connect(address)
@@ -367,9 +365,8 @@ def _set_limits(socket: Socket, *, from_clients: bool) -> None:
     kind = socket.type
     queue = PUBLICATIONS_QUEUE if kind in (zmq.PUB, zmq.SUB, zmq.XPUB, zmq.XSUB) else QUEUE_MESSAGES
     socket.sndhwm = ANSWERS_QUEUE if from_clients else queue
-    # An XPUB receives subscriptions, and gets no limit (0). While the proxy is paused, a limited queue would fill up,
-    # and then libzmq can abort the process (architecture.md §5). A limit would not save memory either: a running XPUB
-    # moves all subscriptions to a list without one.
+    # An XPUB gets no limit (0), because subscribers send it heartbeats (see `net.zmtp_heartbeats`). A limit would not
+    # save memory either: a running XPUB moves all subscriptions to a list without one.
     socket.rcvhwm = 0 if kind == zmq.XPUB else queue
     socket.maxmsgsize = FRAME_BYTES_CLIENT if from_clients else FRAME_BYTES_PEER
     socket.reconnect_ivl = RECONNECT_MS
@@ -380,8 +377,13 @@ def _set_limits(socket: Socket, *, from_clients: bool) -> None:
     socket.tcp_keepalive_idle = socket.tcp_keepalive_intvl = KEEPALIVE_SECONDS
     socket.tcp_keepalive_cnt = KEEPALIVE_TRIES
     if from_clients:
-        socket.heartbeat_ivl = CLIENT_HEARTBEAT_MS
-        socket.heartbeat_timeout = CLIENT_TIMEOUT_MS
+        _limit_retransmissions(socket, CLIENT_TIMEOUT_MS)
+
+
+def _limit_retransmissions(socket: Socket, timeout_ms: int) -> None:
+    """Close a connection whose data stays unacknowledged for this long. TCP's keepalive probes only idle ones."""
+    if sys.platform != "win32":  # under Wine, a socket with this option delivers nothing
+        socket.tcp_maxrt = timeout_ms
 
 
 def _explain_bind_error(address: str, flag: str, error: zmq.ZMQError) -> AddressError:
