@@ -27,12 +27,15 @@ from coreto.launcher.offline.move_log import move_to_disk, move_to_stream
 from coreto.launcher.offline.recovery import recover, survivor
 from coreto.launcher.offline.reset import REFERENCE, chosen_folders, is_only_voter, refuse_too_few, reset
 from coreto.launcher.offline.set_aside import how_to_restore
+from coreto.launcher.program.standard_streams import read_line
 from coreto.output.control_characters import write_lines
 from coreto.store.server import BootstrapRecord
 from coreto.texts import _
 
 PROGRESS_SECONDS = 1.0
 """Seconds between two progress reports."""
+PIPED_ANSWER_SECONDS = 5.0
+"""Maximum wait for a confirmation that does not come from a terminal. A script may leave its pipe open for ever."""
 
 
 def run_data(options: argparse.Namespace) -> int:
@@ -223,7 +226,16 @@ def confirm(options: argparse.Namespace, warning: str, confirmation_word: str) -
         return
     say(warning)
     say(_("Type {word} to go on:", word=confirmation_word))
-    if sys.stdin.readline().strip() != confirmation_word:
+    try:
+        answer = sys.stdin.readline() if sys.stdin.isatty() else read_line(sys.stdin, PIPED_ANSWER_SECONDS)
+    except TimeoutError:
+        raise CommandError(
+            _(
+                "Nothing was changed: the input is not a terminal, and no answer came within {seconds} s. Use --yes.",
+                seconds=round(PIPED_ANSWER_SECONDS),
+            )
+        ) from None
+    if answer.strip() != confirmation_word:
         raise CommandError(_("Nothing was changed: type {word} when asked, or use --yes.", word=confirmation_word))
 
 

@@ -241,6 +241,14 @@ def _unbuffered(stream: TextIO) -> io.RawIOBase:
     return cast(io.RawIOBase, getattr(stream.buffer, "raw", stream.buffer))  # `python -u` has no buffer
 
 
+def read_line(stream: TextIO, seconds: float) -> str:
+    """Return the first line of an input, or raise `TimeoutError` if it has not come within `seconds`."""
+    if not isinstance(stream, io.TextIOWrapper):
+        return stream.readline()  # a text in memory, which cannot block
+    line = unless_stopped("stdin", _unbuffered(stream).readline, seconds)
+    return line.decode(stream.encoding, "replace")
+
+
 @contextmanager
 def queued_streams(*, waits_at_end: bool) -> Iterator[None]:
     """Replace the three standard streams within the block. For `waits_at_end`, see `OutputQueue.close`."""

@@ -70,10 +70,10 @@ def wait_for(future: Future[Any], seconds: float = math.inf) -> None:
     done.wait(seconds)
 
 
-def unless_stopped(name: str, work: Callable[[], Result]) -> Result:
-    """Return the result of a call that may block, or raise `StopRequested`.
+def unless_stopped(name: str, work: Callable[[], Result], seconds: float = math.inf) -> Result:
+    """Return the result of a call that may block, or raise `StopRequested`, or `TimeoutError` after `seconds`.
 
-    The call runs in a thread with this name, which is abandoned at a stop. So it must only read.
+    The call runs in a thread with this name, which is abandoned in both cases. So it must only read.
     """
     from coreto.net.threads import ThreadGroup  # this module is loaded before the signal handlers are installed
 
@@ -91,7 +91,8 @@ def unless_stopped(name: str, work: Callable[[], Result]) -> Result:
     check()
     thread = ThreadGroup()
     thread.start(name, run)
-    done.wait()
+    if not done.wait(seconds):
+        raise TimeoutError(name)
     thread.close()
     if errors:
         raise errors[0]
