@@ -18,6 +18,8 @@ PAGE_BYTES = 4096
 REPEATABLE = ("blank_disk", "reset", "damage", "reimage", "promote", "remove")
 """The steps whose work goes on in the cluster after the command has returned."""
 POLL_SECONDS = 0.02
+SAME_TARGET = 0.7
+"""The probability that a step keeps a target of the previous one, if it can."""
 SLOW_STEPS = ("lose_majority", "copy_folder", "repeat", "delay")
 """The steps that can take half a minute each. `scripts/mishaps` draws them, and the test of every commit does not."""
 
@@ -36,12 +38,24 @@ def step(weight, choices):
     return lambda perform: KINDS.setdefault(perform.__name__, Kind(weight, choices, perform))
 
 
-def draw(lab, seed, left_out=()):
-    """Choose a step. Each candidate has its own random number, so a seed rarely depends on the timing of a run."""
+def draw(lab, seed, previous, left_out=()):
+    """Choose a step. Each candidate has its own random number, so a seed rarely depends on the timing of a run.
+
+    Faults hide where two mishaps meet, so a step tends to hit a machine or server that the `previous` one has named.
+    """
     kinds = {name: kind for name, kind in KINDS.items() if name not in left_out}
     possible = {name: choices for name, kind in kinds.items() if (choices := kind.choices(lab))}
     name = min(possible, key=lambda name: random.Random(f"{seed} {name}").expovariate(KINDS[name].weight))
-    return f"{name} {min(possible[name], key=lambda words: random.Random(f'{seed} {words}').random())}".strip()
+    choices = [choice.split() for choice in possible[name]]
+    if random.Random(seed).random() < SAME_TARGET:
+        targets = (lab.machines.keys() | lab.places.keys()) & set(previous.split())
+        choices = [words for words in choices if targets.intersection(words)] or choices
+    return " ".join([name, *min(choices, key=lambda words: _lots(seed, words))])
+
+
+def _lots(seed, words):
+    """Return a random number for each word, so that a step with many variants is repeated no more than the others."""
+    return [random.Random(f"{seed} {words[: end + 1]}").random() for end in range(len(words))]
 
 
 def perform(lab, line):
@@ -72,8 +86,12 @@ def _expendable(lab):
     return [name for name in names if lab.keeps_majority([name])]
 
 
+def _without_prompt(lab):
+    return [name for name, machine in lab.machines.items() if lab.has_teacher and not machine.has_prompt]
+
+
 def _may_join(lab):
-    return [name for name, one in lab.machines.items() if lab.has_teacher and not one.runs and not one.has_prompt]
+    return [name for name in _without_prompt(lab) if not lab.machines[name].runs]
 
 
 # Every day.
@@ -117,10 +135,11 @@ def join(lab, name):
     lab.join(lab.machines[name])
 
 
-@step(1.5, _crossed(_may_join, "mistyped", "foreign"))
+@step(1.5, _crossed(_without_prompt, "mistyped", "foreign"))
 def wrong_code(lab, name, how):
     """Afterwards the machine goes on with its usual command, as if nothing had happened."""
     machine, code = lab.machines[name], make_key().code
+    machine.stop()
     former_command, former_data, before = machine.command, machine.data, machine.fingerprint()
     if not lab.join(machine, code if how == "foreign" else code[:-1]):
         return
@@ -324,8 +343,9 @@ def _pairs_of_voters(lab):
     return [" ".join(pair) for pair in itertools.combinations(sorted(lab.voters), 2)] if lab.has_teacher else []
 
 
-@step(1.5, _pairs_of_voters)
+@step(4, _pairs_of_voters)
 def delay(lab, source, target):
+    """Drawn often: it lets the next steps meet unfinished work, and any restart of the first machine ends it."""
     lab.first.type(f"/delay {source} {target} 1s")
     lab.first.has_delays = True
 

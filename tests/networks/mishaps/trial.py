@@ -28,7 +28,8 @@ def run_trial(hosts, folder, plan, seed):
             spread_votes(lab)
         for number, line in enumerate(plan[1:]):
             left_out = SLOW_STEPS if line == QUICK_STEP else ()
-            steps.append(draw(lab, f"{seed} {number}", left_out) if line in (ANY_STEP, QUICK_STEP) else line)
+            is_drawn = line in (ANY_STEP, QUICK_STEP)
+            steps.append(draw(lab, f"{seed} {number}", steps[-1], left_out) if is_drawn else line)
             transcript.append(f"--- {steps[-1]}")
             perform(lab, steps[-1])
         transcript.append("--- the end: follow the advice, give each machine one vote, and lose each in turn")
