@@ -134,3 +134,39 @@ def test_coordinator_steps_down_in_time_after_its_quorum_was_remembered():
     assert server.plays(Role.COORDINATOR)
     server.wait(DEFAULTS.quorum_timeout * 0.2)
     assert server.plays(Role.FOLLOWER)
+
+
+def test_idle_follower_answers_every_heartbeat_but_seldom_runs_its_other_timers(idle, monkeypatch):
+    election_ticks = []
+    monkeypatch.setattr(idle.node.election, "tick", election_ticks.append)
+    idle.said(AppendAccepted)
+    for _ in range(30):
+        idle.time.now += DEFAULTS.heartbeat
+        append(idle, 0)
+    assert len(idle.said(AppendAccepted)) == 30
+    assert 2 <= len(election_ticks) <= 4
+
+
+@pytest.mark.parametrize("heartbeats_before", range(3))
+def test_idle_follower_applies_an_entry_as_soon_as_a_heartbeat_commits_it(idle, heartbeats_before):
+    node, coordinator_epoch = idle.node, epoch(1, "c")
+    commit = node.log.last.index
+    append(idle)
+    unchanged = Append(epoch=coordinator_epoch, prev=node.log.last, batches=(), commit=commit, published=0, seq=1)
+    for _ in range(heartbeats_before):
+        idle.hear(from_peer("c", unchanged))
+    append(idle, 0)
+    assert node.chat.applied == commit + 1
+
+
+@pytest.mark.parametrize("extra_heartbeats", range(10))
+def test_idle_coordinator_steps_down_in_time(extra_heartbeats):
+    server = Server("c", VOTERS)
+    establish(server, "a", "b")
+    for _ in range(round(2 * DEFAULTS.idle_after / DEFAULTS.heartbeat) + extra_heartbeats):
+        server.turn(DEFAULTS.heartbeat + BRIEF)
+        acknowledge(server, "a", "b")
+    server.wait(DEFAULTS.quorum_timeout * 0.9)
+    assert server.plays(Role.COORDINATOR)
+    server.wait(DEFAULTS.quorum_timeout * 0.2)
+    assert server.plays(Role.FOLLOWER)

@@ -58,12 +58,12 @@ class Heartbeats:
         self._last_ready: Ready | None = None
         self._last_change_at = -inf
         """When READY last differed from the one before, or we had no coordinator."""
-        self._is_idle = False
+        self.is_idle = False
         """Whether `_last_change_at` is longer ago than `idle_after`."""
         self._reported_role_and_epoch: tuple[Role, Epoch] | None = None
 
     def deadline(self) -> float:
-        if self._is_idle:
+        if self.is_idle:
             return self._last_tick_at + IDLE_WAKE_INTERVALS * self._settings.heartbeat
         return min(self._next_ready_at, self._next_reference_at, self._addresses.next_list_at)
 
@@ -101,8 +101,8 @@ class Heartbeats:
         if ready != self._last_ready or not self._replica.coordinator:
             self._last_ready = ready
             self._last_change_at = now
-        self._is_idle = now > self._last_change_at + self._settings.idle_after
-        intervals = IDLE_READY_INTERVALS if self._is_idle else 1
+        self.is_idle = now > self._last_change_at + self._settings.idle_after
+        intervals = IDLE_READY_INTERVALS if self.is_idle else 1
         self._next_ready_at = now + self._settings.heartbeat * intervals
         self._outbox.send_broker(ready)
 

@@ -10,7 +10,8 @@ A server must not call an election merely because its own process was suspended 
 before it calls `tick`, and `wake` extends the timers after a long gap.
 
 Under load, most input is *routine*: it only passes entries on. A *busy* server, one that gets much of it, runs its
-timers less often (`TimerPause`). Routine input calls `_pause.on_routine`, and other input `_pause.end`.
+timers less often (`TimerPause`). Routine input calls `_pause.on_routine`, and other input `_pause.end`. An idle
+server *rests*: while nothing but the same heartbeats arrive, it skips the components that have no work.
 
 The other programs are the *broker* (also "backend"), which passes on the requests of clients, and the *reference*, the
 name server, which gives each server a *rank*: its priority in elections. The *course protocol* is what clients speak,
@@ -48,6 +49,7 @@ from coreto.core.server.handshake import HelloHandshake
 from coreto.core.server.heartbeats import Heartbeats
 from coreto.core.server.message_filter import MessageFilter
 from coreto.core.server.peer_addresses import PeerAddresses
+from coreto.core.server.repeated_heartbeats import RepeatedHeartbeats
 from coreto.core.server.request_intake import RequestIntake
 from coreto.core.server.requests import RequestTable
 from coreto.core.server.snapshot_receiver import SnapshotReceiver
@@ -116,6 +118,7 @@ class Node:
         self._scrub = TableScrub(derived_tables, self.identity.name)
         self.chat = Chat(derived_tables)
         self._pause = TimerPause(self.settings.busy_after)
+        self._repeated_heartbeats = RepeatedHeartbeats()
 
         context = Context(
             self.identity,
@@ -222,10 +225,11 @@ class Node:
         self._outbox.cause = None
         state_after = (replica.role, replica.coordinator, replica.promised, self.log.config)
         is_routine = message_type in (Append, AppendAccepted) and state_after == state_before
-        if is_routine:
-            self._pause.on_routine(now)
-        else:
+        brings_no_news = is_routine and self._heartbeats.is_idle and self._repeated_heartbeats.record(message)
+        if not is_routine:
             self._pause.end()
+        elif not brings_no_news:
+            self._pause.on_routine(now)
         return True
 
     def on_backend(self, message: BackendMessage, now: float) -> None:
@@ -356,6 +360,8 @@ class Node:
 
     def tick(self, now: float) -> None:
         """Run the timers. Call this once in each iteration, after handling the input."""
+        if self._pause.is_resting and self._continue_rest(now):
+            return
         if self._pause.skips(now):
             return
         self.replica.tick(now)
@@ -376,12 +382,41 @@ class Node:
         if self._joiner.refusal:
             self._halt(Sentence(self._joiner.refusal, {"name": self.identity.name}))
 
+    def _continue_rest(self, now: float) -> bool:
+        """Run the only timers of a resting server. Return False if the rest is over, so that all timers must run."""
+        self._pause.end_rest_if_due(now)
+        if self.replica.lacks_quorum(now):
+            self._pause.end()
+        if not self._pause.is_resting:
+            return False
+        self._scrub.tick(now)
+        self.berkeley.tick(now)
+        self._handshake.tick(now, self.replica.unresponsive_voters)
+        self._heartbeats.tick(now)
+        return True
+
+    def _begin_rest_if_idle(self, now: float) -> None:
+        """Rest, unless something is under way that needs attention in every iteration."""
+        replica = self.replica
+        has_applied_whole_log = self.chat.applied == self.log.last.index
+        if self._pause.is_on or not has_applied_whole_log or self.requests.has_pending or self.snapshot.is_active:
+            return
+        if replica.is_coordinating:
+            is_membership_stable = not self.membership.learners and not self.membership.is_replacing
+            is_settled = replica.accepts_commands and is_membership_stable and not replica.unresponsive_voters(now)
+            deadline = self._earliest_timer()
+        else:
+            is_settled = replica.has_live_coordinator(now)
+            deadline = min(self._earliest_timer(), replica.deadline())
+        if is_settled:
+            self._pause.begin_rest(now, deadline)
+
     def flush(self, now: float) -> None:
         """End the iteration: apply committed entries, write new entries, and send messages.
 
         If the attribute `unfinished` is true afterwards, call this again immediately.
 
-        New writes are always proposed first. Then there are three cases:
+        A resting server only sends its heartbeats. Any other first proposes the new writes. Then there are three cases:
 
         1. A busy follower whose state nobody waits for only writes to disk, and applies entries later.
         2. If there are new entries as well as committed ones, the new ones leave first, and the next call applies.
@@ -389,6 +424,10 @@ class Node:
         """
         self.unfinished = False
         if self._is_halted:
+            return
+        if self._pause.is_resting:
+            self.replica.flush(now)
+            self._outbox.end_iteration(has_unwritten_changes=self._write_to_disk(now))
             return
         if self._intake.pending_sessions and not self.replica.is_coordinating:
             # Another coordinator may replace these entries; the broker repeats its request.
@@ -417,6 +456,8 @@ class Node:
         self.replica.flush(now)
         self._outbox.flush_answers()
         self._outbox.end_iteration(has_unwritten_changes=self._write_to_disk(now))
+        if self._heartbeats.is_idle:
+            self._begin_rest_if_idle(now)
 
     def _replicate_before_applying(self, now: float) -> None:
         """Pass new entries on, and leave the committed ones to the next `flush`, so that both jobs overlap.
@@ -433,6 +474,7 @@ class Node:
 
     def persisted(self, number: int, now: float) -> None:
         """Continue, now that the `Persist` with this number is on disk."""
+        self._pause.is_resting = False
         self._writer.persisted(number)
         is_snapshot_installed = self.snapshot.persisted(number)
         if is_snapshot_installed:
@@ -464,14 +506,16 @@ class Node:
             if coordinator_state is None:
                 return self._pause.until
             return min(self._pause.until, coordinator_state.next_send_at())
+        earliest_timer = self._pause.rest_deadline if self._pause.is_resting else self._earliest_timer()
+        return min(self.replica.deadline(), self._heartbeats.deadline(), self.berkeley.deadline(), earliest_timer)
+
+    def _earliest_timer(self) -> float:
+        """Return the earliest deadline of the components that a resting server skips."""
         return min(
-            self.replica.deadline(),
             self.election.deadline(),
             self.requests.deadline(),
             self._joiner.deadline(),
             self._handshake.deadline(),
-            self._heartbeats.deadline(),
-            self.berkeley.deadline(),
             self._writer.deadline(),
             self.snapshot.deadline() if self.snapshot.is_active else self._indexer.deadline(),
         )
