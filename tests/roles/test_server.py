@@ -222,6 +222,7 @@ def test_new_server_reports_that_it_has_no_cluster(make, launch):
 def test_new_server_waits_for_the_reference_once_it_reaches_the_broker(make, launch, context):
     address = free_address()
     role = launch(make(born=False, broker=address))
+    role.updates_status = True
     assert role.status == {}
     with bound_socket(context, zmq.ROUTER, [address], "--backend"):
         wait_until(lambda: role.status == {"present": 0}, "it waits for the reference")

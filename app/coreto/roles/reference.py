@@ -30,7 +30,7 @@ from coreto.roles.role import DRAIN_MAX, HaltError, MachineClock, Role, Shared
 from coreto.store.database import DiskError
 from coreto.store.reference import ReferenceStore
 from coreto.wire.envelope import read
-from coreto.wire.message_head import stamp_of
+from coreto.wire.message_head import service_of, stamp_of
 from coreto.wire.message_ids import other_message_id
 from coreto.wire.names import printable
 
@@ -149,6 +149,8 @@ class ReferenceRole(Role):
             send(self._socket, (*route, body))
 
     def _record_request(self, raw: bytes) -> None:
+        if service_of(raw) in PERIODIC_SERVICES and not self.heartbeats.records_received:
+            return  # cheaper than reading the whole request
         incoming = read(raw)
         if incoming.service in PERIODIC_SERVICES and not self.heartbeats.records_received:
             return

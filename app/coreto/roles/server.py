@@ -106,6 +106,8 @@ class ServerRole(Role):
         """Whether `_report_unproven_peer` has written its one event."""
         self.status: dict[str, Any] = {}
         """The state of the server at most `STATUS_SECONDS` ago, for the program that runs this role."""
+        self.updates_status = False
+        """Whether to keep `status` up to date. The program that reads it sets this."""
         self._next_status = 0.0
         self._follow_command: Follow | None = None
         self.on_teacher: Callable[[bytes], bytes] = lambda message: b""
@@ -150,7 +152,7 @@ class ServerRole(Role):
                 self._discard_tables(self._store, tables_error)
                 self._phase = self._begin_incarnation(self._store, self._sockets)
             self._advance_if_phase_ended(self._store, self._sockets)
-            if now >= self._next_status:
+            if self.updates_status and now >= self._next_status:
                 self.status = self._phase.status(now)
                 self._next_status = now + STATUS_SECONDS
         except DamageError as error:

@@ -278,6 +278,7 @@ class _StandaloneRole(_RoleProgram):
         say(self._startup_notice(role))
         self._recorder = Recorder(role.name, self._all_sinks)
         if isinstance(role, ServerRole):
+            role.updates_status = True
             self._server_messages = ServerMessages(role.name, self._listening_ports(role.address))
 
     def _listening_ports(self, address: str) -> list[int]:

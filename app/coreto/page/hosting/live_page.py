@@ -40,10 +40,9 @@ from coreto.page.web.access_keys import KEY_HEADER, Keys
 from coreto.page.web.open_browser import open_browser
 from coreto.texts import _, language
 
-POLL_SECONDS = 0.25
-"""Seconds between two checks whether to start the page's process, or to stop."""
 SHARE_SECONDS = 10.0
 """Maximum wait until the page accepts phones."""
+WAKE_BYTES_MAX = 4096
 
 
 class LivePage:
@@ -59,8 +58,6 @@ class LivePage:
         gets them."""
         self.record = self._queue.record
         self._closed = threading.Event()
-        self._browser_expected = threading.Event()
-        """Whether a browser will connect soon."""
         self._process: ChildProcess | None = None
         self._thread = ThreadGroup(self._thread_failed)
         self._crashes = Restarts()
@@ -98,6 +95,9 @@ class LivePage:
             names=self._host_names,
         )
         self._host_and_port = f"{addresses.local_host if addresses.is_open else LOOPBACK}:{port}"
+        self._wake_sender, self._wake_receiver = socket.socketpair()
+        """A byte from one to the other ends the wait for a browser."""
+        self._wake_sender.setblocking(False)
         self._thread.start("page", self._serve)
         self.address = f"http://{self._host_and_port}/#k={self._keys.teach}"
         return self.address
@@ -105,7 +105,7 @@ class LivePage:
     def show(self, lesson: str = "") -> str:
         """Open the page in the browser on this computer, and return the address that was opened."""
         address = f"{self.address}&lesson={quote(lesson)}" if lesson else self.address
-        self._browser_expected.set()
+        self._wake()  # the page's process starts while the browser does
         open_browser(address)
         return address
 
@@ -114,11 +114,18 @@ class LivePage:
         self._closed.set()
         if not self.address:
             return
+        self._wake()
         self._thread.join(STOP_SECONDS)
         if self._process is not None:
             self._process.kill()  # it has ended already, unless it hangs
         self._thread.join(STOP_SECONDS)
         self._close_ports()
+        self._wake_sender.close()
+        self._wake_receiver.close()
+
+    def _wake(self) -> None:
+        with suppress(OSError):  # closed, or full of earlier bytes
+            self._wake_sender.send(b"!")
 
     def _close_ports(self) -> None:
         for listener in self._listeners:
@@ -160,13 +167,18 @@ class LivePage:
 
     # The thread.
 
+    def _wait_for_browser(self) -> None:
+        """Wait until a browser connects, or `_wake` is called."""
+        readable, _writable, _failed = select.select([*self._listeners, self._wake_receiver], [], [])
+        if self._wake_receiver in readable:
+            self._wake_receiver.recv(WAKE_BYTES_MAX)
+
     def _serve(self) -> None:
         """Start the page's process when a browser connects, and again after a crash."""
         while True:
-            while not self._browser_expected.is_set() and not _has_connection(self._listeners):
-                if self._closed.is_set():
-                    return
-            self._browser_expected.clear()
+            self._wait_for_browser()
+            if self._closed.is_set():
+                return
             self._cluster.record_messages()
             try:
                 error = self._run_process()
@@ -225,8 +237,3 @@ class LivePage:
             self._cluster.record_heartbeats()
         self._sent_state_events.extend(state_events)
         return [*state_events, *messages]
-
-
-def _has_connection(listeners: list[socket.socket]) -> bool:
-    """Wait up to `POLL_SECONDS` for a browser; return whether one is connecting."""
-    return bool(select.select(listeners, [], [], POLL_SECONDS)[0])

@@ -23,7 +23,9 @@ from __future__ import annotations
 
 import asyncio
 import os
+import signal
 import sys
+import threading
 import time
 from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -411,6 +413,9 @@ class TerminalPrompt:
             style=self._style,
             erase_when_done=True,
         )
+        is_told_of_resizes = hasattr(signal, "SIGWINCH") and threading.current_thread() is threading.main_thread()
+        if is_told_of_resizes:
+            prompt.app.terminal_size_polling_interval = None
         if folds_when_narrowed(os.environ):
             _find_folded_rows(prompt.app)
         return prompt
