@@ -75,6 +75,7 @@ def pytest_configure(config: pytest.Config) -> None:
         config.pluginmanager.register(SeededDelays(seed))
 
 
+@pytest.hookimpl(optionalhook=True)  # scripts/mutate runs without xdist
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
     return worker_count(only_computing=config.getoption("run") == "quick" or config.getoption("markexpr") == "compute")
 
