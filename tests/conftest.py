@@ -25,7 +25,7 @@ from tests.support.own_network import enter_own_network
 from tests.support.plain import Context, PlainClient
 from tests.support.ports import use_every_port
 from tests.support.raw import RawClient
-from tests.support.selection import QUICK, is_quick, only_computing, selects, selects_file
+from tests.support.selection import QUICK, is_quick, must_only_compute, only_computing, selects, selects_file
 from tests.support.sockets import END_SECONDS, within
 from tests.support.subscriber import Subscriber
 from tests.support.tools import MISSING, missing, require
@@ -63,6 +63,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         about = f"select the tests of tests/{run}.txt"
         parser.addoption(f"--{run}", dest="run", action="store_const", const=run, default="full", help=about)
     parser.addoption("--timing", choices=("only", "without"), help="select by the marker `timing`, in addition to -m")
+    parser.addoption("--background", choices=("only", "without"), help="select by tests/background.txt")
     parser.addoption("--delays", metavar="SEED", help="delay threads by this seed; see scripts/races")
     parser.addoption("--regenerate", action="store_true", help="rewrite app/coreto/simulator/scripts")
     parser.addoption("--failures-at-once", action="store_true", help="also print each failure when it happens")
@@ -77,14 +78,17 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.hookimpl(optionalhook=True)  # scripts/mutate runs without xdist
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
-    return worker_count(only_computing=config.getoption("run") == "quick" or config.getoption("markexpr") == "compute")
+    option = config.getoption
+    computes = option("run") == "quick" or option("markexpr") == "compute" or option("background") == "only"
+    return worker_count(only_computing=computes)
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     if not collection_path.match("test_*.py"):
         return None
     lacks_timing = config.getoption("timing") == "only" and b"mark.timing" not in collection_path.read_bytes()
-    return lacks_timing or not selects_file(config.getoption("run"), collection_path) or None
+    is_selected = selects_file(config.getoption("run"), collection_path, config.getoption("background"))
+    return lacks_timing or not is_selected or None
 
 
 @pytest.hookimpl(wrapper=True)
@@ -124,13 +128,13 @@ def pytest_collection_finish(session: pytest.Session) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_setup(item: pytest.Item) -> Generator[None, None, None]:
-    with only_computing() if is_quick(item) else nullcontext():
+    with only_computing() if must_only_compute(item) else nullcontext():
         return (yield)
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
-    with only_computing() if is_quick(item) else nullcontext():
+    with only_computing() if must_only_compute(item) else nullcontext():
         return (yield)
 
 

@@ -16,7 +16,17 @@ import zmq
 
 from tests.support.groups import GROUPS, WORKERS_MAX, group_of
 from tests.support.ports import EVERY_BASE, SPAN, share
-from tests.support.selection import DEFAULT, QUICK, RACES, RELEASE, TESTS, Listing, only_computing
+from tests.support.selection import (
+    BACKGROUND,
+    DEFAULT,
+    QUICK,
+    RACES,
+    RELEASE,
+    TESTS,
+    Listing,
+    only_computing,
+    selects_file,
+)
 
 
 def open_zmq_socket():
@@ -72,11 +82,17 @@ def test_most_specific_line_of_a_list_decides():
 
 
 def test_everything_on_the_lists_exists():
-    for entry in [*QUICK.listed, *DEFAULT.listed, *RELEASE.listed, *RACES.listed]:
+    for entry in [*QUICK.listed, *DEFAULT.listed, *RELEASE.listed, *RACES.listed, *BACKGROUND.listed]:
         file, *names = entry.partition("[")[0].split("::")
         assert (TESTS / file).exists(), entry
         for name in names:
             assert re.search(rf"(def|class) {name}\b", (TESTS / file).read_text("utf-8")), entry
+
+
+def test_every_file_runs_either_in_the_background_or_with_the_other_tests():
+    for path in TESTS.rglob("test_*.py"):
+        assert selects_file("full", path, "only") != selects_file("full", path, "without")
+    assert selects_file("full", TESTS / "simulator/test_seeds.py", "only")
 
 
 def test_every_test_that_the_ci_leaves_out_has_a_reason():

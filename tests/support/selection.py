@@ -53,8 +53,9 @@ class Listing:
         return self.has(file) or any(is_in and entry.startswith(prefix) for entry, is_in in self.listed.items())
 
 
-QUICK, DEFAULT, RELEASE, RACES = (
-    Listing((TESTS / f"{name}.txt").read_text("utf-8")) for name in ("quick", "default", "release", "races")
+QUICK, DEFAULT, RELEASE, RACES, BACKGROUND = (
+    Listing((TESTS / f"{name}.txt").read_text("utf-8"))
+    for name in ("quick", "default", "release", "races", "background")
 )
 LISTS = {"quick": [QUICK], "default": [QUICK, DEFAULT], "release": [RELEASE], "races": [RACES]}
 """The lists of each kind of run. A full run has none: it takes every test that is not kept for a release."""
@@ -64,9 +65,15 @@ def is_quick(item: pytest.Item) -> bool:
     return QUICK.has(item.nodeid) and not any(map(item.get_closest_marker, SLOW_MARKS))
 
 
-def selects_file(run, path):
+def must_only_compute(item: pytest.Item) -> bool:
+    return is_quick(item) or BACKGROUND.has(item.nodeid)
+
+
+def selects_file(run, path, background=None):
     """Whether this kind of run must import the file."""
     name = path.relative_to(TESTS).as_posix()
+    if background and (background == "only") != BACKGROUND.has(name):
+        return False
     return run == "full" or any(listing.has_part_of(name) for listing in LISTS[run])
 
 
@@ -101,5 +108,5 @@ def only_computing() -> Iterator[None]:
                 patch.setattr(owner, name, recording(action, getattr(owner, name)))
         yield
     if forbidden_actions:
-        advice = "Move it to another file, or take its file out of tests/quick.txt."
-        pytest.fail(f"This quick test {' and '.join(sorted(forbidden_actions))}. {advice}", pytrace=False)
+        advice = "Move it to another file, or take its file out of tests/quick.txt or tests/background.txt."
+        pytest.fail(f"This test {' and '.join(sorted(forbidden_actions))}. {advice}", pytrace=False)
