@@ -1,15 +1,21 @@
 """The reference on real sockets and a real file."""
 
+import sqlite3
+from contextlib import closing
+
 import msgpack
 import pytest
+import zmq
 
-from coreto.net.sockets import AddressError
+from coreto.net.sockets import AddressError, connected_socket
 from coreto.roles.reference import ReferenceRole
-from coreto.roles.role import Shared
+from coreto.roles.role import HaltError, Shared
+from coreto.store.reference import ReferenceStore
 from coreto.texts import Catalogue
 from coreto.wire.envelope import read_reply
 from tests.support.raw import RawClient
 from tests.support.sockets import free_address
+from tests.support.waiting import wait_until
 
 INSIDE = "inproc://reference"
 
@@ -172,3 +178,23 @@ def test_busy_port_raises_an_error_at_the_start(start, context, tmp_path):
     start(address)
     with pytest.raises(AddressError, match="--bind"):
         ReferenceRole(Shared(context, Catalogue("en")), [address], tmp_path / "other").start()
+
+
+def fail_like_a_disk(*_arguments):
+    raise sqlite3.OperationalError("disk I/O error")
+
+
+def test_reference_that_cannot_read_its_file_does_not_start(start, monkeypatch):
+    monkeypatch.setattr(ReferenceStore, "ranks", fail_like_a_disk)
+    with pytest.raises(HaltError, match="disk I/O error"):
+        start()
+
+
+def test_reference_that_cannot_store_a_rank_halts_without_an_answer(start, context, monkeypatch):
+    monkeypatch.setattr(ReferenceStore, "persist", fail_like_a_disk)
+    role = start()
+    with closing(connected_socket(context, zmq.DEALER, INSIDE)) as server:
+        server.send_multipart([b"", packed("rank", user="s1", address="tcp://a:1")])
+        wait_until(lambda: role.failure, "the reference halts")
+        assert isinstance(role.failure, HaltError)
+        assert not server.poll(0)

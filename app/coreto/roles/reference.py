@@ -64,7 +64,7 @@ class ReferenceRole(Role):
         self._cluster = cluster
 
     def open(self) -> None:
-        self._recorder = self._shared.recorder(self, lambda: self._registry.lamport)
+        self._recorder = self._shared.recorder(self, self._read_lamport)
         self._store = ReferenceStore(self._folder)
         self._stall_guard = StallGuard(self)
         clock = MachineClock()
@@ -175,6 +175,10 @@ class ReferenceRole(Role):
                 self._store.persist(effect)
         except DiskError as error:
             self._halt(error)
+
+    def _read_lamport(self) -> int:
+        """There is no registry yet if `open` halts."""
+        return self._registry.lamport if hasattr(self, "_registry") else 0
 
     def _halt(self, error: DiskError) -> NoReturn:
         reason = self._store.explain(error)
