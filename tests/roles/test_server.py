@@ -3,6 +3,7 @@
 import queue
 import sqlite3
 import threading
+from contextlib import closing
 
 import msgpack
 import pytest
@@ -10,18 +11,19 @@ import zmq
 
 from coreto.core.consensus.bootstrap import JOIN_TIMEOUT
 from coreto.journal.events import Halted
-from coreto.net.sockets import bound_socket
+from coreto.net.role_commands import HostChanged, encode_command
+from coreto.net.sockets import bound_socket, receive_all
 from coreto.roles.reference import ReferenceRole
 from coreto.roles.role import HaltError, Shared
 from coreto.roles.server import ServerAddresses, ServerRole
 from coreto.store.database import StoreError
-from coreto.store.server import ServerStore
+from coreto.store.server import FILE_NAME, ServerStore
 from coreto.texts import Catalogue
 from coreto.views.event_descriptions import describe_event
 from coreto.wire.envelope import read_reply
 from coreto.wire.log import Epoch
 from coreto.wire.peer import Prepare, write_peer
-from tests.support.logs import bootstrap_record
+from tests.support.logs import batches, bootstrap_record, bootstrapped_store, logged
 from tests.support.plain import PlainClient
 from tests.support.raw import RawClient
 from tests.support.sockets import free_address
@@ -227,3 +229,37 @@ def test_new_server_waits_for_the_reference_once_it_reaches_the_broker(make, lau
     with bound_socket(context, zmq.ROUTER, [address], "--backend"):
         wait_until(lambda: role.status == {"present": 0}, "it waits for the reference")
     wait_until(lambda: role.status == {}, "it has lost the broker too")
+
+
+def damage_log(folder, *voters):
+    with closing(bootstrapped_store(folder, *voters)) as store:
+        store.persist(logged(*batches(2)))
+    with closing(sqlite3.connect(folder / FILE_NAME)) as connection, connection:
+        connection.execute("UPDATE log SET chain = chain + 1")
+
+
+def test_server_that_repairs_its_log_asks_for_copies_from_its_new_address(context, launch, tmp_path):
+    damage_log(tmp_path, "s1", "s2")
+    addresses = ServerAddresses(
+        bind=["inproc://peer/s1"],
+        advertise="tcp://127.0.0.5:5601",
+        reference="inproc://reference",
+        broker="inproc://backend",
+        proxy="inproc://xsub",
+        peers={"s2": "inproc://peer/s2"},
+    )
+    with bound_socket(context, zmq.ROUTER, ["inproc://peer/s2"], "--bind") as other:
+
+        def hears_of(address):
+            return any(address in frames[-1] for frames in receive_all(other, 100))
+
+        server = launch(ServerRole("s1", Shared(context, Catalogue("en")), addresses, tmp_path, None))
+        wait_until(lambda: hears_of(b"127.0.0.5"), "it asks from its first address")
+        server.send_command(encode_command(HostChanged("127.0.0.5", "127.0.0.9")))
+        wait_until(lambda: hears_of(b"127.0.0.9"), "it asks from its new address")
+
+
+def test_only_server_with_a_damaged_log_halts(launch, make, tmp_path):
+    damage_log(tmp_path / "s1", "s1")
+    with pytest.raises(HaltError, match="damaged"):
+        launch(make(born=False))

@@ -332,6 +332,8 @@ class ServerRole(Role):
             self.address = self._sockets.address
             if isinstance(self._phase, Serving):
                 self._phase.node.change_address(self.address)
+            elif isinstance(self._phase, Repairing):
+                self._phase.repair.change_address(self.address)
 
     def _report_unproven_peer(self, sender: str, is_older: bool) -> None:
         """Report, only once, that a server was ignored because it did not prove that the same user runs it. It belongs

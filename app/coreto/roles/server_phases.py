@@ -64,7 +64,7 @@ class Repairing:
     """Repairs a server's log. `turn` may raise `DiskError`."""
 
     def __init__(self, repair: Repair, sockets: ServerSockets, store: ServerStore, recorder: Recorder) -> None:
-        self._repair = repair
+        self.repair = repair
         self._sockets = sockets
         self._store = store
         self._recorder = recorder
@@ -72,29 +72,29 @@ class Repairing:
     @property
     def must_reload(self) -> bool:
         """Whether the repair is complete, so that the server must start again from its disk."""
-        return self._repair.done
+        return self.repair.done
 
     def status(self, _now: float) -> dict[str, Any]:
         return {}
 
     def deadline(self) -> float:
-        return self._repair.deadline()
+        return self.repair.deadline()
 
     def turn(self, ready: set[Socket], now: float) -> None:
         """Request missing log entries from other servers, and write them to the disk."""
         for item in self._sockets.ports.from_peer_port():
             if isinstance(item, PeerMessage):
-                self._repair.on_peer(item, now)
+                self.repair.on_peer(item, now)
         for data in self._sockets.from_reference():
             if isinstance(data.get("list"), list):
-                self._repair.on_list(data["list"])
+                self.repair.on_list(data["list"])
         self._sockets.keep_unread()  # requests wait until the repair is over
-        self._repair.tick(now)
-        effects = list(self._repair.take(now))
+        self.repair.tick(now)
+        effects = list(self.repair.take(now))
         while effects:
             for effect in effects:
                 self._perform(effect, now)
-            effects = list(self._repair.take(now))
+            effects = list(self.repair.take(now))
 
     def _perform(self, effect: Effect, now: float) -> None:
         match effect:
@@ -107,7 +107,7 @@ class Repairing:
             case Persist(number):
                 with self._sockets.stall_guard:
                     self._store.persist(effect)
-                self._repair.persisted(number, now)
+                self.repair.persisted(number, now)
             case Report(event):
                 self._recorder.note(event)
             case _:
