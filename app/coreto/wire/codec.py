@@ -80,9 +80,7 @@ _encoder = msgspec.msgpack.Encoder()
 def _decode_msgpack(raw: bytes) -> Any:  # noqa: ANN401 -- any value may come in
     try:
         return msgpack.unpackb(raw, strict_map_key=False, unicode_errors=_ERRORS)
-    except (ValueError, TypeError, OverflowError, RecursionError, MemoryError) as error:
-        raise UndecodableError(str(error)) from None
-    except msgpack.exceptions.UnpackException as error:
+    except (ValueError, TypeError, OverflowError, RecursionError, MemoryError, msgpack.UnpackException) as error:
         raise UndecodableError(str(error)) from None
 
 
