@@ -2,6 +2,7 @@
 
 import socket
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from typing import get_args
 
@@ -12,9 +13,9 @@ import zmq
 from coreto.client import direct_requests
 from coreto.client.chat import ask_reference
 from coreto.client.direct_requests import ask_direct, publish_direct
-from coreto.client.errors import UnreachableError
+from coreto.client.errors import ProtocolError, UnreachableError
 from coreto.net.security import make_key
-from coreto.net.sockets import inner_socket
+from coreto.net.sockets import bound_socket, inner_socket
 from coreto.wire.timestamps import TimestampKind, timestamp_kind
 from tests.support.foreign import ForeignReference
 from tests.support.guarded import guarded, key
@@ -113,3 +114,13 @@ def test_request_to_a_program_with_an_old_zeromq_version_is_answered(context):
         thread.start()
         assert ask_direct(context, f"tcp://127.0.0.1:{listener.getsockname()[1]}", "clock").data["time"] == 7.5
         thread.join()
+
+
+def test_reply_that_is_no_message_is_a_protocol_error(context):
+    with bound_socket(context, zmq.REP, ["inproc://echo"], "--bind") as echo, ThreadPoolExecutor(1) as executor:
+        answer = executor.submit(ask_direct, context, "inproc://echo", "status", timeout_ms=30_000)
+        assert echo.poll(30_000)
+        echo.recv()
+        echo.send(b"World")
+        with pytest.raises(ProtocolError, match="does not use Coreto's protocol"):
+            answer.result()

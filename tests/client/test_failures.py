@@ -225,3 +225,15 @@ def test_which_listed_servers_a_client_connects_to(context, monkeypatch, address
         before = len(connections.sockets)
         connections.update_endpoint(1.0, is_idle=True)
         assert (len(connections.sockets) > before) == is_entered
+
+
+def test_owner_takes_back_a_name_that_was_given_to_another_device_and_tries_again(context, broker):
+    with ThreadPoolExecutor(1) as executor, Client(INSIDE, context=context) as client:
+        result = executor.submit(client.ask, "login", user="ana", name_code="mine")
+        asked = []
+        for answer in ({"status": "erro", "code": "refused", "rule": "name_admitted"}, *[{"status": "sucesso"}] * 2):
+            route, service, data = broker.next()
+            asked.append((service, data["user"], data["name_code"]))
+            broker.answer(route, **answer)
+        assert result.result(SECONDS)["status"] == "sucesso"
+    assert asked == [(service, "ana", "mine") for service in ("login", "protect", "login")]

@@ -178,3 +178,13 @@ def test_learner_that_the_coordinator_has_not_heard_for_a_moment_is_promoted(con
 
     monkeypatch.setattr(client, "_request_change", request_change)
     assert client.promote("s4") == ("s4", "the new members")
+
+
+def test_reference_that_lists_no_addresses_is_named_as_the_cause(context):
+    with pytest.raises(RefusedError, match="without their addresses"):
+        Membership(context, lambda: [ListedServer("s1", 1, "", coordinator=True)]).members()
+
+
+@pytest.mark.parametrize(("voters", "failures"), [((3,), 0), ((2, 1), 0), ((1, 1, 1), 1), ((1, 1, 1, 1, 1), 2)])
+def test_computers_that_may_fail_are_counted_for_the_worst_case(voters, failures):
+    assert membership.may_fail({f"pc{number}": ["s"] * count for number, count in enumerate(voters)}) == failures

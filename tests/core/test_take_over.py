@@ -171,3 +171,7 @@ def test_t7_machine_with_an_old_file_outbids_each_of_its_former_addresses():
 
 def test_t3_greeting_from_another_cluster_is_not_stored():
     assert follower().on_greeting(replace(KEYLESS, cluster="restored")) == []
+
+
+def test_text_of_a_teachers_key_has_only_its_public_half():
+    assert repr(KEY) == "TeacherKey('teacher')"

@@ -6,7 +6,7 @@ import ifaddr
 import pytest
 
 from coreto.net import interfaces, own_address
-from coreto.net.own_address import LOOPBACK, is_virtual, own_addresses, room_host
+from coreto.net.own_address import LOOPBACK, is_here, is_virtual, own_addresses, room_host
 
 ROOM, OTHER = "10.0.0.5", "10.8.0.6"
 
@@ -63,3 +63,7 @@ def test_real_interfaces_are_listed_without_looking_up_a_name(monkeypatch):
         monkeypatch.delattr(socket, lookup)
     assert LOOPBACK in interfaces.list_interfaces()
     assert LOOPBACK not in own_addresses()
+
+
+def test_host_is_here_only_if_it_is_our_address_or_our_name():
+    assert [is_here(host) for host in (socket.gethostname(), "another-computer", "192.0.2.1")] == [True, False, False]

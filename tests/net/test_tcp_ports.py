@@ -48,3 +48,7 @@ def test_listener_on_another_single_address_leaves_the_port_free():
         pytest.skip("macOS has only one loopback address")
     with other:
         assert is_free("127.0.0.1", port)
+
+
+def test_number_that_is_no_port_is_not_free():
+    assert not is_free("127.0.0.1", 70_000)

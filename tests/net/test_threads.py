@@ -6,7 +6,7 @@ import pytest
 
 from coreto.net import crash_log
 from coreto.net.crash_log import explain
-from coreto.net.threads import ThreadGroup
+from coreto.net.threads import ThreadError, ThreadGroup
 
 
 @pytest.fixture
@@ -56,3 +56,8 @@ def test_log_that_cannot_be_written_is_not_offered(log):
     sentence = str(explain(ValueError()))
     assert "ValueError" in sentence
     assert "could not be saved" in sentence
+
+
+def test_failure_that_the_system_caused_is_not_called_a_bug(log):
+    failure = ThreadError("s1", PermissionError(13, "Permission denied", "notes"))
+    assert "The system refused an operation (notes: Permission denied)" in str(failure)

@@ -6,6 +6,7 @@ from contextlib import closing
 import pytest
 
 from coreto.core.interfaces import DamageError
+from coreto.store.damage import end_checksum
 from coreto.store.server import FILE_NAME, ServerStore
 from tests.support.logs import after, batches, bootstrapped_store, config_entry, entry, logged
 
@@ -96,3 +97,10 @@ def test_start_of_a_server_verifies_the_end_of_its_log(folder):
     damage(folder, 4, "body", flip(3))
     with closing(ServerStore(folder)) as store:
         assert [(found.first, found.last) for found in store.log.damages(tail_only=True)] == [(4, 5)]
+
+
+def test_intact_last_row_that_is_not_the_one_that_was_written_is_damage(folder):
+    with closing(sqlite3.connect(folder / FILE_NAME)) as connection, connection:
+        connection.execute("UPDATE log_end SET chain = 7, checksum = ?", (end_checksum(5, 7),))
+    with closing(ServerStore(folder)) as store:
+        assert [(found.first, found.last, found.chain) for found in store.log.damages()] == [(4, 5, 7)]

@@ -107,3 +107,9 @@ def test_folder_that_cannot_be_created_is_refused(tmp_path):
     with pytest.raises(StoreError, match="cannot be used"):
         open_database(tmp_path / "file" / "things.db", SCHEMA)
     assert (tmp_path / "file").read_text() == "not a folder"
+
+
+def test_old_sqlite_is_refused_with_the_version_that_is_needed(tmp_path, monkeypatch):
+    monkeypatch.setattr("sqlite3.sqlite_version_info", (3, 7, 0))
+    with pytest.raises(StoreError, match="use a newer Python"):
+        open_database(tmp_path / "new.db", ())

@@ -115,3 +115,9 @@ def test_a_migrated_server_has_the_schema_of_a_new_one(tmp_path):
     make_old(tmp_path / "old")
     ServerStore(tmp_path / "old").close()
     assert schema(tmp_path / "old" / FILE_NAME) == schema(tmp_path / "new" / FILE_NAME)
+
+
+def test_reader_sees_the_newest_format_and_leaves_the_file_as_it_is(path):
+    with closing(open_database(path, NEW, MIGRATIONS, upgrade=False)) as connection:
+        assert connection.execute("SELECT size FROM things").fetchall() == [(4,)]
+    assert version(path) == 1

@@ -54,3 +54,8 @@ def test_file_of_another_program_is_refused(tmp_path):
     (tmp_path / FILE_NAME).write_bytes(b"not a database " * 100)
     with pytest.raises(StoreError, match=FILE_NAME):
         ReferenceStore(tmp_path)
+
+
+def test_error_of_the_disk_names_the_file(tmp_path):
+    with closing(ReferenceStore(tmp_path)) as store:
+        assert str(tmp_path / FILE_NAME) in str(store.explain(OSError("broken")))

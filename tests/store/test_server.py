@@ -1,14 +1,18 @@
 """The stored data of a server: its identity, its starts, its promises and its log."""
 
+import errno
 import shutil
+import sqlite3
 import struct
 from contextlib import closing
 
 import pytest
 
-from coreto.core.effects import Persist, TableWrite
+from coreto.core.effects import Persist, SnapshotWrite, TableWrite
+from coreto.core.interfaces import DamageError
 from coreto.store.server import FILE_NAME, ServerStore, read_bootstrap_record
 from coreto.wire.log import Epoch
+from coreto.wire.snapshot import TableRows
 from tests.support.logs import batches, bootstrap_record, bootstrapped_store, logged
 
 WAL_HEADER, FRAME_HEADER = 32, 24
@@ -159,3 +163,59 @@ def test_identity_of_a_server_can_be_read_from_its_folder(tmp_path):
     assert read_bootstrap_record(tmp_path) is None
     bootstrapped_store(tmp_path).close()
     assert read_bootstrap_record(tmp_path) == bootstrap_record()
+
+
+@pytest.mark.parametrize(
+    "loss",
+    [
+        "DELETE FROM meta WHERE key = 'birth'",
+        "DELETE FROM meta WHERE key = 'commit'",
+        "UPDATE log SET body = x'00'",
+    ],
+)
+def test_file_that_has_lost_a_part_is_called_damaged(tmp_path, loss):
+    with closing(bootstrapped_store(tmp_path)) as store:
+        store.persist(EVERYTHING)
+    with closing(sqlite3.connect(tmp_path / FILE_NAME)) as connection, connection:
+        connection.execute(loss)
+
+    def read(store):
+        store.bootstrap_record()
+        store.verify()
+
+    with reopened(tmp_path) as store:
+        with pytest.raises((sqlite3.Error, DamageError)) as caught:
+            read(store)
+        assert store.explain(caught.value).code == "file_damaged"
+
+
+def test_log_that_is_shorter_than_what_was_committed_is_damaged(store):
+    store.persist(Persist(1, log=tuple(batches(2)), meta=(("commit", (3,)),)))
+    with pytest.raises(sqlite3.Error) as caught:
+        store.verify()
+    assert store.explain(caught.value).code == "file_damaged"
+
+
+def test_full_disk_is_named(store):
+    assert store.explain(OSError(errno.ENOSPC, "No space")).code == "disk_full"
+
+
+def test_new_addresses_replace_those_of_the_same_peers_only(store):
+    store.store_addresses({"id-s2": "old", "id-s9": "kept"})
+    store.store_addresses({"id-s2": "new"})
+    voters = store.known_voters(store.begin_incarnation())
+    assert [(voter.name, voter.address) for voter in voters[1:]] == [("s2", "new"), ("", "kept")]
+
+
+def test_last_entry_is_that_of_the_last_batch(store):
+    assert store.log.last_entry() is None
+    store.persist(logged(*batches(1, 2)))
+    assert store.log.last_entry() == batches(1, 2)[-1].entries()[-1]
+
+
+def test_pages_of_an_abandoned_snapshot_do_not_reach_the_next_one(store):
+    for seq in (1, 2):
+        store.persist(Persist(1, snapshot=SnapshotWrite(clear=True)))
+        store.persist(Persist(2, snapshot=SnapshotWrite(rows=(TableRows("messages", [("geral", seq, 5)]),))))
+    store.persist(Persist(3, snapshot=SnapshotWrite(install=(5, 99))))
+    assert [store.tables.get("messages", ("geral", seq)) for seq in (1, 2)] == [None, (5,)]

@@ -186,3 +186,8 @@ def test_error_for_an_invalid_dialect_gives_the_file_and_the_reason(tmp_path, te
     with pytest.raises(DialectError, match=problem) as caught:
         find_dialect(str(file))
     assert "wrong.toml" in str(caught.value)
+
+
+def test_dialect_with_a_value_of_the_wrong_type_is_refused():
+    with pytest.raises(DialectError, match="replies"):
+        read_dialect([{"replies": 7}])

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from coreto.texts import SENTENCES
 from coreto.wire.codec import Encoding, UndecodableError, encode
-from coreto.wire.envelope import read, read_reply, write, write_request
+from coreto.wire.envelope import names_in, read, read_reply, write, write_request
 from coreto.wire.request_readers import READERS
 from coreto.wire.services import WRITES, Incoming, Login, Refused, Request, Shape, Users
 
@@ -150,3 +150,12 @@ def test_answers_contain_no_integer_too_large_for_javascript():
 def test_decoding_a_malformed_reply_raises_an_error(raw):
     with pytest.raises(UndecodableError):
         read_reply(raw)
+
+
+@pytest.mark.parametrize(("success", "status"), [(True, "sucesso"), (False, "erro")])
+def test_reply_with_only_success_gets_a_status(success, status):
+    assert read_reply(msgpack.packb({"data": {"success": success}}))[1]["status"] == status
+
+
+def test_reply_without_a_list_has_no_names():
+    assert names_in("users", {"users": "ana"}) == []

@@ -293,3 +293,24 @@ def test_write_without_a_majority_is_refused_by_the_voter_and_does_not_wait_at_a
         assert [link for link, _item in broker.copies()] == ["b"]
         broker.answer("b", 1, "no_quorum")
     assert broker.told() == [("x", "no_quorum")]
+
+
+def test_no_further_copy_goes_to_a_server_that_connects_when_the_time_is_nearly_up():
+    broker = opened_broker("a")
+    broker.request(WRITE)
+    assert broker.copies() == [("a", 1)]
+    broker.broken("a")
+    broker.wait(DEFAULTS.broker_budget - DEFAULTS.copy_left_min + 0.1)
+    broker.ready("b", leads=True, counter=2)
+    assert broker.copies() == []
+    broker.wait(DEFAULTS.copy_left_min, "b")
+    assert broker.told() == [("x", "unknown")]
+
+
+def test_unsent_copy_of_an_answered_request_is_not_sent_again():
+    broker = opened_broker("a", "b")
+    broker.request(WRITE)
+    broker.answer("a", 1, "ok", index=3)
+    broker.copies()
+    broker.unsent("a")
+    assert (broker.copies(), broker.told()) == ([], [("x", "ok")])

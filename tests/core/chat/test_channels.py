@@ -6,6 +6,8 @@ import pytest
 from coreto.client.paging import TOPICS_LIMIT
 from coreto.core.chat import reads
 from coreto.wire.limits import FRAME_BYTES_PEER, TEXT_BYTES
+from coreto.wire.log import ChannelCommand
+from tests.core.chat.applying import Log, told
 from tests.core.server.chatting import Town
 from tests.support.machines import request
 
@@ -162,3 +164,30 @@ def test_history_finds_a_channel_by_its_id_whatever_became_of_its_name(town):
     assert (answer["renamed"], answer["topic"], answer["messages"][0]["message"]) == ("prova", "sexta", "first")
     town.tell("change_channel", user="ana", channel="prova", remove=True)
     assert town.tell("history", **asked)["removed"] is True
+
+
+def log_with_a_channel():
+    log = Log()
+    log.login("ana")
+    log.login("bia")
+    log.channel("geral")
+    return log
+
+
+def change(log, user, kind, text="", **fields):
+    return told(log.apply(ChannelCommand("channel", log.key(), "", user, "geral", text, change=kind, **fields)))[1]
+
+
+def test_unknown_user_changes_no_channel():
+    assert change(log_with_a_channel(), "nobody", "topic", "oi", keeps_creator=True) == "sender_unknown"
+
+
+def test_change_in_an_older_log_makes_its_author_the_creator():
+    log = log_with_a_channel()
+    assert [change(log, user, "topic", "oi") for user in ("ana", "bia")] == ["", "not_creator"]
+
+
+def test_login_in_an_older_log_does_not_take_the_name_of_a_removed_channel():
+    log = log_with_a_channel()
+    assert change(log, "ana", "remove") == ""
+    assert told(log.login("geral"))[1] == "name_is_channel"

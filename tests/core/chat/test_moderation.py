@@ -3,6 +3,7 @@
 import pytest
 
 from coreto.core.chat import moderation
+from coreto.wire.broker_messages import RegisterSession
 from coreto.wire.log import RequestKey
 from coreto.wire.services import TEACHER
 from tests.core.chat.classes import ANAS, BIAS, OI, Class
@@ -209,3 +210,14 @@ def test_number_of_remembered_writers_is_limited(lesson, monkeypatch):
     assert not lesson.write("ana")
     assert not lesson.write("bia")
     assert not lesson.write("ana")
+
+
+def test_copy_of_a_stored_message_gets_its_outcome_although_the_user_is_muted_since():
+    room = Class()
+    room.from_broker(RegisterSession(nonce="x.1"))
+    key = RequestKey(room.node.log.last.index, 1, 1)
+    room.work(1, request("publish", user="ana", **OI), key)
+    room.decide("mute", user="ana")
+    assert room.write("ana") == "muted"
+    room.work(1, request("publish", user="ana", **OI), key)
+    assert ([answer.code for answer in room.answers()], room.texts()) == (["ok", "ok"], ["oi"])

@@ -176,3 +176,15 @@ def test_members_learn_who_renamed_or_removed_their_channel(room, change):
     created = room.tell("channel", channel="grupo", user="bia")["index"]
     room.tell("change_channel", user="ana", channel="grupo", name_code=MINE, **change)
     assert room.tell("history", channel="grupo", created=created)["author"] == "ana"
+
+
+def test_two_requests_for_a_name_get_different_digits_also_from_the_same_seed(room, monkeypatch):
+    monkeypatch.setattr(name_requests, "crc32", lambda _bytes: 7)
+    assert room.claim("ana", OTHER)["digits"] != room.claim("ana", THIRD)["digits"]
+
+
+def test_sender_who_never_wrote_to_a_freed_name_is_not_warned(room):
+    room.tell("login", user="caio")
+    room.decide("free", user="ana")
+    answer = room.ask(request("message", src="caio", dst="ana", message="oi", warn=True), source=BIAS)
+    assert (answer.get("rule"), room.warning()) == (None, "receiver_changed")

@@ -242,3 +242,28 @@ def test_restart_goes_on_with_the_segment_that_was_not_full(monkeypatch, common_
     assert [(key, row[0]) for key, row in town.disk.tables["search"].rows.items()] == [((1,), town.node.chat.applied)]
     assert found(town, "3") == [("geral", "before 3"), ("geral", "after 3")]
     assert len(found(town, "before")) == 6
+
+
+def test_segment_with_a_damaged_page_is_not_continued_after_a_restart():
+    town = indexing(1000, 1)
+    town.publish("text before")
+    town.wait(word_index.SAVE_SECONDS + 2.0, step=0.5)
+    pages = town.disk.tables["postings"]
+    assert pages.rows
+    for key in list(pages.rows):
+        pages.write(key, (b"\x90", 0))
+    town.start()
+    town.node._indexer._step = 1
+    town.wait(1.0)
+    town.publish("text after")
+    assert found(town, "text") == [("geral", "text before"), ("geral", "text after")]
+
+
+def test_index_takes_long_messages_in_several_turns(monkeypatch):
+    monkeypatch.setattr(word_index, "BYTES_AT_ONCE", 1)
+    town = indexing(1000, 8)
+    for number in range(8):
+        town.publish(f"text {number}x")
+    town.turn(word_index.QUIET_SECONDS + 0.01)
+    assert town.node._indexer.segment_before(1000).last == town.node.log.last.index - 7
+    assert found(town, "text 5x") == [("geral", "text 5x")]

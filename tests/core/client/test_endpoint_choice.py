@@ -373,3 +373,13 @@ def test_second_round_begins_at_once_if_no_server_has_a_coordinator():
     choice.tick(NOW, is_idle=True)
     assert choice.take_probes() == [Probe("server", "status")]
     assert [answer_probe(choice, quorum=False) for _server in SERVERS] == [SERVERS[name] for name in ("s1", "s2", "s2")]
+
+
+def test_late_reply_to_a_probe_does_not_begin_another_search(around):
+    assert answer_probe(around, quorum=False) is None
+    assert (around.current, around.server) == ("server", "s3")
+
+
+def test_server_that_has_left_the_list_is_named_by_its_address(around):
+    around.on_reply("server", reply_with_list("s1", servers={"s1": SERVERS["s1"]}), NOW)
+    assert around.server == SERVERS["s3"]

@@ -273,3 +273,18 @@ def test_candidate_outside_the_adopted_configuration_commits_the_log_and_steps_d
     assert b.plays(Role.FOLLOWER)
     assert b.node.replica.commit_index == 3
     assert [to for to, _ in b.said(TimeoutNow)] in (["a"], ["c"])
+
+
+@pytest.mark.parametrize("source_has", ["no entries", "another log"])
+def test_candidate_gives_up_if_the_best_log_does_not_continue_its_own(source_has):
+    committed = batch_of(1, 1, [Noop()])
+    better = batch_of(3, 2, [Noop()], committed.chain, name="c")
+    server = server_with_log([committed], commit=1)
+    stand(server, "c")
+    server.hear(promise(server, "c", better.position))
+    if source_has == "no entries":
+        server.hear(entries_of(server, "c", prev=committed.position))
+    else:
+        server.hear(entries_of(server, "c", better, prev=position(2, 1)))
+    assert server.plays(Role.FOLLOWER)
+    assert server.entries() == [Noop()]

@@ -199,3 +199,10 @@ def test_unsynced_promise_is_never_sent(b):
     b.hear(prepare(3))
     b.start()
     assert b.node.replica.promised.counter == 0
+
+
+def test_append_of_an_implausible_epoch_is_ignored(b):
+    promised = b.node.replica.promised
+    far = Append(epoch=epoch(2**62, "c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
+    b.hear(from_peer("c", far))
+    assert (b.node.replica.promised, b.said(AppendAccepted)) == (promised, [])

@@ -217,3 +217,17 @@ def test_follower_without_a_coordinator_does_not_answer_a_join_request():
     server.wait(DEFAULTS.suspect_min)
     server.hear(from_peer("x", Join(name="x", address="at x")))
     assert (server.said(JoinRedirect), server.said(JoinRefused)) == ([], [])
+
+
+def test_newcomer_whose_log_is_in_a_stream_is_refused(lead):
+    lead.hear(from_peer("x", Join(name="x", address="at x", is_streamed=True)))
+    assert (lead.refused(), lead.learners) == ([("x", "log_on_disk")], set())
+
+
+def test_late_rejection_of_a_forgotten_learner_is_ignored(lead):
+    lead.learn("x")
+    lead.alive.remove("x")
+    lead.sleep(LEARNER_TIMEOUT)
+    lead.hear(from_peer("x", AppendRejected(epoch=lead.node.replica.epoch, hint=0, seq=1)))
+    lead.turn(DEFAULTS.heartbeat)
+    assert ({to for to, _message in lead.said(Append)}, lead.learners) == ({"a", "b"}, set())

@@ -376,3 +376,11 @@ def test_server_sends_only_entries_that_it_has():
     server.start()
     server.hear(from_peer("b", RepairRequest(after=4, upto=12)), from_peer("b", RepairRequest(after=8, upto=12)))
     assert [message.batches for _, message in server.said(RepairReply)] == [(MIDDLE,), ()]
+
+
+def test_repairing_server_tells_its_peers_a_new_address():
+    patient = Patient(damaged(rows(epoch(1), 2, 2), 1))
+    patient.letters.clear()
+    patient.repair.change_address("elsewhere")
+    patient.turn(RETRY_INTERVAL)
+    assert {letter.message.address for letter in patient.letters if isinstance(letter.message, Join)} == {"elsewhere"}

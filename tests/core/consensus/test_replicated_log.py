@@ -197,3 +197,14 @@ def test_fewer_batches_are_kept_in_memory_if_they_are_large(disk):
     assert len(list(log.entries(1, log.last.index))) == 100 * at_once, "the disk has the others"
     log.truncate(log.last.index - at_once - 3, 0)
     assert log._window_bytes == sum(len(batch.body) for batch in log._window)
+
+
+def test_truncated_entries_are_not_read_from_a_disk_that_still_has_them(disk):
+    disk.batches = [make_batch(1, epoch(1), noops(5), 0)]
+    log = ReplicatedLog(disk, GENESIS)
+    log.truncate(3, 0)
+    log.append(epoch(2, "b"), noops(2))
+    assert [(batch.first, batch.last, batch.epoch) for batch in log.read_range(0, 4)] == [
+        (1, 2, epoch(1)),
+        (3, 4, epoch(2, "b")),
+    ]

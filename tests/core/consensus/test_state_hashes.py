@@ -2,6 +2,7 @@
 
 import pytest
 
+from coreto.core.chat.checksums import WrongTablesError
 from coreto.core.consensus.state_hashes import HASH_INTERVAL, HASHES_MAX, NO_STATE_HASH, StateHashes
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, make_batch
@@ -185,3 +186,31 @@ def test_coordinator_with_a_different_state_halts(coordinator):
 def test_one_follower_with_a_different_state_does_not_stop_the_coordinator(coordinator):
     coordinator.hear(ack(coordinator, "a", own_mark(coordinator)), ack(coordinator, "c", (AT, BAD)))
     assert coordinator.halted == ""
+
+
+# Tables from a snapshot (N6).
+
+
+@pytest.fixture
+def unverified():
+    """Like `follower`, but its tables began as a snapshot."""
+    server = Server("b", VOTERS)
+    server.disk.meta["is_copy"] = (1,)
+    server.start()
+    server.hear(append(log_to(AT), commit=AT))
+    return server
+
+
+def test_snapshot_is_verified_for_good_by_the_agreed_state_hash(unverified):
+    unverified.hear(append(prev=log_to(AT).position, mark=own_mark(unverified)))
+    unverified.wait(DEFAULTS.flush_after)
+    assert unverified.disk.meta["is_copy"] == (0,)
+    unverified.hear(append(prev=log_to(AT).position))
+    reports = [message.is_unverified for _, message in unverified.said(AppendAccepted)]
+    assert (reports[0], reports[-1]) == (True, False)
+
+
+def test_snapshot_that_differs_from_the_agreed_state_is_discarded_and_halts_nobody(unverified):
+    with pytest.raises(WrongTablesError, match="disputed"):
+        unverified.hear(append(prev=log_to(AT).position, mark=(AT, BAD)))
+    assert unverified.halted == ""

@@ -3,6 +3,7 @@
 import msgspec
 import pytest
 
+from coreto.core.consensus import stream
 from coreto.core.consensus.replica import Role
 from coreto.core.consensus.stream import APPEND_RETRY_INTERVAL, STREAM_TIMEOUT
 from coreto.core.effects import AppendStream
@@ -150,3 +151,37 @@ def test_server_that_cannot_read_the_stream_lets_no_lower_rank_wait_for_it():
         server.node.on_stream_trouble(trouble, server.time.now)
         server.hear(from_peer("b", PreVote(round=1, rank=1, max_epoch_counter=0)))
     assert [answer.eligible for _to, answer in server.said(PreVoteReply)] == [True, False]
+
+
+def test_coordinator_wakes_to_append_again(a):
+    assert a.node.replica.deadline() <= a.time.now + APPEND_RETRY_INTERVAL
+
+
+def test_backlog_is_appended_in_messages_that_fit(a, monkeypatch):
+    monkeypatch.setattr(stream, "MESSAGE_BYTES_MAX", 1)
+    monkeypatch.setattr(stream, "ENTRIES_THAT_ALWAYS_FIT", 1)
+    establish(a)
+    a.ask(request("login", user="ana"))  # a session, and the login
+    assert [(batch.first, batch.last) for batch in appended(a).batches] == [(2, 2)]
+    read(a, 2, *appended(a).batches)
+    read(a, 3, *appended(a).batches)
+    assert read_reply(a.replies.pop().body)[1]["status"] == "sucesso"
+
+
+def test_message_that_the_stream_delivers_again_is_ignored(a):
+    first = appended(a).batches
+    read(a, 1, *first)
+    read(a, 1, *first)
+    assert (a.halted, a.plays(Role.COORDINATOR)) == ("", True)
+
+
+def test_stream_message_without_entries_halts_the_server(a):
+    read(a, 1)
+    assert "stream" in a.halted
+
+
+@pytest.mark.parametrize("problem", sorted(stream.FATAL_PROBLEMS))
+def test_server_that_can_never_follow_the_stream_again_halts(a, problem):
+    a.node.on_stream_trouble(Sentence(problem), a.time.now)
+    a.turn()
+    assert a.halted

@@ -3,11 +3,12 @@
 import pytest
 
 from coreto.core.effects import AskReference, Connect
+from coreto.core.server import peer_addresses
 from coreto.core.server.peer_addresses import LIST_REFRESH_INTERVAL, LIST_RETRY_INTERVAL
 from coreto.core.settings import DEFAULTS
 from coreto.wire.broker_messages import Ready
 from coreto.wire.log import POSITION_ZERO, Config, Voter, make_batch
-from coreto.wire.peer import Append, Join, Prepare
+from coreto.wire.peer import Append, Hello, Join, Prepare
 from coreto.wire.services import Heartbeat, ListServers
 from tests.support.machines import Server, config_of, entry, epoch, establish, from_peer, position, promise, stand
 
@@ -197,3 +198,11 @@ def test_broker_immediately_receives_a_heartbeat_after_a_change_of_coordinator(b
     assert readies(b) == []
     b.turn(DEFAULTS.heartbeat)
     assert len(readies(b)) == 1
+
+
+def test_server_remembers_a_limited_number_of_other_servers_that_greet_it(b, monkeypatch):
+    monkeypatch.setattr(peer_addresses, "NON_VOTERS_MAX", 2)
+    met(b)
+    for name in "xyzzx":
+        b.hear(from_peer(name, Hello(promised=epoch(0), last=0, nonce=5, name=name, address=f"at {name}")))
+    assert [name for name, _address in met(b)] == list("xyzx")

@@ -5,7 +5,7 @@ import pytest
 from coreto.core.consensus.replica import Role
 from coreto.wire.broker_messages import RegisterSession, WorkItem
 from coreto.wire.envelope import read
-from coreto.wire.log import POSITION_ZERO, Command, ModerateCommand, Noop, RequestKey, make_batch
+from coreto.wire.log import POSITION_ZERO, ChannelCommand, Command, ModerateCommand, Noop, RequestKey, make_batch
 from coreto.wire.peer import Append, StaleEpoch
 from coreto.wire.publication import read_publication
 from tests.core.server.chatting import Town
@@ -160,3 +160,20 @@ def test_deposed_coordinator_stops_publishing(b):
     b.hear(from_peer("c", late))
     assert b.node.chat.applied == 5
     assert messages(b) == []
+
+
+def test_new_coordinator_publishes_messages_of_a_renamed_channel_under_its_new_name():
+    renaming = ChannelCommand("channel", RequestKey(2, 5, 1), "", "ana", "geral", "praça", change="rename")
+    server = follower(2, 7, 4, then=[renaming])
+    take_over(server)
+    assert texts(server) == [("praça", 1, "1"), ("praça", 2, "2")]
+
+
+def test_topic_that_is_hidden_in_the_same_commit_is_not_published():
+    town = Town()
+    town.slow_disk = True
+    for user in ("ana", "bia"):
+        town.tell("change_channel", user=user, channel="geral", topic=f"by {user}")
+    town.tell("moderate", action="hide", user="bia")
+    town.sync()
+    assert [item.user for item in messages(town)] == ["ana"]

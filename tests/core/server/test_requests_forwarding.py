@@ -152,3 +152,20 @@ def test_repeated_result_is_ignored(follower):
     assert len(follower.answers()) == 1
     assert follower.said(AppendAccepted)
     assert follower.said(PreVoteReply) == []
+
+
+def test_write_that_its_only_coordinator_has_refused_fails_definitely(follower):
+    follower.work(1, LOGIN, key(1), left_ms=1000)
+    ((_, number, _),) = forwarded(follower)
+    follower.hear(result("c", number, "no_coordinator"))
+    follower.wait(1.1)
+    assert codes(follower) == [(1, "no_coordinator")]
+
+
+def test_refusal_is_not_definite_while_another_copy_of_the_write_is_unanswered(follower):
+    follower.work(1, LOGIN, key(1), left_ms=1000)
+    follower.work(1, LOGIN, key(1), left_ms=1000)
+    _unanswered, (_, number, _) = forwarded(follower)
+    follower.hear(result("c", number, "no_coordinator"))
+    follower.wait(1.1)
+    assert codes(follower) == [(1, "unknown"), (1, "unknown")]

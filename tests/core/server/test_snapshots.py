@@ -1,5 +1,7 @@
 """A server that is far behind gets the derived tables as a snapshot (replication.md §10, N1 to N5)."""
 
+from zlib import crc32
+
 import msgspec
 import pytest
 
@@ -9,7 +11,8 @@ from coreto.core.server import snapshot_receiver, snapshot_sender
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import SnapshotChanged
 from coreto.views.why import why_down
-from coreto.wire.peer import SnapshotPart, SnapshotRefused, SnapshotRequest
+from coreto.wire.peer import Append, SnapshotPart, SnapshotRefused, SnapshotRequest, SnapshotSent
+from coreto.wire.snapshot import TableRows
 from tests.support.machines import Server, Time, from_peer, request
 
 SETTINGS = msgspec.structs.replace(DEFAULTS, snapshot_behind=20, snapshot_part_bytes=200, flush_entries=3)
@@ -96,7 +99,7 @@ def test_chat_goes_on_and_its_changes_reach_the_snapshot():
 
 def test_large_page_travels_in_bounded_parts():
     pair, sizes = Pair(), []
-    pair.a.ask(request("topic", user="ana", channel="geral", topic="t" * 150))
+    pair.a.ask(request("change_channel", user="ana", channel="geral", topic="t" * 150))
     pair.alter = lambda message: sizes.append(message) or message
     pair.run_until(lambda: "installed" in pair.steps, each=lambda: pair.write(6 * (len(sizes) < 30)))
     parts = [message for message in sizes if isinstance(message, SnapshotPart)]
@@ -185,3 +188,46 @@ def test_sender_serves_a_limited_number_of_servers():
     sender.hear(*(from_peer(name, SnapshotRequest(transfer=(1, 1), number=0)) for name in names))
     assert [name for name, _part in sender.said(SnapshotPart)] == names[:-1]
     assert [name for name, _refusal in sender.said(SnapshotRefused)] == names[-1:]
+
+
+@pytest.mark.parametrize(
+    "page",
+    [b"\xc1", [TableRows("unknown", [])], [TableRows("topics", [(1,)])], [TableRows("topics", [], [(1, 2, 3)])]],
+    ids=["no page", "unknown table", "short row", "long key"],
+)
+def test_page_that_does_not_fit_our_tables_is_not_stored(page):
+    body = page if isinstance(page, bytes) else msgspec.msgpack.encode(page)
+    pair = Pair()
+    pair.alter = once(0, lambda part: replace(part, body=body, checksum=crc32(body), ends_page=True))
+    pair.run_until(lambda: len(pair.steps) == 2)
+    assert (pair.steps, pair.events[-1].bytes) == (["begun", "damaged"], 0)
+    pair.finish()
+
+
+def test_late_messages_about_a_transfer_that_has_ended_are_ignored():
+    pair = Pair()
+    pair.finish()
+    pair.b.hear(from_peer("a", SnapshotSent(transfer=(1, 1), number=0, losses=0)))
+    pair.b.hear(from_peer("a", SnapshotRefused(transfer=(1, 1))))
+    pair.finish()
+    assert pair.steps == ["begun", "installed"]
+
+
+@pytest.mark.parametrize(("transfer", "number"), [((1, 1), 1), ((1, 2), 0)], ids=["earlier transfer", "earlier part"])
+def test_sender_does_not_answer_a_late_request(transfer, number):
+    sender = Pair().a
+    for part in (0, 1):
+        sender.hear(from_peer("b", SnapshotRequest(transfer=(1, 2), number=part)))
+    sender.letters.clear()
+    sender.hear(from_peer("b", SnapshotRequest(transfer=transfer, number=number)))
+    assert sender.letters == []
+
+
+def test_complete_snapshot_waits_for_the_log_and_is_given_up_without_it(monkeypatch):
+    monkeypatch.setattr(snapshot_receiver, "PROGRESS_TIMEOUT", 1.0)
+    pair = Pair()
+    pair.run_until(lambda: "begun" in pair.steps)
+    pair.alter = lambda message: replace(message, batches=(), commit=0) if isinstance(message, Append) else message
+    pair.write(1)
+    pair.run_until(lambda: len(pair.steps) == 2)
+    assert pair.steps == ["begun", "silence"]

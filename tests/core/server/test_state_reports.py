@@ -40,3 +40,9 @@ def test_busy_server_skips_reports_and_still_reports_the_end_of_its_log():
     assert len(reports) < 1.3 * REPORT_BURST
     assert reports[-1].commit == reports[-1].last == stage.servers["s1"].node.log.last.index > 150
     assert max(len(report.entries) for report in reports) == ENTRIES_MAX
+
+
+def test_change_of_the_voters_is_reported_as_an_entry_without_a_user():
+    events, _ = scripted(3, "remove s1", "run 1")
+    entries = [report.entries for report in reports_of("s3", events) if report.entries][-1]
+    assert (entries[-1].kind, entries[-1].user) == ("config", "")

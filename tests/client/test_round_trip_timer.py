@@ -1,0 +1,58 @@
+"""What a connection to another computer learns about the network."""
+
+import pytest
+import zmq
+
+from coreto.client.connections import TIMED_REQUESTS_MAX, RoundTripTimer
+from coreto.core.client.round_trips import RoundTrips
+
+
+@pytest.fixture
+def trips():
+    return RoundTrips()
+
+
+@pytest.fixture
+def timer(trips):
+    """A connection that began at 0, was accepted at 1, and ended its handshake at 3."""
+    timer = RoundTripTimer(trips, 0.0)
+    timer.on_event(zmq.EVENT_CONNECTED, 1.0)
+    timer.on_sent(b"early", 1.0, is_write=False)
+    timer.on_event(zmq.EVENT_HANDSHAKE_SUCCEEDED, 3.0)
+    return timer
+
+
+def test_first_attempt_to_connect_is_a_round_trip(timer, trips):
+    assert trips.worst == 1.0
+
+
+def test_later_attempt_to_connect_measures_nothing(trips):
+    timer = RoundTripTimer(trips, 0.0)
+    timer.on_event(zmq.EVENT_CONNECT_RETRIED, 1.0)
+    timer.on_event(zmq.EVENT_CONNECTED, 2.0)
+    assert trips.worst == 0.0
+
+
+def test_request_that_waited_for_the_handshake_is_timed_from_there(timer, trips):
+    timer.on_reply(b"early", 5.0)
+    assert trips.worst == 2.0
+
+
+@pytest.mark.parametrize(("is_write", "worst"), [(False, 4.0), (True, 1.0)])
+def test_only_a_slow_read_shows_a_slow_network(timer, trips, is_write, worst):
+    timer.on_sent(b"slow", 10.0, is_write=is_write)
+    timer.on_reply(b"slow", 14.0)
+    assert trips.worst == worst
+
+
+def test_reply_that_nobody_read_for_a_while_measures_nothing(timer, trips):
+    timer.reset()
+    timer.on_reply(b"early", 60.0)
+    assert trips.worst == 1.0
+
+
+def test_unanswered_requests_are_forgotten(timer, trips):
+    for number in range(TIMED_REQUESTS_MAX):
+        timer.on_sent(b"%d" % number, 4.0, is_write=False)
+    timer.on_reply(b"early", 60.0)
+    assert trips.worst == 1.0
