@@ -32,6 +32,7 @@ VOTERS = {
     "here": FOUNDERS,
     "five": Config((*FOUNDERS.voters, *ELSEWHERE)),
     "one here": Config((FOUNDERS.voters[0], *ELSEWHERE)),
+    "without s2": Config((FOUNDERS.voters[0], FOUNDERS.voters[2], *ELSEWHERE)),
 }
 SERVER_STATES = ("usable", "blank", "missing", "damaged", "newer")
 PROBLEMS = {"damaged": DamagedFileError("It is damaged", SERVER_REMEDY), "newer": StoreError("It is newer.")}
@@ -157,6 +158,13 @@ def test_up_decides_as_its_table_says(contents, plain, taking_over):
 @pytest.mark.parametrize("lab", LABS)
 def test_file_that_may_be_intact_gets_no_advice_to_replace_it(lab):
     assert decide_up(folder("damaged newer missing", lab=lab), UpFlags(3)) == RefuseStart("It is newer.")
+
+
+def test_lab_is_not_given_up_on_the_word_of_a_server_that_may_have_rested():
+    """s2 stopped when it lost its vote. If s3 lost its own later, the two voters elsewhere are a majority."""
+    decision = decide_up(folder("damaged usable blank", "without s2", "first machine"), UpFlags(3))
+    assert decision.new_servers == (("s3", 3),)
+    assert "if the cluster works without this server" in decision.warnings[0]
 
 
 def test_stream_may_be_chosen_only_before_the_servers_have_run():

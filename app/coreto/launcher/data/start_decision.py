@@ -119,6 +119,16 @@ class FolderContents(msgspec.Struct, frozen=True):
         return self.lab is None or any(server.has_log for server in self.usable)
 
     @property
+    def may_have_former_voters(self) -> bool:
+        """Whether the lab may have other voters than `config`. If no voter here is usable, `config` is from a server
+        that may have rested since it lost its vote (see `resting_servers`)."""
+        if self.lab is None:
+            return False
+        usable_replicas = {identity.replica for identity in self.identities}
+        has_usable_voter = any(voter.replica in usable_replicas for voter in self.config.voters)
+        return not self.knows_voters or (bool(self.voters_elsewhere) and not has_usable_voter)
+
+    @property
     def has_restored_copy(self) -> bool:
         """Whether `single` is the only voter of a cluster that has never run, as after `restore` or `recover`."""
         return isinstance(self.single, UsableServer) and self.single.is_only_voter and not self.single.was_started
@@ -192,7 +202,7 @@ def decide_up(
     # Voters in other folders may know of later changes. Without them, what is here is all that there is.
     has_lost_data = bool(lost_names or warnings)
     is_whole_cluster = not contents.voters_elsewhere and not contents.lab
-    if (has_lost_data or is_whole_cluster) and contents.knows_voters and not contents.has_majority:
+    if (has_lost_data or is_whole_cluster) and not contents.may_have_former_voters and not contents.has_majority:
         return RefuseStart(" ".join(warnings) or _too_few_voters_message(contents))
     return ResumeServers(_new_servers(contents, lost_names, flags.servers), warnings)
 
@@ -292,7 +302,7 @@ def _unusable_server_message(contents: FolderContents, name: str) -> str:
     """Return what is wrong with an unusable server, and what to do."""
     if contents.has_majority:
         remedy = Sentence("wipe_one_server", {"name": name, "folder": str(contents.path)})
-    elif not contents.knows_voters:
+    elif contents.may_have_former_voters:
         remedy = Sentence("wipe_server")
     elif contents.usable:
         remedy = Sentence("wipe_no_server", {"folder": str(contents.path)})
