@@ -136,6 +136,7 @@ class RandomLearner:
         self.hands.card.wait_for(state="detached")
         self.screen()
         # A clock that was turned back is listed until the next comparison, so the clocks themselves are read.
+        # Exempt by ten-minutes.md: "the clock of s1 jumps 5 s ahead, until the coordinator corrects it"
         faults = [row for row in self.cluster.run("/faults")["rows"] if "clock jumped" not in row["what"]]
         clocks = self.page.evaluate("['s1', 's2', 's3'].map((name) => coreto.page.state.roles[name].ahead ?? 0)")
         if faults or any(map(round, clocks)):

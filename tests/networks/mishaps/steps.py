@@ -182,7 +182,8 @@ def take_over(lab, name):
 def take_over_from_running(lab, name):
     former = lab.first
     if lab.take_over(lab.machines[name]):
-        eventually(lambda: not former.listeners([BROKER_PORT]), 2 * SETTLE_SECONDS)
+        has_stepped_down = eventually(lambda: not former.listeners([BROKER_PORT]), SECONDS / 3)
+        require(has_stepped_down, "a lab has one first machine", f"{former.name} still runs its broker")
 
 
 # Disks.
