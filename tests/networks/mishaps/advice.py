@@ -87,6 +87,12 @@ def find_successor(lab, machine, _found):
     return has_lost_track and lab.coordinator() and _is_apart(lab, machine) and lab.take_over(machine)
 
 
+@advice(r"restart one elsewhere with this machine's address in --host")
+def introduce(lab, machine, _found):
+    is_needed = machine.leases and lab.servers_on(machine) & lab.voters and _is_apart(lab, machine)
+    return is_needed and not lab.coordinator() and lab.introduce_servers(machine.address)
+
+
 def _is_apart(lab, machine):
     def has_contact():
         return any(status["quorum"] for name, status in lab.statuses().items() if lab.places[name] is machine)

@@ -116,16 +116,20 @@ class Teacher(Model):
         machine.require_unchanged(before)
         machine.command = former
         if advised := re.search(r"If they run at new addresses, restart them with --host ([\d.]+\d)", machine.unread):
-            self._introduce_servers(advised[1])
+            self.introduce_servers(advised[1])
         return False
 
-    def _introduce_servers(self, host):
+    def introduce_servers(self, host):
+        """Restart the servers that have a new address with this --host. Return whether there were any."""
+        has_restarted = False
         for machine in self.members:
             is_moved = machine.runs and machine.leases and host not in (machine.address, *machine.command)
             if is_moved and not machine.has_prompt:
                 self.counts["(advice: another server in --host)"] += 1
                 machine.command = ("server", "--host", host, "--name", machine.name)
                 machine.start()
+                has_restarted = True
+        return has_restarted
 
     def run_offline(self, machine, *words):
         """Stop the machine's program, and run a command on its data folder."""

@@ -121,7 +121,8 @@ def replaced_notice(host: str) -> str:
     return _(
         "{host} has replaced this machine: it runs the broker, the proxy and the reference, and has the teacher's "
         "window. Here the servers go on, and you can chat like a student. To take the lab back, quit, and start Coreto "
-        "with --take-over {host}. If the lab's addresses have changed, do that with the new address of a server.",
+        "with --take-over {host}. If the lab's addresses have changed, do that with the new address of a server. "
+        "If the servers have lost each other, first restart one elsewhere with this machine's address in --host.",
         host=host,
     )
 
