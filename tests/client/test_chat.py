@@ -39,6 +39,16 @@ def test_servers_are_listed_with_their_ranks(chat):
     assert [(row["name"], row["rank"]) for row in chat.servers()] == [("s1", 1), ("s2", 2), ("s3", 3)]
 
 
+@pytest.mark.parametrize("listed_count", [0, 2])
+def test_servers_that_the_reference_does_not_hear_are_found(chat, monkeypatch, listed_count):
+    wait_until(lambda: len(chat.members().listed) == 3, "all are listed")
+    chat.directory.ask_servers(chat._context, [chat.address])
+    rows = chat.servers()[:listed_count]
+    monkeypatch.setattr("coreto.client.chat.ask_reference", lambda *_arguments: {"list": rows})
+    wait_until(lambda: [row["name"] for row in chat.clocks()] == ["s1", "s2", "s3"], "every clock is read")
+    assert chat.members().coordinator
+
+
 def test_publications_are_received_in_order(chat, fresh):
     user, channel = fresh("ana"), channel_of(chat, fresh)
     chat.login(user)

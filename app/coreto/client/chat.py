@@ -193,17 +193,20 @@ class NetworkChat(Client):
     # The list of servers.
 
     def servers(self) -> list[dict[str, Any]]:
-        """Return the live servers: the reference's list or, while the reference is down, the servers that answer."""
+        """Return the live servers: those on the reference's list, and the others that answer."""
         if time.monotonic() < self._skips_reference_until:
             return _as_rows(self.directory.ask_servers(self._context))
         try:
-            return self._request_server_list(REFERENCE_FIRST_MS if self.directory.servers else REFERENCE_MS)
+            rows = self._request_server_list(REFERENCE_FIRST_MS if self.directory.servers else REFERENCE_MS)
         except UnreachableError:
             live_servers = self.directory.ask_servers(self._context, [self._current_broker])
             if not live_servers:
                 raise
-        self._skips_reference_until = time.monotonic() + REFERENCE_RETRY_SECONDS
-        return _as_rows(live_servers)
+            self._skips_reference_until = time.monotonic() + REFERENCE_RETRY_SECONDS
+            return _as_rows(live_servers)
+        if not rows:  # the reference may be cut off from all servers
+            return _as_rows(self.directory.ask_servers(self._context, [self._current_broker]))
+        return rows + _as_rows(self.directory.ask_unlisted(self._context, read_list(rows)))
 
     @property
     def _current_broker(self) -> str:
@@ -328,7 +331,7 @@ class NetworkChat(Client):
         """Ask each voter whether it is in contact with the coordinator. Both arguments are unchecked data of replies;
         `server_rows` is None if the reference is down."""
         voter_names = voters if isinstance(voters, list) else []
-        if server_rows is None:
+        if not server_rows:
             server_rows = [{"name": name, "address": address} for name, address in self.directory.servers.items()]
         voter_servers = [server for server in read_list(server_rows) if server.name in voter_names]
         return coordinator_contacts(

@@ -31,6 +31,8 @@ SERVER_TIMEOUT_MS = 1000
 """Maximum wait for a server to accept a connection, and then to answer, in milliseconds."""
 SILENT_SECONDS = 3.5
 """Maximum wait for a connection while no address has accepted or refused one, because the network may be slow."""
+UNLISTED_TIMEOUT_MS = 300
+"""Like `SERVER_TIMEOUT_MS`, for a server that the reference does not list. Short, because most of those are down."""
 ROUNDS_MAX = 3
 """Rounds of requests that find every server: any server names the coordinator, which names the learners."""
 
@@ -107,6 +109,22 @@ class Directory:
                     name = str(reply.get("name"))
                     live_servers[name] = ListedServer(name, rank, reply.server.address, _is_coordinator(reply))
         return sorted(live_servers.values(), key=lambda server: (server.rank, server.name))
+
+    def ask_unlisted(self, context: Context, listed: Sequence[ListedServer]) -> list[ListedServer]:
+        """Return the known servers that answer although the reference does not list them: they are cut off from it."""
+        listed_names = {server.name for server in listed}
+        names_by_address = {address: name for name, address in self.servers.items() if name not in listed_names}
+        timeout_ms = self.extended_timeout_ms(UNLISTED_TIMEOUT_MS)
+        addresses = listening(list(names_by_address), timeout_ms)
+        servers = [ListedServer(names_by_address[address], 0, address, coordinator=False) for address in addresses]
+        return [
+            ListedServer(reply.server.name, reply.get("rank"), reply.server.address, _is_coordinator(reply))
+            for reply in ask_each(context, servers, "status", timeout_ms=timeout_ms)
+            if reply.get("name") == reply.server.name and isinstance(reply.get("rank"), int) and self._is_ours(reply)
+        ]
+
+    def _is_ours(self, reply: ServerAnswer) -> bool:
+        return self.latest is not None and self.latest.cluster in ("", reply.get("cluster"))
 
     def _store_server_list(self, reply: ServerAnswer) -> bool:
         """Keep the list in a reply, and return True, unless it is missing or from another cluster."""

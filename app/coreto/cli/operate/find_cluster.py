@@ -101,15 +101,28 @@ def first_machine_host(options: HostOptions, directory: Directory) -> str:
 def live_servers(
     context: Context, options: argparse.Namespace, timestamp: TimestampKind = "float"
 ) -> list[ListedServer]:
+    """Like `listed_servers`, but ask the servers also if the list is empty: the reference may be cut off from them."""
+    return listed_servers(context, options, timestamp) or _answering_servers(context, options)
+
+
+def listed_servers(
+    context: Context, options: argparse.Namespace, timestamp: TimestampKind = "float"
+) -> list[ListedServer]:
     """Return the reference's list. If the reference is down, and the user has not asked for a particular one, return
     the servers that answer. Raise `ClientError` if there are none."""
     reference = role_address(options, options.reference, REFERENCE)
     if not options.reference and not listening([reference]):
-        seeds = [role_address(options, None, port) for port in (BROKER, *SERVER_PORTS)]
-        directory: Directory = options.directory
-        if servers := directory.ask_servers(context, () if directory.servers else seeds):
-            return servers
+        return _answering_servers(context, options) or ask_list(context, reference, timestamp)
     return ask_list(context, reference, timestamp)
+
+
+def _answering_servers(context: Context, options: argparse.Namespace) -> list[ListedServer]:
+    """Return the servers that answer without the help of the reference, or none if the user has named a reference."""
+    if options.reference:
+        return []
+    seeds = [role_address(options, None, port) for port in (BROKER, *SERVER_PORTS)]
+    directory: Directory = options.directory
+    return directory.ask_servers(context, () if directory.servers else seeds)
 
 
 def teacher_chat(folder: DataFolder, info: dict[str, Any], context: Context | None = None) -> NetworkChat:
