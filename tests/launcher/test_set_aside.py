@@ -8,7 +8,7 @@ import pytest
 from coreto.launcher.data.folder import DataFolder
 from coreto.launcher.offline.locked_folder import OfflineFolder
 from coreto.launcher.offline.reset import reset
-from coreto.launcher.offline.set_aside import blank_disk, copies_by_number
+from coreto.launcher.offline.set_aside import blank_disk, copies_by_number, fuller_copy_advice_for
 from coreto.store.database import ForeignFileError
 from coreto.store.server import FILE_NAME, opened
 from coreto.wire.log import Config, Entry, Voter
@@ -63,3 +63,13 @@ def test_database_of_another_program_is_not_reset(tmp_path):
     with OfflineFolder(tmp_path) as offline, pytest.raises(ForeignFileError):
         reset(offline, [])
     assert (tmp_path / FILE_NAME).exists()
+
+
+def test_copy_is_advised_only_while_it_has_more_than_the_servers(folder):
+    with opened(folder.server("s1")) as store:
+        former = store.bootstrap_record()
+    blank_disk(folder, "s1")
+    folder.create_identity("s1", 1, former)
+    assert f'coreto restore "{folder.path / "servers.old-s1-1"}"' in fuller_copy_advice_for(folder)
+    store_voters(folder, former.initial_config)
+    assert fuller_copy_advice_for(folder) == ""

@@ -294,6 +294,30 @@ def test_recovery_with_an_intact_majority_is_refused(data):
     assert "just start the cluster" in finished.stderr
 
 
+def test_needless_recovery_says_what_it_does_and_where_the_users_files_went(data):
+    (data / "servers/notes.txt").write_text("mine")
+    said = ok("recover", "--new-cluster", "--yes", "--data", data).stderr
+    assert "a new cluster is made anyway" in said
+    assert f"were moved to {data / 'servers.old-1'}" in said
+    assert (data / "servers.old-1/notes.txt").read_text() == "mine"
+
+
+def test_backup_inside_the_data_folder_outlasts_a_reset(data):
+    ok("backup", data / "servers/mine", "--data", data)
+    before = files(data / "servers/mine")
+    ok("reset", "--yes", "--data", data)
+    assert files(data / "servers/mine") == before
+
+
+def test_erase_lists_as_deleted_only_folders_with_files_of_coreto(data):
+    for folder in ("servers", "servers.old-notes"):
+        (data / folder).mkdir(exist_ok=True)
+        (data / folder / "notes.txt").write_text("mine")
+    finished = ok("erase", "three", "--data", data, commands="erase\n")
+    assert "servers.old-notes" not in finished.stderr
+    assert f"were moved to {data / 'servers.old-1'}" in finished.stderr
+
+
 def test_log_shorter_than_its_commit_index_is_not_recovered(data):
     with closing(ServerStore(data / "servers" / "s3")) as store:
         store.persist(Persist(1, log=(1,)))

@@ -12,13 +12,15 @@ from __future__ import annotations
 import argparse
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from coreto.cli.launch.role_options import cluster_folder, server_folder
 from coreto.cli.printing import say, show_data
 from coreto.cli.statuses import DONE, CommandError
-from coreto.launcher.data.folder import DataFolder, cluster_around
+from coreto.launcher.data.deletion import has_other_files
+from coreto.launcher.data.folder import SERVERS, DataFolder, cluster_around
 from coreto.launcher.data.folder_contents import read_contents
 from coreto.launcher.data.start_decision import lab_without_servers
 from coreto.launcher.offline.backup import absent_voters, back_up, read_manifest, restore
@@ -26,11 +28,12 @@ from coreto.launcher.offline.locked_folder import OfflineFolder
 from coreto.launcher.offline.move_log import move_to_disk, move_to_stream
 from coreto.launcher.offline.recovery import recover, survivor
 from coreto.launcher.offline.reset import REFERENCE, chosen_folders, is_only_voter, refuse_too_few, reset
-from coreto.launcher.offline.set_aside import how_to_restore
+from coreto.launcher.offline.set_aside import fuller_copy_advice, how_to_restore
 from coreto.launcher.program.standard_streams import read_line
 from coreto.output.control_characters import write_lines
-from coreto.store.server import BootstrapRecord
-from coreto.texts import _
+from coreto.store.copies import FileSummary
+from coreto.store.server import FILE_NAME, BootstrapRecord
+from coreto.texts import N_, _
 
 PROGRESS_SECONDS = 1.0
 """Seconds between two progress reports."""
@@ -50,7 +53,25 @@ def run_data(options: argparse.Namespace) -> int:
         data, name = cluster_and_role
         options.names = names or [name]
         options.survivor = getattr(options, "survivor", None) or name
-    return commands[options.command](options, data)
+    with reporting_moved_files(data):
+        return commands[options.command](options, data)
+
+
+@contextmanager
+def reporting_moved_files(data: Path) -> Iterator[None]:
+    """If the block replaces the servers, say where the user's own files from their folder are."""
+    old_servers = None
+    with suppress(OSError):  # the command explains a folder that cannot be read
+        old_servers = DataFolder(data).next_old_servers()
+    yield
+    with suppress(OSError):
+        if old_servers is not None and has_other_files(old_servers):
+            say(_("Your own files in {old} were moved to {new}.", old=data / SERVERS, new=old_servers))
+
+
+def _log_extent(last_index: int) -> str:
+    """Say how long a log is, as the end of a sentence."""
+    return _("up to entry {last}", last=last_index) if last_index else _("with no messages")
 
 
 def _back_up(options: argparse.Namespace, data: Path) -> int:
@@ -66,11 +87,11 @@ def _back_up(options: argparse.Namespace, data: Path) -> int:
     }
     names = ", ".join(server.name for server in manifest.servers)
     summary = _(
-        "{target} holds {names} of cluster {cluster}, up to entry {last}.",
+        "{target} holds {names} of cluster {cluster}, {extent}.",
         target=target,
         names=names,
         cluster=manifest.cluster,
-        last=manifest.best.last,
+        extent=_log_extent(manifest.best.last),
     )
     single_server_warning = _(
         "This is a copy of one server: messages that only the other servers had stored are missing."
@@ -115,7 +136,15 @@ def _recover(options: argparse.Namespace, data: Path) -> int:
         survey = survivor(offline, options.survivor)
         for problem in survey.problems:
             say(problem)
-        if survey.needless:
+        if survey.needless and options.yes:
+            say(
+                _(
+                    "A majority of the servers in {folder} are intact, so the cluster needs no recovery. Because of "
+                    "--yes, a new cluster is made anyway. The old files are kept in that folder.",
+                    folder=data,
+                )
+            )
+        elif survey.needless:
             say(
                 _(
                     "A majority of the servers in {folder} are intact: just start the cluster with `coreto up --data "
@@ -132,19 +161,24 @@ def _recover(options: argparse.Namespace, data: Path) -> int:
                 )
             )
         source_server = survey.chosen
-        warning = _(
-            "This makes a NEW cluster from the data of {name}, up to entry {last}. Messages that only other servers "
-            "of the old cluster {cluster} had stored are LOST, even acknowledged ones, and those servers can never "
-            "join the new cluster. The old files are kept in {folder}.",
-            name=source_server.bootstrap_record.name,
-            last=source_server.last.index,
-            cluster=source_server.bootstrap_record.cluster,
-            folder=data,
-        )
-        confirm(options, warning, "recover")
+        if advice := fuller_copy_advice(data, source_server.bootstrap_record.cluster, source_server.last.index):
+            say(advice)
+        confirm(options, _recovery_warning(source_server, data), "recover")
         bootstrap_records, last_index = recover(offline, source_server, ProgressPrinter())
     say(_old_cluster_warning())
     return _report_new_cluster(options, data, bootstrap_records, last_index)
+
+
+def _recovery_warning(source_server: FileSummary, data: Path) -> str:
+    return _(
+        "This makes a NEW cluster from the data of {name}, {extent}. Messages that only other servers "
+        "of the old cluster {cluster} had stored are LOST, even acknowledged ones, and those servers can never "
+        "join the new cluster. The old files are kept in {folder}.",
+        name=source_server.bootstrap_record.name,
+        extent=_log_extent(source_server.last.index),
+        cluster=source_server.bootstrap_record.cluster,
+        folder=data,
+    )
 
 
 def _reset(options: argparse.Namespace, data: Path) -> int:
@@ -249,12 +283,19 @@ def _report_new_cluster(
         "servers": names,
         "last": last_index,
     }
+    if (data / FILE_NAME).exists():
+        template = N_(
+            "{folder} now holds the log of {names}, {extent}, for a new cluster. Its first start copies that log to "
+            "new servers: s1, s2 and so on."
+        )
+    else:
+        template = N_("{folder} now holds the new cluster {cluster} of {names}, {extent}.")
     summary = _(
-        "{folder} now holds the new cluster {cluster} with {names}; its log continues after entry {last}.",
+        template,
         folder=data,
         cluster=bootstrap_records[0].cluster,
         names=", ".join(names),
-        last=last_index,
+        extent=_log_extent(last_index),
     )
     return print_report(options, report, [summary, _('Start it with `coreto up --data "{folder}"`.', folder=data)])
 

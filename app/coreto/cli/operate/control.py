@@ -18,17 +18,17 @@ from typing import Any
 
 import msgspec
 
-from coreto.cli.launch.role_options import cluster_folder, role_address
+from coreto.cli.launch.role_options import cluster_folder, role_address, server_folder
 from coreto.cli.operate.find_cluster import follow_host, teacher_chat
 from coreto.cli.printing import CountingLine, show, show_failure
 from coreto.cli.statuses import DONE, FAILED
 from coreto.cli.windows_console import obeys_escapes
 from coreto.client.chat import NetworkChat
 from coreto.client.coordinator_search import wait_established
-from coreto.client.errors import RefusedError
+from coreto.client.errors import RefusedError, UnreachableError
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.config import addresses as ports
-from coreto.launcher.data.folder import DataFolder
+from coreto.launcher.data.folder import SERVER_LOCK, DataFolder, FolderLock
 from coreto.net.sockets import end_context, make_context
 from coreto.output.control_characters import visible, write_lines
 from coreto.output.json_data import data_of
@@ -129,7 +129,16 @@ def _join_arguments(arguments: list[str]) -> str:
 @contextmanager
 def _local_session(options: argparse.Namespace) -> Iterator[ChatSession]:
     control = _control_client(options)
-    info = control.info()
+    try:
+        info = control.info()
+    except UnreachableError as error:
+        if control.is_running() or not _runs_single_server(options):
+            raise
+        message = _(
+            "This machine runs only a server of the cluster. Run this command on the first machine, or check the "
+            "cluster from here with `coreto status --host HOST`."
+        )
+        raise UnreachableError(message, error.code, error.rule) from None
     _require_ports([info["broker"]])
     chat = teacher_chat(DataFolder(cluster_folder(options.data)), info)
     progress_line = CountingLine(sys.stderr)
@@ -138,6 +147,13 @@ def _local_session(options: argparse.Namespace) -> Iterator[ChatSession]:
         session.on_progress = lambda activity: progress_line.show(activity) if activity else progress_line.clear()
         session.attach(control)
         yield session
+
+
+def _runs_single_server(options: argparse.Namespace) -> bool:
+    """Whether `coreto server` runs on the chosen folder or, if none is chosen, on a default one."""
+    default_folders = server_folder("any").parent.glob("server-*")
+    folders = [cluster_folder(options.data)] if options.data else default_folders
+    return any(FolderLock(folder / SERVER_LOCK).is_held() for folder in folders)
 
 
 @contextmanager

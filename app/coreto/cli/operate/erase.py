@@ -10,10 +10,10 @@ import argparse
 from pathlib import Path
 
 from coreto.cli.launch.role_options import cluster_folder, default_folder
-from coreto.cli.operate.backup_and_recovery import ProgressPrinter, confirm, print_report
+from coreto.cli.operate.backup_and_recovery import ProgressPrinter, confirm, print_report, reporting_moved_files
 from coreto.cli.printing import say
 from coreto.cli.statuses import CommandError
-from coreto.launcher.data.deletion import delete_file
+from coreto.launcher.data.deletion import delete_file, has_other_files, has_own_files
 from coreto.launcher.data.folder import cluster_around
 from coreto.launcher.offline.erase import best_log, erase
 from coreto.launcher.offline.locked_folder import OfflineFolder, change_failed
@@ -37,7 +37,7 @@ def run_erase(options: argparse.Namespace) -> int:
     data = cluster_folder(options.data)
     if cluster_and_role := cluster_around(data):
         data, _role_name = cluster_and_role
-    with OfflineFolder(data) as offline:
+    with OfflineFolder(data) as offline, reporting_moved_files(data):
         best_server, problems = best_log(offline)
         for problem in problems:
             say(problem)
@@ -55,7 +55,7 @@ def run_erase(options: argparse.Namespace) -> int:
         histories = [
             path for path in (offline.cluster.prompt_history, default_folder("chat") / "history") if path.is_file()
         ]
-        deleted_paths = [*offline.cluster.earlier_copies(), *histories]
+        deleted_paths = [*_copies_with_data(offline), *histories]
         if not options.yes:
             for line in preview_lines:
                 say(line)
@@ -107,9 +107,14 @@ def _preview(best_server: FileSummary, selects: Selects) -> tuple[int, list[str]
     return count, lines
 
 
+def _copies_with_data(offline: OfflineFolder) -> list[Path]:
+    """Return the earlier copies, without folders of such a name that hold only the user's own files."""
+    return [copy for copy in offline.cluster.earlier_copies() if has_own_files(copy)]
+
+
 def _no_match_error(offline: OfflineFolder) -> str:
     error_text = _("Nothing was erased: no message or topic in {folder} matches.", folder=offline.path)
-    if earlier_copies := offline.cluster.earlier_copies():
+    if earlier_copies := _copies_with_data(offline):
         copies_notice = _("These older copies were not searched: {paths}.", paths=", ".join(map(str, earlier_copies)))
         return f"{error_text} {copies_notice}"
     return error_text
@@ -135,6 +140,8 @@ def _warning(offline: OfflineFolder, best_server: FileSummary, count: int, delet
     if deleted_paths:
         paths = ", ".join(map(str, deleted_paths))
         sentences.append(_("These may contain the texts too, and will be deleted: {paths}.", paths=paths))
+    if any(map(has_other_files, deleted_paths)):
+        sentences.append(_("Your own files in these folders stay."))
     return " ".join(sentences)
 
 

@@ -2,7 +2,8 @@
 
 A data folder may also hold the user's own files, at any depth: a student's program may use `data/servers/` too. So no
 folder is deleted as a whole. Only the files that Coreto writes are deleted, and then the folders that have become
-empty. Whether a deletion is safe for the cluster is the caller's decision (see `launcher.offline.set_aside`).
+empty. A backup that the user has made is the user's own. Whether a deletion is safe for the cluster is the caller's
+decision (see `launcher.offline.set_aside`).
 
 The functions raise `OSError` if a file cannot be deleted or moved.
 """
@@ -12,6 +13,7 @@ from __future__ import annotations
 import os
 import re
 import shutil
+from collections.abc import Iterator
 from pathlib import Path
 
 from coreto.store import reference, server
@@ -59,6 +61,36 @@ def is_own_file(path: Path) -> bool:
     return _OWN_PATH.fullmatch(path.absolute().as_posix()) is not None
 
 
+def has_own_files(folder: Path) -> bool:
+    """Whether `delete_own_files` would delete any data in a folder."""
+    return any(_ownership_of_files(folder))
+
+
+def has_other_files(folder: Path) -> bool:
+    """Whether `delete_own_files` would leave any file in a folder."""
+    return not all(_ownership_of_files(folder))
+
+
+def _ownership_of_files(folder: Path) -> Iterator[bool]:
+    """Yield, for each file in a folder at any depth, whether it is Coreto's."""
+    for entry in folder.iterdir() if folder.is_dir() else ():
+        if is_system_file(entry.name):
+            continue
+        if entry.is_symlink():
+            yield SERVER_NAME.fullmatch(entry.name) is not None
+        elif _NATS_FOLDER.fullmatch(entry.absolute().as_posix()):
+            yield True
+        elif entry.is_dir() and not _is_users_backup(entry):
+            yield from _ownership_of_files(entry)
+        else:
+            yield entry.is_file() and is_own_file(entry)
+
+
+def _is_users_backup(folder: Path) -> bool:
+    manifest = folder / "backup.json"
+    return manifest.is_file() and (folder / "servers").is_dir() and not is_own_file(manifest)
+
+
 def delete_file(path: Path) -> None:
     """Delete one file that Coreto has written, if it exists."""
     path.unlink(missing_ok=True)
@@ -91,7 +123,7 @@ def _delete_if_own(entry: Path) -> None:
         _delete_linked_server(entry)
     elif _NATS_FOLDER.fullmatch(entry.absolute().as_posix()):
         shutil.rmtree(entry)
-    elif entry.is_dir() and not is_system_file(entry.name):
+    elif entry.is_dir() and not is_system_file(entry.name) and not _is_users_backup(entry):
         delete_own_files(entry)
     elif entry.is_file() and (is_own_file(entry) or is_system_file(entry.name)):
         delete_file(entry)

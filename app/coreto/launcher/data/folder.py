@@ -294,6 +294,12 @@ class DataFolder:
         sync_directory(self.path)
         self._finish_replacing()
 
+    def next_old_servers(self) -> Path:
+        """Return the name under which `replace_servers` would keep the folder of the old servers."""
+        suffixes = [entry.name.removeprefix(OLD_SERVERS) for entry in self.path.glob(f"{OLD_SERVERS}*")]
+        number = max((int(suffix) for suffix in suffixes if suffix.isdigit()), default=0) + 1
+        return self.path / f"{OLD_SERVERS}{number}"
+
     def retire_single_server(self) -> None:
         """Delete the file of a single server, after its log has been copied to the servers in `servers/`."""
         delete_file(self.path / SERVER_LOCK)
@@ -349,9 +355,7 @@ class DataFolder:
         if not new_servers.exists():
             return
         if current_servers.exists():
-            suffixes = [entry.name.removeprefix(OLD_SERVERS) for entry in self.path.glob(f"{OLD_SERVERS}*")]
-            number = max((int(suffix) for suffix in suffixes if suffix.isdigit()), default=0) + 1
-            move(current_servers, self.path / f"{OLD_SERVERS}{number}")
+            move(current_servers, self.next_old_servers())
         move(new_servers, current_servers)
         sync_directory(self.path)
 

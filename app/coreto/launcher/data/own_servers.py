@@ -20,6 +20,7 @@ from coreto.launcher.data.start_decision import (
 )
 from coreto.launcher.offline.locked_folder import change_failed
 from coreto.launcher.offline.new_cluster import populate
+from coreto.launcher.offline.set_aside import fuller_copy_advice_for
 from coreto.launcher.offline.upgrade import upgrade
 from coreto.launcher.supervision.runner import StartError
 from coreto.store.server import FILE_NAME, BootstrapRecord
@@ -45,7 +46,7 @@ def prepare_servers(folder: DataFolder, description: ClusterDescription, notify:
         case ResumeServers() as resume:
             identities = _resume(folder, contents, resume, notify)
         case RefuseStart(reason=reason):
-            raise StartError(reason)
+            raise StartError(f"{reason} {fuller_copy_advice_for(folder)}".rstrip())
         case TakeOver():
             raise AssertionError("`with_remembered_lab` has taken over already")
     if len(identities) > description.servers:

@@ -28,7 +28,7 @@ from coreto.store.database import DiskError, StoreError
 from coreto.store.files import is_missing_or_empty, make_folder, make_private, sync_directory
 from coreto.store.server import FILE_NAME, inspected
 from coreto.texts import _
-from coreto.wire.log import POSITION_ZERO, Position
+from coreto.wire.log import POSITION_ZERO, Epoch, Position
 
 RESET_LABEL = "reset"
 """The label of the copies that `coreto reset` keeps. Other copies have the name of their server as the label."""
@@ -89,14 +89,44 @@ def how_to_restore(copy: Path | str) -> str:
     )
 
 
+def fuller_copy_advice(data: Path, cluster: str, last_index: int) -> str:
+    """Point to the best set-aside copy of a cluster if its log goes beyond `last_index`, or return an empty string.
+
+    `cluster`: its id, or an empty string if no server knows it.
+    """
+    best_servers = {}
+    for copy in sorted(data.glob(f"{OLD_SERVERS}*")):
+        with suppress(FolderError):
+            manifest = read_manifest(copy)
+            if cluster in ("", manifest.cluster) and manifest.best.last > last_index:
+                best_servers[copy] = manifest.best
+    if not best_servers:
+        return ""
+    positions = {copy: (Epoch(server.counter, server.replica), server.last) for copy, server in best_servers.items()}
+    return _(
+        "A copy that was set aside has more of the log than the servers have. To get its messages back, run `coreto "
+        'restore "{copy}" --new-cluster --data NEW`.',
+        copy=max(positions, key=lambda copy: positions[copy]),
+    )
+
+
+def fuller_copy_advice_for(folder: DataFolder) -> str:
+    """Return `fuller_copy_advice` for the stopped servers in a folder."""
+    servers = [_read_server_file(server_folder) for server_folder in folder.server_folders()]
+    best_server = max(servers, key=lambda server: (server.last, server.cluster), default=_ServerFile(folder.path))
+    return fuller_copy_advice(folder.path, best_server.cluster, best_server.last.index)
+
+
 def _read_server_file(folder: Path) -> _ServerFile:
     if is_missing_or_empty(folder / FILE_NAME):
         return _ServerFile(folder, is_blank=True)
     with suppress(StoreError, DamageError, DiskError), inspected(folder) as store:
         identity = store.bootstrap_record()
         last_batch = store.log.last_batch()
-        if identity is None or last_batch is None:
+        if identity is None:
             return _ServerFile(folder, is_blank=True)
+        if last_batch is None:
+            return _ServerFile(folder, identity.cluster, is_blank=True)
         _index, config = [(0, identity.initial_config), *store.log.configs()][-1]
         is_voter = any(voter.replica == identity.replica for voter in config.voters)
         return _ServerFile(folder, identity.cluster, last_batch.position, is_voter)

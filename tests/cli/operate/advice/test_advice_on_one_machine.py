@@ -6,7 +6,10 @@ import pytest
 
 from coreto.client.client import Client
 from coreto.launcher.config.addresses import JOINED
+from coreto.launcher.data.folder import SERVER_LOCK, DataFolder, FolderLock
+from coreto.launcher.data.folder_contents import read_contents
 from coreto.launcher.monitoring.cluster_events import ClusterEvents
+from coreto.launcher.offline.set_aside import blank_disk
 from coreto.launcher.supervision.runner import StartError
 from coreto.store.database import SERVER_REMEDY
 from coreto.texts import Sentence
@@ -120,6 +123,30 @@ def test_cluster_that_a_script_resets_is_restored_from_its_copy(data, tmp_path, 
     answer = follow(call, ["reset", "--data", data])
     follow(call, *advised(answer.stderr, "The old data was set aside", NEW=tmp_path / "new"))
     has_messages(tmp_path / "new")
+
+
+def test_cluster_with_only_blank_disks_is_restored_from_the_copy_that_start_and_recovery_name(data, tmp_path, call):
+    folder = DataFolder(data)
+    for former in read_contents(folder).identities:
+        blank_disk(folder, former.name)
+        folder.create_identity(former.name, former.rank, former)
+    (command,) = advised(refusal(data), "A copy that was set aside", NEW=tmp_path / "new")
+    warning = call("recover", "--new-cluster", "--data", data).stderr
+    assert advised(warning, "A copy that was set aside", NEW=tmp_path / "new") == [command]
+    assert "with no messages" in warning
+    follow(call, command)
+    has_messages(tmp_path / "new")
+
+
+def test_machine_with_only_a_server_is_told_how_to_check_the_cluster(data, tmp_path, call):
+    lock = FolderLock(tmp_path / SERVER_LOCK)
+    assert lock.take()
+    said = call("exec", "status", "--data", tmp_path).stderr
+    lock.release()
+    (command,) = advised(said, "This machine runs only a server", HOST="127.0.0.1")
+    with running(plan(data=data)) as cluster:
+        base_port = cluster.info()["broker"].rpartition(":")[2]
+        assert "coordinator" in call(*command, "--base-port", base_port).stdout
 
 
 def test_older_copy_of_a_server_is_wiped_and_copies_the_messages(data, tmp_path, call):
