@@ -417,6 +417,9 @@ class FakeControl:
     def wake(self, name):
         self._answer()
 
+    def refuse_resting(self, name):
+        self._answer()
+
     def other_addresses(self, room):
         return []
 

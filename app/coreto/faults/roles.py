@@ -328,7 +328,10 @@ class FillDisk(RoleFault, frozen=True, tag="fill_disk"):
     example = "/fill-disk s1"
     second_example = "/fill-disk s2"
     aliases = "encher-disco"
-    injected_reply = N_("The next write to the disk of {name} will fail, as if the disk were full.")
+    injected_reply = N_(
+        "The next write to the disk of {name} will fail, as if the disk were full. The server then stops, and asks "
+        "for space; /restart {name} is enough to cure it."
+    )
     start_sentence = N_("injected fault: the disk of {target} is full")
     active_description = N_("its next write will fail, as if the disk were full")
     affects = "disk"

@@ -4,6 +4,8 @@ import pytest
 
 from coreto.client.errors import UnreachableError
 from coreto.faults.active import FaultsInForce, RoleState
+from coreto.faults.links import Partition
+from coreto.faults.roles import SlowDisk
 from coreto.launcher.admin.requests import Bots
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.execute import execute
@@ -37,3 +39,25 @@ def test_announcement_without_the_proxy_is_refused(session, control):
     control.telling = FaultsInForce((RoleState("proxy", "paused"),), ())
     with pytest.raises(ChatError, match="nothing was announced"):
         execute(session, "/announce s1")
+
+
+@pytest.mark.parametrize("role", ["proxy", "reference"])
+def test_status_names_a_role_that_is_cut_off_from_the_servers(session, control, role):
+    control.telling = FaultsInForce(control.telling.roles, Partition.read(f"{role} | s1,s2,s3"))
+    assert f"The {role} is cut off from s1, s2, s3" in execute(session, "/status").title
+
+
+def test_healing_names_the_roles_whose_faults_stay(session, control):
+    control.telling = FaultsInForce((RoleState("s1", faults=(SlowDisk("s1", 0.05),)),), ())
+    assert "still active on s1" in execute(session, "/heal").text
+
+
+def test_resuming_a_running_server_says_that_it_was_not_paused(session):
+    assert "s1 was not paused" in execute(session, "/resume s1").text
+
+
+def test_bots_name_their_channels_and_advise_no_join_to_a_reader(session, control, monkeypatch):
+    monkeypatch.setattr(control, "ask", lambda _request: {"bots": ["bot1"]})
+    assert "/join geral" in execute(session, "/bots").text
+    session.open_conversation = "geral"
+    assert "geral, redes, lab. To stop them" in execute(session, "/bots").text

@@ -80,7 +80,25 @@ def test_promotion_of_a_server_on_another_machine_requires_confirmation(session,
     execute(session, "/promote s4")
     execute(session, "/members")
     assert not session.pending_command, "another command is no answer"
+    (notice,) = session.notices.take_news()
+    assert notice.startswith("/promote was not carried out")
+    execute(session, "/promote s4")
     assert "s4 is a voter now" in data_of(execute(session, "/promote s4 now"))["done"]
+    assert not session.notices.take_news()
+
+
+def test_voter_that_came_back_with_another_folder_is_listed_once():
+    listed = (ListedServer("s2", 2, "tcp://127.0.0.1:5602", coordinator=False),)
+    (row,) = member_rows(Members("c", "", ("s2",), ("s2",), listed))
+    assert row["part"] == "learner"
+    assert "data folder" in row["error"]
+
+
+def test_servers_that_are_all_blank_are_named_as_the_cause():
+    names = ["s1", "s2", "s3"]
+    status = {"voters": names, "lost_disks": names, "last": 0, "quorum": False, "no_quorum": True}
+    view = view_of(ClusterStatus(status, [{"name": name} for name in names], None))
+    assert "s1, s2, s3 came back without their data" in view.trouble
 
 
 def test_error_for_a_refused_promotion_names_the_server(session, chat):

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import argparse
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -48,13 +49,19 @@ def _run_command(membership: Membership, options: argparse.Namespace) -> tuple[R
     if options.command == "promote":
         # `coreto up` stops a server of its own that has lost its vote. If it runs on this computer, let it start that
         # server again.
-        if has_address(options.host):
-            with suppress(UnreachableError):  # the servers may run without `coreto up`
-                ControlClient(DataFolder(cluster_folder(options.data)).control).wake(options.server)
+        _with_own_cluster(options, lambda control: control.wake(options.server))
         name, members = membership.promote(options.server)
         return promotion_result(name, members), {"promoted": name, **_as_data(members)}
+    _with_own_cluster(options, lambda control: control.refuse_resting(options.server))
     name, members = membership.remove(options.server)
     return removal_result(name, members), {"removed": name, **_as_data(members)}
+
+
+def _with_own_cluster(options: argparse.Namespace, action: Callable[[ControlClient], None]) -> None:
+    """Call `action` if `coreto up` runs the cluster on this computer."""
+    if has_address(options.host):
+        with suppress(UnreachableError):  # the servers may run without `coreto up`
+            action(ControlClient(DataFolder(cluster_folder(options.data)).control))
 
 
 def _ask_broker(context: Context, options: argparse.Namespace, service: str, **data: str) -> dict[str, Any]:

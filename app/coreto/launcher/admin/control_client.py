@@ -202,6 +202,12 @@ class ControlClient(JournalClient):
         if name in self.info().get("resting", ()):
             self.ask(Restart(name))
 
+    def refuse_resting(self, name: str) -> None:
+        """Raise `RefusedError` if a server that is to lose its vote rests, and so has none."""
+        if name in self.info().get("resting", ()):
+            message = _("{name} has no vote, and has stopped. To bring it back, type /promote {name}.", name=name)
+            raise RefusedError(message, "refused")
+
     def other_addresses(self, access: NetworkAccess) -> list[str]:
         """Return the addresses of the cluster's computer, which is this one, that invitations do not show."""
         return [host for host in own_addresses() if host != access.host]

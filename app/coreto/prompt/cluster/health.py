@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
+from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -45,7 +46,20 @@ class Health(msgspec.Struct, frozen=True):
 
 def check_health(session: ChatSession) -> Health:
     """Check the cluster; raise a `ClientError` if no server answers."""
-    return health_of(session.latest_cluster_view(), session.chat.survey())
+    view = session.latest_cluster_view()
+    reports = session.chat.survey()
+    health = health_of(view, reports)
+    if view.has_lost_data and (advice := _fuller_copy_advice(session, view.cluster, reports)):
+        return msgspec.structs.replace(health, problems=(*health.problems, advice))
+    return health
+
+
+def _fuller_copy_advice(session: ChatSession, cluster: str, reports: Iterable[SurveyedServer]) -> str:
+    from coreto.launcher.offline.set_aside import fuller_copy_advice  # it loads the stores, which are rarely needed
+
+    data = session.control.info().get("data") if session.control is not None else None
+    last_index = max((report.status.get("last", 0) for report in reports), default=0)
+    return fuller_copy_advice(Path(data), cluster, last_index) if data else ""
 
 
 def health_of(view: ClusterView, surveyed: Iterable[SurveyedServer]) -> Health:
@@ -107,7 +121,10 @@ def _server_health(view: ClusterView, name: str, progress: dict[str, tuple[int, 
 
 def _problem_of(server: ServerHealth, learners: Collection[str]) -> str:
     if server.name in learners:
-        return _("{name} came back without its data, and does not vote yet: type /promote {name}", name=server.name)
+        template = N_(
+            "{name} came back with another data folder, or an empty one, and does not vote yet: type /promote {name}"
+        )
+        return _(template, name=server.name)
     state = _(STATE_LABELS[server.state])
     if server.silent is not None and server.silent >= COPY_TIMEOUT:
         time = write_span(server.silent)

@@ -11,7 +11,7 @@ sentence about the worst problem. In a server's status, `quorum` means that it i
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Literal
 
 import msgspec
@@ -20,6 +20,7 @@ from coreto.client.cluster_state import ClusterStatus
 from coreto.client.reference_list import read_list
 from coreto.client.refusals import conflict_of
 from coreto.faults.active import FaultsInForce, RunState
+from coreto.faults.links import Drop, Partition
 from coreto.journal.events import Event, StreamTrouble
 from coreto.launcher.monitoring.notices import notice
 from coreto.net.security import is_network_address
@@ -55,6 +56,10 @@ _VOTER_STATE_OF_ROLE: dict[RunState, VoterState] = {
     "down": "down",
 }
 _RUNNING_STATES = ("alive", "cut_off")
+_CUT_LINK_WARNINGS = {
+    "proxy": N_("The proxy is cut off from {names}: only Coreto's own clients are sure to get new messages."),
+    "reference": N_("The reference is cut off from {names}: the chat works, but the list of servers is incomplete."),
+}
 
 
 class ClusterView(msgspec.Struct, frozen=True):
@@ -69,7 +74,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     """Seconds by which the servers' clock is ahead of this computer's."""
     trouble: str = ""
     warnings: tuple[str, ...] = ()
-    """Problems of the computer on which the cluster runs, as sentences."""
+    """Problems of the computer on which the cluster runs, and of the links to its proxy and reference, as sentences."""
     is_closed: bool = False
     """Whether only the teacher can write."""
     has_name_requests: bool = False
@@ -77,6 +82,8 @@ class ClusterView(msgspec.Struct, frozen=True):
     """The cluster id."""
     is_unreachable: bool = False
     """Whether no server answered the latest check."""
+    has_lost_data: bool = False
+    """Whether too many voters have come back without their data."""
 
     @property
     def total(self) -> int:
@@ -108,7 +115,7 @@ def view_of(
     """
     status = cluster_status.status
     voter_names = _voter_names(status.get("voters"))
-    listed_names = None if cluster_status.servers is None else {str(row.get("name")) for row in cluster_status.servers}
+    listed_names = {str(row.get("name")) for row in cluster_status.servers or ()} or None  # a server has just answered
     cut_off = {name for name in cut_off_in(cluster_status) if name in formerly_cut_off}
     role_states = {role.name: role.state for role in faults.roles} if faults else {}
     live_names: Collection[str] | None = listed_names
@@ -126,10 +133,11 @@ def view_of(
         voters=voters,
         servers=tuple(dict.fromkeys((*voter_names, *sorted(listed_names or ())))),
         offset=cluster_status.offset,
-        warnings=tuple(notice(event) for event in faults.warnings) if faults else (),
+        warnings=(*map(notice, faults.warnings), *_cut_link_warnings(faults, voters or {})) if faults else (),
         is_closed=_is_closed(status.get("moderation")),
         has_name_requests=bool(status.get("requested")),
         cluster=str(status.get("cluster") or ""),
+        has_lost_data=status.get("has_lost_majority") is True or _is_blank_among_blank(status),
     )
     trouble = _describe_trouble(cluster_status, view, role_states, has_supervisor=faults is not None)
     stream_problems = [notice(event) for event in faults.warnings if _stops_writes(event)] if faults else []
@@ -145,6 +153,25 @@ def unreachable_view(former_view: ClusterView, faults: FaultsInForce | None, tro
     role_states = {role.name: role.state for role in faults.roles} if faults else {}
     voters = _voter_states(tuple(former_view.voters or ()), None, (), role_states) or None
     return msgspec.structs.replace(former_view, coordinator="", voters=voters, trouble=trouble, is_unreachable=True)
+
+
+def _cut_link_warnings(faults: FaultsInForce, voters: Mapping[str, VoterState]) -> Iterator[str]:
+    """Yield a warning for the proxy and for the reference, if a fault keeps the messages of live voters from them."""
+    cut_links = {
+        (fault.source, fault.target)
+        for fault in faults.links
+        if isinstance(fault, Partition | Drop) and fault.share >= 1 and not fault.kind
+    }
+    for role, template in _CUT_LINK_WARNINGS.items():
+        if names := [name for name, state in voters.items() if state == "alive" and (name, role) in cut_links]:
+            yield _(template, names=", ".join(names))
+
+
+def _is_blank_among_blank(status: Mapping[str, object]) -> bool:
+    """Whether a server without a log knows that half of the cluster's first voters have lost their data."""
+    lost_names = _voter_names(status.get("lost_disks"))
+    is_stuck = status.get("last") == 0 and status.get("quorum") is False
+    return is_stuck and bool(lost_names) and 2 * len(lost_names) >= len(_voter_names(status.get("voters")))
 
 
 def _stops_writes(event: Event) -> bool:
@@ -221,6 +248,11 @@ def _describe_trouble(
     """
     if cluster_status.status.get("has_lost_majority") is True:
         return _lost_majority_text(cluster_status.status)
+    if view.has_lost_data:
+        return _(
+            "no quorum: {names} came back without their data, and find no coordinator to copy it from",
+            names=", ".join(_voter_names(cluster_status.status.get("lost_disks"))),
+        )
     total = len(_voter_names(cluster_status.status.get("voters")))
     if view.voters and view.alive * 2 <= total and (has_supervisor or cluster_status.status.get("quorum") is False):
         return _no_quorum_text(view.alive, total)
@@ -240,6 +272,8 @@ def _describe_trouble(
         return _("the proxy does not answer: only Coreto's own clients get new messages")
     if cluster_status.servers is None:
         return _("the reference does not answer: the chat works, but no server can join")
+    if total and not cluster_status.servers and not has_supervisor:
+        return _("the reference hears no server: the chat works, but the list of servers is empty")
     return conflict_of(cluster_status.status)
 
 

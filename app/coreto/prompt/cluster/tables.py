@@ -305,17 +305,19 @@ def _with_risk(message: str, members: Members) -> str:
 
 def _member_rows(members: Members) -> Iterator[dict[str, str | int | None]]:
     listed_by_name = {server.name: server for server in members.listed}
-    voters = [(name, "coordinator" if name == members.coordinator else "voter") for name in members.voters]
-    learners = [(name, "learner") for name in members.learners]  # a new replica may have the name of a voter
-    external = [(name, "foreign") for name in listed_by_name if name not in members.names]
-    for name, role in (*voters, *learners, *external):
+    voters = {name: "coordinator" if name == members.coordinator else "voter" for name in members.voters}
+    learners = dict.fromkeys(members.learners, "learner")  # a new replica may have the name of a voter
+    external = {name: "foreign" for name in listed_by_name if name not in members.names}
+    for name, role in (voters | learners | external).items():
         server = listed_by_name.get(name)
+        is_namesake = name in voters and name in learners
+        problem = _("its vote belongs to the data folder that it had before") if is_namesake else None
         yield {
             "name": name,
             "part": role,
             "rank": server.rank if server else None,
             "address": server.address if server else None,
-            "error": None if server else _(ABSENT),
+            "error": problem if server else _(ABSENT),
         }
 
 

@@ -121,8 +121,11 @@ def _explain_if_empty(table: Rows, session: ChatSession) -> Rows:
 
 @command("/status [SERVER]", N_("check the cluster, or one server"), "/status s1", also="estado situacao")
 def _status(session: ChatSession, server: str = "") -> Rows | Facts:
-    if not server and session.is_watched and session.cluster.trouble and not session.cluster.coordinator:
-        return health_table(health_of(session.cluster, ()))  # asking the servers again would only add a wait
+    view = session.cluster
+    if not server and session.is_watched and view.has_lost_data and not view.is_unreachable:
+        return health_table(check_health(session))
+    if not server and session.is_watched and view.trouble and not view.coordinator:
+        return health_table(health_of(view, ()))  # asking the servers again would only add a wait
     if not server:
         facts = {fact.key: fact.value for fact in status_facts(session.chat.status())}
         facts.setdefault("learners", None)  # only a coordinator knows them, and any server may have answered
@@ -183,6 +186,8 @@ def _advise_spare_key(session: ChatSession, members: Members) -> None:
 
 @command("/remove SERVER", N_("turn a voter into a learner"), "/remove s4", "/remove 4", also="remover")
 def _remove(session: ChatSession, server: str) -> Done:
+    if session.control is not None:
+        session.control.refuse_resting(server)
     name, members = session.chat.remove(server)
     _advise_spare_key(session, members)
     return removal_result(name, members)

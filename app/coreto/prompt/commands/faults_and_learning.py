@@ -149,7 +149,10 @@ def _register_role_fault(fault: type[AnyRoleFault]) -> None:
             names = _resolve_coordinator(session, role)
         if options == BLANK_FLAG and fault is Restart:
             return _blank_disk(session, names)
+        is_needless = fault is Resume and _are_running(session, names)
         request = _send_request(session, lambda: read(names, amount, options))
+        if is_needless:
+            return Done(_("{name} was not paused: nothing has changed.", name=names))
         return Done(request.reply())
 
     role = Argument("role", "role", N_("ROLE"))
@@ -160,6 +163,11 @@ def _register_role_fault(fault: type[AnyRoleFault]) -> None:
         _register_fault(fault, inject, read, role, Argument("amount", "amount", fault.argument_label))
     else:
         _register_fault(fault, inject, read, role)
+
+
+def _are_running(session: ChatSession, names: str) -> bool:
+    running_names = {role.name for role in session.need_control().in_force().roles if role.state == "running"}
+    return running_names.issuperset(names.split(","))
 
 
 def _blank_disk(session: ChatSession, name: str) -> Done:
@@ -197,16 +205,19 @@ def _heal(session: ChatSession, roles: str = "") -> Done | Rows:
     _send_request(session, lambda: Heal.read(_resolve_coordinator(session, roles)))
     if roles:
         return _faults(session)
-    if stopped_names := [role.name for role in session.need_control().in_force().roles if role.state != "running"]:
-        return Done(
-            _(
-                "No network fault is active any more. Still not running: {names}. Type /restart all.",
-                names=", ".join(stopped_names),
-            )
+    role_states = session.need_control().in_force().roles
+    if stopped_names := [role.name for role in role_states if role.state != "running"]:
+        reply = _(
+            "No network fault is active any more. Still not running: {names}. Type /restart all.",
+            names=", ".join(stopped_names),
         )
-    if "down" in session.cluster.unhealthy_voters.values():
-        return Done(_("No network fault is active any more."))
-    return Done(_(Heal.injected_reply))
+    elif "down" in session.cluster.unhealthy_voters.values():
+        reply = _("No network fault is active any more.")
+    else:
+        reply = _(Heal.injected_reply)
+    if faulty_names := [role.name for role in role_states if role.faults]:
+        reply += " " + _("Other faults are still active on {names}: type /faults.", names=", ".join(faulty_names))
+    return Done(reply)
 
 
 def _resolve_coordinator(session: ChatSession, text: str) -> str:

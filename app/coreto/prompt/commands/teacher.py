@@ -13,7 +13,7 @@ from typing import Any
 
 import msgspec
 
-from coreto.client.bot import bot_names
+from coreto.client.bot import CHANNELS, bot_names
 from coreto.launcher.admin.requests import Bots
 from coreto.output.results import Done, Fact, Facts, Rows
 from coreto.prompt.cluster.invitation import invite
@@ -130,9 +130,12 @@ def _bots(session: ChatSession, count: str = "") -> Done:
     names = control.ask(request).get("bots")
     if not names:
         return Done(_("No bots are running. To start two, type /bots 2."))
-    return Done(
-        _("Bots running: {names}. To read them, type /join geral. To stop them, type /bots 0.", names=", ".join(names))
-    )
+    sentences = [
+        _("Bots running: {names}. They write in {channels}.", names=", ".join(names), channels=", ".join(CHANNELS))
+    ]
+    if session.open_conversation not in CHANNELS:
+        sentences.append(_("To read them, type /join {channel}.", channel=CHANNELS[0]))
+    return Done(" ".join([*sentences, _("To stop them, type /bots 0.")]))
 
 
 def _bots_request(session: ChatSession, count_text: str) -> Bots:

@@ -2,7 +2,7 @@
 
 `execute` takes these steps:
 
-1. If the previous command has asked a question (`pending_command`), yes runs that command, and no drops it.
+1. If the previous command has asked a question (`pending_command`), yes runs that command. Any other line drops it.
 2. If a *banner* above the input asks about a protected name, the line may be its answer.
 3. Parse the line. Text without a slash is the command with the empty name, which sends a message.
 4. Ask first if the text looks like a command without its slash, or before /invite with an unprotected name.
@@ -53,6 +53,7 @@ def execute(session: ChatSession, line: str) -> Result:
         if pending_command and answer in NO:
             session.name_dialogue.command_to_confirm = ""
             return Done(_("Nothing was sent or changed."))
+        _report_dropped_command(session, pending_command, line)
     banner_outcome = answer_banner(session, line)
     if isinstance(banner_outcome, Done):
         return banner_outcome
@@ -80,6 +81,15 @@ def execute(session: ChatSession, line: str) -> Result:
     if isinstance(result, Messages):
         session.shown_messages.extend(result.messages)
     return result
+
+
+def _report_dropped_command(session: ChatSession, pending_command: str, line: str) -> None:
+    """Say that a command which waited for a yes was not carried out, unless `line` repeats it."""
+    words = pending_command.replace('"', "").split()
+    if pending_command.startswith("/") and words != line.replace('"', "").split():
+        session.notices.add(
+            _("{command} was not carried out, because you did not answer yes. You can type it again.", command=words[0])
+        )
 
 
 def execute_alone(session: ChatSession, line: str, user: str) -> Result:
