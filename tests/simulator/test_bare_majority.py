@@ -5,8 +5,8 @@ import itertools
 import msgspec
 import pytest
 
-from coreto.simulator.cluster import DirectRequest
 from coreto.simulator.random_cluster import SeededCluster
+from coreto.simulator.server_inputs import DirectRequest
 from coreto.wire.envelope import write_request
 from tests.simulator.profiles import QUIET
 

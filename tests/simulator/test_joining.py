@@ -11,9 +11,9 @@ from coreto.core.server.snapshot_sender import Transfer
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import SnapshotChanged
 from coreto.simulator.checkers import Checkers, ViolationError
-from coreto.simulator.cluster import DirectRequest
 from coreto.simulator.fault_profile import Profile
 from coreto.simulator.random_cluster import SeededCluster
+from coreto.simulator.server_inputs import DirectRequest
 from coreto.wire.peer import SnapshotPart
 from tests.support.machines import request
 

@@ -7,10 +7,10 @@ import pytest
 
 from coreto.core.consensus.retransmission import MessageSize
 from coreto.simulator import slow_links
-from coreto.simulator.cluster import DirectRequest
 from coreto.simulator.fault_profile import Profile
 from coreto.simulator.random_cluster import SeededCluster
 from coreto.simulator.removed_rules import without
+from coreto.simulator.server_inputs import DirectRequest
 from coreto.simulator.slow_links import SlowLinkCheck
 from coreto.wire.peer import Append, Entries, RepairReply
 from tests.support.machines import request

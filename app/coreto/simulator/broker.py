@@ -14,7 +14,8 @@ from coreto.core.effects import (
 )
 from coreto.journal.recorder import Recorder
 from coreto.recording.traffic import BrokerTraffic
-from coreto.simulator.cluster import BROKER, CLUSTER, TIMER_MIN, Cluster, VirtualRole
+from coreto.simulator.cluster import BROKER, CLUSTER, Cluster
+from coreto.simulator.virtual_role import TIMER_MIN, VirtualRole
 from coreto.simulator.virtual_time import CLOCK_START
 from coreto.texts import Catalogue
 from coreto.wire.broker_messages import Answers, BackendMessage, Ready, SessionRegistered

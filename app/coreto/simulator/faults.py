@@ -25,8 +25,10 @@ from coreto.core.chat.tables import CHECKED
 from coreto.core.consensus.replica import Role
 from coreto.core.interfaces import Key, Value
 from coreto.core.server.node import Node
-from coreto.simulator.cluster import BROKER, BrokerPort, DirectRequest, ReferencePort, Server
+from coreto.simulator.cluster import BROKER, BrokerPort, ReferencePort
 from coreto.simulator.random_cluster import SeededCluster
+from coreto.simulator.server import Server
+from coreto.simulator.server_inputs import DirectRequest
 from coreto.wire.envelope import write_request
 from coreto.wire.log import Config
 

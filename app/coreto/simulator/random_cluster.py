@@ -14,10 +14,12 @@ from coreto.journal.sink import Sink
 from coreto.simulator.broker import Broker
 from coreto.simulator.checkers import Checkers, StreamCheckers, ViolationError
 from coreto.simulator.clients import Subscriber
-from coreto.simulator.cluster import CLUSTER, REPLICA_PREFIX, Cluster, Server, Synced
+from coreto.simulator.cluster import CLUSTER, REPLICA_PREFIX, Cluster
 from coreto.simulator.disk import Disk
 from coreto.simulator.fault_profile import Profile, calmed, draw_profile
 from coreto.simulator.reference import Reference
+from coreto.simulator.server import Server
+from coreto.simulator.server_inputs import Synced
 from coreto.simulator.virtual_time import World
 from coreto.wire.broker_messages import BackendMessage, Work
 from coreto.wire.log import Config, Voter
@@ -31,6 +33,8 @@ TURN_DELAY = 0.0001
 
 class SeededCluster(Cluster):
     """The cluster of one run."""
+
+    servers: dict[str, Server]
 
     def __init__(
         self,

@@ -7,7 +7,8 @@ from coreto.core.effects import (
     ReplyTo,
 )
 from coreto.core.reference.registry import Registry
-from coreto.simulator.cluster import CLUSTER, REFERENCE, Cluster, ListReply, RankReply
+from coreto.simulator.cluster import CLUSTER, REFERENCE, Cluster
+from coreto.simulator.server_inputs import ListReply, RankReply
 from coreto.simulator.virtual_time import CLOCK_START
 from coreto.texts import Catalogue
 from coreto.wire.envelope import read_reply

@@ -39,8 +39,8 @@ from coreto.core.server.node import Node
 from coreto.core.server.pending_request import RequestState
 from coreto.core.server.requests import RequestTable
 from coreto.core.server.teacher_decisions import TeacherDecisions
-from coreto.simulator.cluster import Server
 from coreto.simulator.disk import Disk
+from coreto.simulator.server import Server
 from coreto.simulator.virtual_time import CLOCK_START
 from coreto.wire.log import Batch, Config, Epoch, Position, Voter
 from coreto.wire.peer import AppendAccepted, Hello, Promise

@@ -32,11 +32,11 @@ from coreto.journal.sink import Sink
 from coreto.simulator.chat_checks import judge_chat, judge_sources
 from coreto.simulator.checkers import ViolationError
 from coreto.simulator.clients import Operation, PlainClient, SessionClient, Subscriber
-from coreto.simulator.cluster import DRIFT_PPM_MAX, Server
 from coreto.simulator.fault_profile import Profile
 from coreto.simulator.faults import ALL_FAULTS, ClockFaults, Faults, Variant
 from coreto.simulator.name_rivals import Rivals, judge_names
 from coreto.simulator.random_cluster import SeededCluster
+from coreto.simulator.server import DRIFT_PPM_MAX, Server
 from coreto.simulator.slow_links import SlowLinkCheck
 from coreto.simulator.virtual_time import CLOCK_START, StormError
 from coreto.simulator.workload import CHANGING_CHANNELS, CHANNELS, USERS

@@ -23,9 +23,11 @@ import msgspec
 
 from coreto.core.server.node import Node
 from coreto.journal.sink import Sink
-from coreto.simulator.cluster import BROKER, REFERENCE, ConnectionBroken, RankReply, Server
+from coreto.simulator.cluster import BROKER, REFERENCE
 from coreto.simulator.script_stage import ANY, FLAGS, QueuedMessage, Selector, Stage, new_geneses, new_stage
 from coreto.simulator.script_text import ROLE_NAMES, Line, entry_text, epoch_text, messages_of, role_text, server_text
+from coreto.simulator.server import Server
+from coreto.simulator.server_inputs import ConnectionBroken, RankReply
 from coreto.texts import N_
 from coreto.wire.broker_messages import AnyBackendMessage
 from coreto.wire.log import POSITION_ZERO, Command, Epoch, Position

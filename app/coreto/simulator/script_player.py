@@ -25,12 +25,12 @@ import msgspec
 from coreto.journal.event import Event
 from coreto.journal.event_sentences import INVARIANTS
 from coreto.simulator.checkers import ViolationError
-from coreto.simulator.cluster import Server
 from coreto.simulator.removed_rules import without
 from coreto.simulator.script import SCRIPTS, Command, Item, Run, ScriptError, parse
 from coreto.simulator.script_commands import COMMANDS, ExpectationError
 from coreto.simulator.script_stage import Selector
 from coreto.simulator.script_text import Line, entry_text, epoch_text, role_text
+from coreto.simulator.server import Server
 from coreto.texts import N_
 from coreto.texts.user_text import as_typed, read_file
 

@@ -35,7 +35,7 @@ from coreto.journal.sink import Sink
 from coreto.simulator.broker import Broker
 from coreto.simulator.checkers import Checkers
 from coreto.simulator.clients import Operation, PlainClient, SessionClient, Subscriber
-from coreto.simulator.cluster import BROKER, CLUSTER, REFERENCE, REPLICA_PREFIX, Cluster, DirectRequest, Server, Synced
+from coreto.simulator.cluster import BROKER, CLUSTER, REFERENCE, REPLICA_PREFIX, Cluster
 from coreto.simulator.disk import Disk
 from coreto.simulator.fault_profile import CALM
 from coreto.simulator.reference import Reference
@@ -48,6 +48,8 @@ from coreto.simulator.script_text import (
     publication_text,
     replica_name,
 )
+from coreto.simulator.server import Server
+from coreto.simulator.server_inputs import DirectRequest, Synced
 from coreto.simulator.virtual_time import World
 from coreto.texts import N_
 from coreto.wire.log import Config, Voter
@@ -230,6 +232,8 @@ class Clients:
 
 class Stage(Cluster):
     """The virtual cluster of one script."""
+
+    servers: dict[str, Server]
 
     checkers_type = Checkers
 

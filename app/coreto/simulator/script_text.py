@@ -10,7 +10,8 @@ import msgspec
 
 from coreto.core.effects import Persist
 from coreto.simulator.clients import Operation
-from coreto.simulator.cluster import REPLICA_PREFIX, Server
+from coreto.simulator.cluster import REPLICA_PREFIX
+from coreto.simulator.server import Server
 from coreto.texts import N_, _
 from coreto.wire.broker_messages import Answers, SessionRegistered, Work
 from coreto.wire.log import Batch, Command, Config, Entry, Epoch, Noop, Position, RequestKey

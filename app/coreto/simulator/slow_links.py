@@ -13,8 +13,9 @@ from math import ceil
 import msgspec
 
 from coreto.simulator.checkers import ViolationError
-from coreto.simulator.cluster import DirectRequest, Server
 from coreto.simulator.random_cluster import SeededCluster
+from coreto.simulator.server import Server
+from coreto.simulator.server_inputs import DirectRequest
 from coreto.wire.envelope import write_request
 
 BACKLOG_SECONDS = 5.0

@@ -8,7 +8,7 @@ from typing import Literal
 import msgspec
 
 from coreto.core.server.node import Node
-from coreto.simulator.cluster import Server
+from coreto.simulator.server import Server
 from coreto.wire.log import EPOCH_ZERO, Batch, Command, Entry, Epoch, Noop
 
 CHAT_MAX = 200
