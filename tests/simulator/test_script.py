@@ -5,7 +5,8 @@ from pathlib import Path
 import pytest
 
 from coreto.simulator.script import ScriptError, run_script
-from coreto.simulator.script_commands import COMMANDS, ExpectationError
+from coreto.simulator.script_commands import COMMANDS
+from coreto.simulator.script_expectations import ExpectationError
 
 PAGE = Path(__file__).parents[2] / "docs/design/scripts.md"
 

@@ -13,7 +13,7 @@ from coreto.simulator.checkers import ViolationError
 from coreto.simulator.puzzles.reading import puzzles
 from coreto.simulator.removed_rules import RULES, without
 from coreto.simulator.script import SCRIPTS, run_script
-from coreto.simulator.script_commands import ExpectationError
+from coreto.simulator.script_expectations import ExpectationError
 from tests.simulator.mutants import FOUND_BY
 
 FILES = sorted(Path(str(SCRIPTS)).glob("*.txt"))

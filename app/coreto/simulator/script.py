@@ -24,14 +24,8 @@ from pathlib import Path
 import msgspec
 
 from coreto.journal.sink import Sink
-from coreto.simulator.script_commands import (
-    COMMANDS,
-    GENESIS_USAGE,
-    STAGE_USAGE,
-    UsageError,
-    geneses_in,
-    stage_in,
-)
+from coreto.simulator.script_arguments import UsageError
+from coreto.simulator.script_commands import COMMANDS, GENESIS_USAGE, STAGE_USAGE, geneses_in, stage_in
 from coreto.simulator.script_stage import Stage
 from coreto.simulator.script_text import Line
 from coreto.texts import N_

@@ -8,48 +8,53 @@ A script steers a virtual cluster, the `Stage`, in which no message arrives and 
     expect s1 down
 
 `@command` registers a function under its usage. The function receives the stage and the words after the command's name,
-and raises `UsageError` if they are wrong. Helpers named `…_in` convert words to a value, and raise the same error:
-`server_in(stage, "s1")` returns that server.
-
-An epoch (Raft's term) is written `3.s1`: counter 3, begun by s1. `3.s1/7` is the log position of entry 7 in it.
+and raises `UsageError` if they are wrong (see `script_arguments`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import get_args
 
 import msgspec
 
-from coreto.core.server.node import Node
 from coreto.journal.sink import Sink
 from coreto.simulator.cluster import BROKER, REFERENCE
-from coreto.simulator.script_stage import ANY, FLAGS, QueuedMessage, Selector, Stage, new_geneses, new_stage
-from coreto.simulator.script_text import ROLE_NAMES, Line, entry_text, epoch_text, messages_of, role_text, server_text
+from coreto.simulator.script_arguments import (
+    NTH_MAX,
+    PEER_KINDS,
+    UsageError,
+    endpoint_in,
+    epoch_in,
+    groups_in,
+    messages_in,
+    no_arguments,
+    number_in,
+    one_argument,
+    parsed_options,
+    position_in,
+    running_in,
+    selector_in,
+    server_in,
+    servers_in,
+    two_arguments,
+    undamaged_in,
+)
+from coreto.simulator.script_expectations import check_expectation
+from coreto.simulator.script_stage import FLAGS, Selector, Stage, new_geneses, new_stage
+from coreto.simulator.script_text import server_text
 from coreto.simulator.server import Server
 from coreto.simulator.server_inputs import ConnectionBroken, RankReply
 from coreto.texts import N_
-from coreto.wire.broker_messages import AnyBackendMessage
-from coreto.wire.log import POSITION_ZERO, Command, Epoch, Position
-from coreto.wire.peer import AnyPeerMessage, PeerMessage
+from coreto.wire.log import POSITION_ZERO
+from coreto.wire.peer import PeerMessage
 
-PEER_KINDS: dict[str, type[PeerMessage]] = {str(kind.__struct_config__.tag): kind for kind in get_args(AnyPeerMessage)}
-BACKEND_KINDS = [str(kind.__struct_config__.tag) for kind in get_args(AnyBackendMessage)]
-KINDS = {*PEER_KINDS, *BACKEND_KINDS, "publication", "announcement", "rank", "heartbeat", ANY}
-"""The words that select messages by their kind."""
 SECONDS_MAX = 10_000.0
 """Maximum virtual seconds of one command."""
-NTH_MAX = 10_000
-"""Maximum position by which a message can be selected. It also limits counts, ranks and log indexes in commands."""
 
 SERVERS_MAX = 9
 """Maximum servers in a `Stage`."""
 CLOCK_JUMP_MAX = 1e9
 """Maximum jump of a wall clock, in seconds."""
-COUNT_MAX = 1e6
-"""Maximum number in an `expect`."""
-ROWS_MAX = 1_000_000
-"""Limit for reading all messages."""
 OPERATOR = "operator"
 """The name of the client that changes members."""
 STAGE_USAGE = "stage SERVERS [silent] [broker] [reference] [small] [no-preempt] [together]"
@@ -60,22 +65,6 @@ COMMANDS: dict[str, tuple[Handler, str]] = {}
 """Function and usage of each command, by name."""
 
 
-class UsageError(Exception):
-    """Raised if the arguments of a command are wrong."""
-
-    def __init__(self, message: str, /, **fields: str | int) -> None:
-        self.why = Line(message, tuple(fields.items()))
-        super().__init__(self.why.written)
-
-
-class ExpectationError(AssertionError):
-    """Raised if an `expect` of a script is not met."""
-
-    def __init__(self, what: Line) -> None:
-        self.what = what
-        super().__init__(what.written)
-
-
 def command(usage: str) -> Callable[[Handler], Handler]:
     """Register a command under the first word of its usage."""
 
@@ -84,132 +73,6 @@ def command(usage: str) -> Callable[[Handler], Handler]:
         return handler
 
     return register
-
-
-def number_in(word: str, high: float) -> float:
-    """Convert an argument to a number; raise `UsageError` unless it is a number between 0 and `high`."""
-    try:
-        value = float(word)
-    except ValueError:
-        raise UsageError(N_("`{word}` is not a number"), word=word) from None
-    if not 0 <= value <= high:
-        raise UsageError(N_("{word} is not between 0 and {most}"), word=word, most=f"{high:g}")
-    return value
-
-
-def server_in(stage: Stage, name: str) -> Server:
-    if name not in stage.servers:
-        raise UsageError(N_("there is no server `{name}`"), name=name)
-    return stage.servers[name]
-
-
-def running_in(stage: Stage, name: str) -> Server:
-    """Return the server with this name. Raise `UsageError` if it is down."""
-    server = server_in(stage, name)
-    if not server.is_up:
-        raise UsageError(N_("{name} is down"), name=name)
-    return server
-
-
-def undamaged_in(stage: Stage, name: str) -> Server:
-    """Return the server with this name. Raise `UsageError` if it is down or repairing its log."""
-    server = running_in(stage, name)
-    if server.node is None:
-        raise UsageError(N_("{name} is damaged"), name=name)
-    return server
-
-
-def servers_in(stage: Stage, names: list[str]) -> list[Server]:
-    """Return the servers with these names. `all` means every server."""
-    if not names:
-        raise UsageError(N_("name at least one server"))
-    return list(stage.servers.values()) if names == [ANY] else [server_in(stage, name) for name in names]
-
-
-def endpoint_in(stage: Stage, name: str) -> str:
-    """Return `name` if it is `all` or the name of a possible sender or receiver. Otherwise raise `UsageError`."""
-    if name != ANY and name not in stage.endpoint_names:
-        raise UsageError(N_("there is no `{name}` here"), name=name)
-    return name
-
-
-def selector_in(stage: Stage, arguments: list[str]) -> Selector:
-    """Parse the arguments `[FROM [TO [KIND]]]`, which select messages."""
-    if len(arguments) > 3:
-        raise UsageError(N_("too many arguments"))
-    endpoints = [endpoint_in(stage, word) for word in arguments[:2]]
-    if arguments[2:] and arguments[2] not in KINDS:
-        raise UsageError(N_("unknown message type `{kind}`"), kind=arguments[2])
-    return Selector(*endpoints, *arguments[2:])
-
-
-def messages_in(stage: Stage, arguments: list[str]) -> list[QueuedMessage]:
-    """Return the waiting messages that the arguments `[FROM [TO [KIND [NTH]]]]` select. If there are none, say so in
-    the output."""
-    messages = stage.links.select(selector_in(stage, arguments[:3]))
-    if len(arguments) > 4:
-        raise UsageError(N_("too many arguments"))
-    if arguments[3:]:
-        nth = int(number_in(arguments[3], NTH_MAX))
-        messages = messages[nth - 1 : nth] if nth else []
-    if not messages:
-        stage.say(N_("no such message is on its way"))
-    return messages
-
-
-def parsed_options(arguments: list[str], *option_names: str) -> tuple[list[str], dict[str, str]]:
-    """Split off option pairs such as `at SERVER` or `id ID` at the end of the arguments."""
-    options: dict[str, str] = {}
-    while len(arguments) >= 2 and arguments[-2] in option_names:
-        *arguments, key, value = arguments
-        options[key] = value
-    return arguments, options
-
-
-def groups_in(arguments: list[str]) -> list[list[str]]:
-    """Return the groups of names, which are separated by `|`."""
-    groups: list[list[str]] = [[]]
-    for word in arguments:
-        if word == "|":
-            groups.append([])
-        else:
-            groups[-1].append(word)
-    if not all(groups):
-        raise UsageError(N_("a group is empty: write at least one name in it"))
-    return groups
-
-
-def epoch_in(word: str) -> Epoch:
-    """Parse an epoch such as `3.s1`."""
-    counter, _, name = word.partition(".")
-    if not counter.isdigit() or not name:
-        raise UsageError(N_("I can't read `{word}` as an epoch: try 2.s1"), word=word)
-    return Epoch(int(counter), f"r-{name}")
-
-
-def position_in(word: str) -> Position:
-    """Parse a log position such as `3.s1/7`."""
-    epoch, _, index = word.partition("/")
-    if not index.isdigit():
-        raise UsageError(N_("I can't read `{word}` as a position: try 2.s1/7"), word=word)
-    return Position(epoch_in(epoch), int(index))
-
-
-def one_argument(arguments: list[str]) -> str:
-    if len(arguments) != 1:
-        raise UsageError(N_("this command takes one word"))
-    return arguments[0]
-
-
-def two_arguments(arguments: list[str]) -> tuple[str, str]:
-    if len(arguments) != 2:
-        raise UsageError(N_("this command takes two words"))
-    return arguments[0], arguments[1]
-
-
-def no_arguments(arguments: list[str]) -> None:
-    if arguments:
-        raise UsageError(N_("this command takes no arguments"))
 
 
 # Creating a `Stage`.
@@ -622,11 +485,6 @@ def _garble(stage: Stage, arguments: list[str]) -> None:
 # Output and expectations.
 
 
-def _require(is_met: bool, message: str, /, **fields: Line | str | int) -> None:
-    if not is_met:
-        raise ExpectationError(Line(message, tuple(fields.items())))
-
-
 @command("show NAME ...|links")
 def _show(stage: Stage, arguments: list[str]) -> None:
     if arguments != ["links"]:
@@ -642,162 +500,4 @@ def _show(stage: Stage, arguments: list[str]) -> None:
 
 @command("expect SERVER|CLIENT|SUBSCRIBER|coordinator|coordinators|effects|reference WHAT ...")
 def _expect(stage: Stage, arguments: list[str]) -> None:
-    if len(arguments) < 2:
-        raise UsageError(N_("write a name and its expected state, for example: expect s1 follower"))
-    subject, *expectation = arguments
-    expect_of_cluster = _CLUSTER_EXPECTATIONS.get(subject)
-    if expect_of_cluster is not None:
-        expect_of_cluster(stage, expectation)
-    elif subject in stage.servers:
-        _expect_server(stage, server_in(stage, subject), expectation)
-    elif expectation[0] == "sees":
-        _expect_received(stage, subject, expectation[1:])
-    else:
-        _expect_answer(stage, subject, expectation)
-
-
-# The whole cluster.
-
-
-def _expect_coordinator(stage: Stage, arguments: list[str]) -> None:
-    actual = stage.coordinators()
-    expected = [] if arguments == ["none"] else sorted(arguments)
-    _require(actual == expected, N_("coordinators: {names}"), names=" ".join(actual) or Line(N_("none")))
-
-
-def _expect_coordinators(stage: Stage, arguments: list[str]) -> None:
-    """Check `expect coordinators at most N`: how many epochs have had a coordinator."""
-    count_max = number_in(one_argument([word for word in arguments if word not in ("at", "most")]), COUNT_MAX)
-    count = sum(checkers.coordinators for checkers in stage.checkers_by_cluster)
-    _require(count <= count_max, N_("{count} epochs had a coordinator"), count=count)
-
-
-def _expect_effects(stage: Stage, arguments: list[str]) -> None:
-    """Check how many stored messages have this text."""
-    if len(arguments) != 2:
-        raise UsageError("effects TEXT COUNT")
-    nodes = [server.node for server in stage.servers.values() if server.node is not None]
-    node = max(nodes, key=lambda node: node.chat.applied)
-    rows = node.chat.tables.scan("messages", (), limit=ROWS_MAX)
-    # A row of this table begins with the log index of the message. The text is only in the log.
-    entries = [node.log.entry(int(value[0])) for _, value in rows]
-    bodies = [entry.body for entry in entries if entry is not None]
-    count = sum(isinstance(body, Command) and body.text == arguments[0] for body in bodies)
-    _require(
-        count == number_in(arguments[1], COUNT_MAX),
-        N_("the number of stored messages with the text {text} is {count}"),
-        text=arguments[0],
-        count=count,
-    )
-
-
-def _expect_reference(stage: Stage, arguments: list[str]) -> None:
-    if stage.reference is None or arguments[0] != "lists":
-        raise UsageError(N_("begin with `stage N reference`, and write `expect reference lists NAMES`"))
-    listed_names = stage.reference.listed()
-    _require(
-        sorted(listed_names) == sorted(arguments[1:]), N_("the reference lists {names}"), names=" ".join(listed_names)
-    )
-
-
-_CLUSTER_EXPECTATIONS: dict[str, Callable[[Stage, list[str]], None]] = {
-    "coordinator": _expect_coordinator,
-    "coordinators": _expect_coordinators,
-    "effects": _expect_effects,
-    "reference": _expect_reference,
-}
-
-
-# A server.
-
-
-def _expect_server(stage: Stage, server: Server, arguments: list[str]) -> None:
-    """Check `expect SERVER ASPECT …`. The aspect is `disk` (its last index there), `calls` (the pre-votes that it
-    started), `halted`, a role such as `follower`, or a key of `_NODE_STATES`."""
-    aspect, *expected = arguments
-    if aspect == "disk":
-        last_index = server.disk.batches[-1].last if server.disk.batches else 0
-        _require(
-            last_index == number_in(one_argument(expected), COUNT_MAX),
-            N_("the log on the disk of {name} ends at entry {index}"),
-            name=server.name,
-            index=last_index,
-        )
-    elif aspect == "calls":
-        _require(
-            stage.pre_vote_counts[server.name] == number_in(one_argument(expected), COUNT_MAX),
-            N_("{name} started {count} pre-votes"),
-            name=server.name,
-            count=stage.pre_vote_counts[server.name],
-        )
-    elif aspect == "halted":
-        _require(
-            bool(server.halted),
-            N_("{name} is still running, with the role {role}"),
-            name=server.name,
-            role=Line(role_text(server)),
-        )
-    elif aspect in ROLE_NAMES and not expected:
-        _require(role_text(server) == aspect, N_("{name} is {role}"), name=server.name, role=Line(role_text(server)))
-    elif aspect in _NODE_STATES and server.node is None:
-        _require(False, N_("{name} is {role}"), name=server.name, role=Line(role_text(server)))
-    elif aspect in _NODE_STATES and server.node is not None:
-        actual = _NODE_STATES[aspect](server.node)
-        _require(actual == expected, N_("{what} is {found}"), what=aspect, found=" ".join(actual) or Line(N_("empty")))
-    else:
-        raise UsageError(
-            N_("choose one of these: {words}"), words=", ".join([*_NODE_STATES, "disk", "calls", "halted", *ROLE_NAMES])
-        )
-
-
-_NODE_STATES: dict[str, Callable[[Node], list[str]]] = {
-    "log": lambda node: [entry_text(entry) for _, entry in node.log.entries(1, node.log.last.index)],
-    "commit": lambda node: [str(node.replica.commit_index)],
-    "promised": lambda node: [epoch_text(node.replica.promised)],
-    "follows": lambda node: [node.coordinator_name() or "nobody"],
-    "voters": lambda node: [voter.name for voter in node.log.config.voters],
-}
-
-
-# A client.
-
-
-def _expect_received(stage: Stage, name: str, arguments: list[str]) -> None:
-    subscriber = stage.clients.subscribers.get(name)
-    if subscriber is None:
-        raise UsageError(N_("no subscriber is named `{name}`"), name=name)
-    texts = [publication.message for publication in subscriber.shown]
-    _require(texts == arguments, N_("{name} received {texts}"), name=name, texts=" ".join(texts) or Line(N_("nothing")))
-
-
-def _expect_answer(stage: Stage, name: str, arguments: list[str]) -> None:
-    """Check the reply to a client's last request: `CODE`, then optionally `index N`, `reads TEXTS` or `rule NAME`."""
-    operation = stage.clients.last(name)
-    if operation is None:
-        raise UsageError(N_("no client named `{name}` has sent a request"), name=name)
-    code = operation.code if operation.answers else "waiting"
-    message = N_("the reply to {name} is {code}") if operation.answers else N_("{name} is still waiting for a reply")
-    _require(arguments[0] == code, message, name=name, code=code)
-    if arguments[1:2] == ["index"]:
-        index = operation.answer.get("index")
-        _require(
-            index == number_in(one_argument(arguments[2:]), COUNT_MAX),
-            N_("the index in the reply to {name} is {index}"),
-            name=name,
-            index=str(index),
-        )
-    elif arguments[1:2] == ["reads"]:
-        texts = messages_of(operation)
-        _require(
-            texts == arguments[2:], N_("{name} reads {texts}"), name=name, texts=" ".join(texts) or Line(N_("nothing"))
-        )
-    elif arguments[1:2] == ["rule"]:
-        rule = str(operation.answer.get("rule", ""))
-        _require(
-            rule == one_argument(arguments[2:]),
-            N_("the request of {name} broke the rule {rule}") if rule else N_("the request of {name} broke no rule"),
-            name=name,
-            rule=rule,
-        )
-    elif arguments[1:]:
-        raise UsageError("CODE, then `index N`, `reads TEXTS` or `rule NAME`")
+    check_expectation(stage, arguments)

@@ -27,7 +27,8 @@ from coreto.journal.event_sentences import INVARIANTS
 from coreto.simulator.checkers import ViolationError
 from coreto.simulator.removed_rules import without
 from coreto.simulator.script import SCRIPTS, Command, Item, Run, ScriptError, parse
-from coreto.simulator.script_commands import COMMANDS, ExpectationError
+from coreto.simulator.script_commands import COMMANDS
+from coreto.simulator.script_expectations import ExpectationError
 from coreto.simulator.script_stage import Selector
 from coreto.simulator.script_text import Line, entry_text, epoch_text, role_text
 from coreto.simulator.server import Server

@@ -24,7 +24,7 @@ from coreto.page.teaching.protocol_scripts import serve
 from coreto.simulator.puzzles.reading import Puzzle, puzzles
 from coreto.simulator.removed_rules import RULES
 from coreto.simulator.script import ScriptError
-from coreto.simulator.script_commands import UsageError, number_in
+from coreto.simulator.script_arguments import UsageError, number_in
 from coreto.simulator.script_player import Game, PlayError, ScriptPlayer, ServerView, Step, read_lessons, read_script
 from coreto.simulator.script_text import Line
 from coreto.simulator.virtual_time import CLOCK_START
