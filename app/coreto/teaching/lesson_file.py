@@ -102,7 +102,7 @@ _CODE_HEADING = re.compile(rf"{_HEADING_PREFIX}(?:the |o )?(?:code|c[oó]digo)[\
 _ONWARD_HEADING = re.compile(
     rf"{_HEADING_PREFIX}(?:what(?:.s| is| comes)? next|next steps|e agora|pr[oó]ximos passos)[\W_]*$", re.IGNORECASE
 )
-_WHY = re.compile(
+WHY_PARAGRAPH = re.compile(
     r"(?:\*\*|__)\s*(?:why|por ?qu[eê])(?:\s+(?:not|n[ãa]o)\s+(?:a\s+(?=[a-z]\b))?"
     r"([a-z](?:(?:, ?| (?:n?or|ou|nem) )[a-z])*))?[\s?:.]*(?:\*\*|__)[?:.]?\s*(.*)",
     re.IGNORECASE,
@@ -110,10 +110,10 @@ _WHY = re.compile(
 """The label of a reason: its letters, if any, and its text."""
 _FUNCTION_LINK = re.compile(r"(.*?)\s*\[`?(\w+)(?:\(\))?`?\]\([./]*app/coreto/([\w/.-]+)\)\.?")
 _CODE_LINK = re.compile(r"\s*\[[^]]+\]\([./]*app/coreto/([\w/.-]+)\)$")
-_FACT = re.compile(r"(?:([A-Za-z])\s*[:)]\s*)?(\S+)\s*(.*)")
+FACT_LINE = re.compile(r"(?:([A-Za-z])\s*[:)]\s*)?(\S+)\s*(.*)")
 _NAMES = r"[^\s,]+(?:\s*,\s*[^\s,]+)*"
 FACTS_ABOUT_SERVERS = ("has", "lacks", "coordinator", "corrected", "untouched", "down")
-_FACT_VALUES = {
+FACT_VALUES = {
     **dict.fromkeys(("stored", "refused", "waiting"), ""),
     **dict.fromkeys(FACTS_ABOUT_SERVERS, _NAMES),
     **dict.fromkeys(("disks", "missing", "killed", "believers"), r"[0-9]{1,3}"),
@@ -127,15 +127,15 @@ _FACT_VALUES = {
 }
 """The kinds of facts, and the pattern of what follows each. `page/files/model/facts.js` judges those about the
 cluster, and `page/files/sockets/sandbox.js` the counts of an experiment."""
-_FACT_FORMATS = {
+FACT_FORMATS = {
     **dict.fromkeys(("untouched", "down", "missing", "killed", "believers", "alive", "vector"), 3),
     **dict.fromkeys(("author", "cut", "apart", *COUNTS), 4),
 }
 """The format that added each kind of fact, if it is later than 2."""
-_SOCKET_LENSES = ("sockets", "sockets-bytes")
+SOCKET_LENSES = ("sockets", "sockets-bytes")
 QUESTION_MARK = "?"
 """In a sandbox, the line after the moves that are shown while the question is open."""
-_BOLD = re.compile(r"\*\*(.+?)\*\*(?!\*)[.:]?\s*(.*)")
+BOLD_LABEL = re.compile(r"\*\*(.+?)\*\*(?!\*)[.:]?\s*(.*)")
 _ANSWER = re.compile(r"(?:answer|resposta):?\s+([a-z])\b[\s·•,.:|\u2010-\u2015-]*(.*)", re.IGNORECASE)
 _LINKS = re.compile(r"(?:\[[^]]+\]\([^)]*\)[ ·]*)+")
 _FURTHER = re.compile(r"`coreto learn ([a-z][\w-]*)`")
@@ -231,12 +231,12 @@ class Plan(NamedTuple):
     """What a newer format would read, but the file's own does not."""
 
 
-class _Line(NamedTuple):
+class NumberedLine(NamedTuple):
     number: int
     text: str
 
 
-class _Block(NamedTuple):
+class Block(NamedTuple):
     """A heading, a paragraph, an item of a list, or the lines between two fences."""
 
     line: int
@@ -263,16 +263,16 @@ def lessons(pages: Mapping[str, bytes], language: str) -> list[Lesson]:
 
 def read_plan(name: str, text: str, check: LineValidator = lambda _kind, _line: "") -> Plan:
     """Raise `UnreadableError`, with the line, at the first mistake."""
-    text = textwrap.dedent(as_typed(_without_padding(text)))
-    version = _format_of(text)
+    text = textwrap.dedent(as_typed(without_padding(text)))
+    version = format_of(text)
     text = unicodedata.normalize("NFC", text) if version > 2 else text
-    lines, unclosed = _without_comments(text)
-    blocks = list(_blocks(lines, version))
+    lines, unclosed = without_comments(text)
+    blocks = list(read_blocks(lines, version))
     sections = _sections(blocks, version)
     cards = [section for section in sections if section[0].kind == "###"]
     goal = [block for block in sections[0] if block.kind == "text" and not _LINKS.fullmatch(block.text)][:1]
-    terms: dict[_Block, Term] = {}
-    sheet: dict[_Block, tuple[str, str]] = {}
+    terms: dict[Block, Term] = {}
+    sheet: dict[Block, tuple[str, str]] = {}
     for section in sections:
         heading = section[0]
         for block in section:
@@ -288,7 +288,7 @@ def read_plan(name: str, text: str, check: LineValidator = lambda _kind, _line: 
     onward = _list_items(_blocks_under(_ONWARD_HEADING, sections, version)) if version > 3 else []
     code = _function_links(_blocks_under(_CODE_HEADING, sections, version))
     challenge = _challenge_as_card(_blocks_under(_CHALLENGE_HEADING, sections, version))
-    on_cards = [block for section in (*cards, challenge) for block in _parts_of_card(section, version)]
+    on_cards = [block for section in (*cards, challenge) for block in parts_of_card(section, version)]
     around_cards = [blocks[0], *goal, *terms, *sheet, *summary, *onward, *code]
     if version > 1:
         _check_roles(on_cards, around_cards)
@@ -296,7 +296,7 @@ def read_plan(name: str, text: str, check: LineValidator = lambda _kind, _line: 
         name=name,
         title=blocks[0].text,
         goal=goal[0].text if goal else "",
-        cards=tuple(_card(section, version, check) for section in cards),
+        cards=tuple(read_card(section, version, check) for section in cards),
         sheet=tuple(sheet.values()),
         further=tuple(dict.fromkeys(further)),
         terms=tuple(terms.values()),
@@ -308,27 +308,27 @@ def read_plan(name: str, text: str, check: LineValidator = lambda _kind, _line: 
     )
     visible_lines = {block.line for block in (*on_cards, *around_cards)}
     notes = [(block.line, block.text) for block in blocks if block.line not in visible_lines and block.kind != "##"]
-    check_lines = _code_lines(on_cards, "check") if version > 1 else []
+    check_lines = code_lines(on_cards, "check") if version > 1 else []
     return Plan(
         lesson=lesson,
-        actions=[(number, line.removeprefix("> ")) for number, line in _code_lines(on_cards, "")],
-        facts=[(number, _fact(number, line, version)) for number, line in check_lines],
+        actions=[(number, line.removeprefix("> ")) for number, line in code_lines(on_cards, "")],
+        facts=[(number, read_fact(number, line, version)) for number, line in check_lines],
         notes=notes + unclosed,
         warnings=_warnings(blocks, on_cards, version),
     )
 
 
-def _warnings(blocks: list[_Block], on_cards: list[_Block], version: int) -> tuple[tuple[int, str], ...]:
+def _warnings(blocks: list[Block], on_cards: list[Block], version: int) -> tuple[tuple[int, str], ...]:
     """Return the first line that was probably written for a newer format than the file names, with what to do."""
     format_by_line = {}
     for block in blocks:
-        why = _WHY.match(block.text)
+        why = WHY_PARAGRAPH.match(block.text)
         if block.kind == "text" and why and why[1]:
             format_by_line[block.line] = 3
     format_by_line |= {block.line: 2 for block in on_cards if set(roles_in(block.text)) & set(DEFAULT_SERVERS_BY_ROLE)}
-    for number, line in _code_lines(on_cards, "check"):
-        if (match := _FACT.fullmatch(line)) and match[2].lower() in _FACT_VALUES:
-            format_by_line[number] = _FACT_FORMATS.get(match[2].lower(), 2)
+    for number, line in code_lines(on_cards, "check"):
+        if (match := FACT_LINE.fullmatch(line)) and match[2].lower() in FACT_VALUES:
+            format_by_line[number] = FACT_FORMATS.get(match[2].lower(), 2)
     too_new_lines = {
         number: required_format for number, required_format in format_by_line.items() if required_format > version
     }
@@ -341,7 +341,7 @@ def _warnings(blocks: list[_Block], on_cards: list[_Block], version: int) -> tup
     return ((min(too_new_lines), reason),)
 
 
-def _blocks_under(heading: re.Pattern[str], sections: list[list[_Block]], version: int) -> list[_Block]:
+def _blocks_under(heading: re.Pattern[str], sections: list[list[Block]], version: int) -> list[Block]:
     """Return the blocks of one of the sections that format 3 added."""
     matching_sections = [section for section in sections if section[0].kind == "##" and heading.match(section[0].text)]
     if version > 2 and len(matching_sections) > 1:
@@ -349,18 +349,18 @@ def _blocks_under(heading: re.Pattern[str], sections: list[list[_Block]], versio
     return matching_sections[0][1:] if matching_sections and version > 2 else []
 
 
-def _list_items(blocks: list[_Block]) -> list[_Block]:
+def _list_items(blocks: list[Block]) -> list[Block]:
     """Return the items of the list; without a list, the paragraphs."""
     items = [block for block in blocks if block.kind in ("bullet", "numbered")]
     return items or [block for block in blocks if block.kind == "text"]
 
 
-def _function_links(blocks: list[_Block]) -> dict[_Block, Term]:
+def _function_links(blocks: list[Block]) -> dict[Block, Term]:
     links = {block: _FUNCTION_LINK.fullmatch(block.text) for block in blocks if block.kind == "text"}
     return {block: Term(link[2], link[1], link[3]) for block, link in links.items() if link}
 
 
-def _check_ending(section: list[_Block], version: int) -> None:
+def _check_ending(section: list[Block], version: int) -> None:
     """Refuse a section that ends a lesson, if it would be read as something else."""
     heading = section[0]
     names = (_SUMMARY_HEADING, _CHALLENGE_HEADING, _CODE_HEADING)
@@ -370,32 +370,32 @@ def _check_ending(section: list[_Block], version: int) -> None:
     is_only_the_name = not heading.text[match.end() :].strip(" *_:.")
     if version > 2 and heading.kind != "##" and is_only_the_name:
         raise UnreadableError(_("this section needs a heading with `## `"), heading.line)
-    if version < 3 and heading.kind == "##" and match.re is _CHALLENGE_HEADING and any(map(_is_result, section)):
+    if version < 3 and heading.kind == "##" and match.re is _CHALLENGE_HEADING and any(map(is_card_result, section)):
         reason = _("a challenge needs the first line {line}", line="`<!-- lesson format 3 -->`")
         raise UnreadableError(reason, heading.line)
 
 
-def _challenge_as_card(blocks: list[_Block]) -> list[_Block]:
+def _challenge_as_card(blocks: list[Block]) -> list[Block]:
     """A challenge is written like a card, with its task as a paragraph instead of a heading."""
-    if blocks and (blocks[0].kind != "text" or _result(blocks[0])):
+    if blocks and (blocks[0].kind != "text" or card_result(blocks[0])):
         raise UnreadableError(_("a challenge begins with a paragraph that gives the task"), blocks[0].line)
     return [blocks[0]._replace(kind="###"), *blocks[1:]] if blocks else []
 
 
-def _challenge(section: list[_Block], check: LineValidator) -> Card:
-    card = _card(section, section[0].format, check)
+def _challenge(section: list[Block], check: LineValidator) -> Card:
+    card = read_card(section, section[0].format, check)
     if not card.facts or card.choices or card.script:
         raise UnreadableError(_("a challenge needs a block `check`, and has no choices and no script"), section[0].line)
     return card
 
 
-def _sections(blocks: list[_Block], version: int) -> list[list[_Block]]:
+def _sections(blocks: list[Block], version: int) -> list[list[Block]]:
     """Return the blocks in groups that each begin with a heading."""
     if not blocks or blocks[0].kind != "#":
         raise UnreadableError(
             _("a lesson begins with its title, such as `# Elections`"), blocks[0].line if blocks else 1
         )
-    sections: list[list[_Block]] = []
+    sections: list[list[Block]] = []
     for block in blocks:
         if block.kind in ("#", "##", "###"):
             sections.append([])
@@ -405,7 +405,7 @@ def _sections(blocks: list[_Block], version: int) -> list[list[_Block]]:
     cards = [section for section in sections if section[0].kind == "###"]
     challenge = _blocks_under(_CHALLENGE_HEADING, sections, version)
     for block in (block for section in sections if section[0].kind != "###" for block in section):
-        if block.kind == "text" and _result(block) is not None and block not in challenge:
+        if block.kind == "text" and card_result(block) is not None and block not in challenge:
             raise UnreadableError(_("this ends a card, but no line with `### ` has begun one"), block.line)
     if not cards:
         raise UnreadableError(_("the lesson has no card: begin one with `### ` and a sentence"), blocks[-1].line)
@@ -414,13 +414,13 @@ def _sections(blocks: list[_Block], version: int) -> list[list[_Block]]:
     return sections
 
 
-def _question(block: _Block, heading: _Block) -> tuple[str, str] | None:
+def _question(block: Block, heading: Block) -> tuple[str, str] | None:
     """Return the question and the answer, if the block belongs to the sheet."""
     is_under_questions = heading.kind == "##" and bool(_QUESTIONS_HEADING.search(heading.text))
     is_item = block.kind in ("numbered", "bullet")
     if not (is_item or (is_under_questions and block.kind == "text")):
         return None
-    if bold := _BOLD.fullmatch(block.text):
+    if bold := BOLD_LABEL.fullmatch(block.text):
         is_question = block.kind == "numbered" or "?" in bold[1] or (is_item and is_under_questions)
         return (bold[1], bold[2]) if is_question else None
     if not (is_item and is_under_questions):
@@ -429,8 +429,8 @@ def _question(block: _Block, heading: _Block) -> tuple[str, str] | None:
     return (question + mark, answer.strip()) if mark else (block.text, "")
 
 
-def _term(block: _Block, heading: _Block, version: int) -> Term | None:
-    bold = _BOLD.fullmatch(block.text)
+def _term(block: Block, heading: Block, version: int) -> Term | None:
+    bold = BOLD_LABEL.fullmatch(block.text)
     name = re.sub(f"^{_HEADING_PREFIX}", "", heading.text) if version > 2 else heading.text
     if not (bold and block.kind == "bullet" and _TERMS_HEADING.match(name)):
         return None
@@ -438,9 +438,9 @@ def _term(block: _Block, heading: _Block, version: int) -> Term | None:
     return Term(bold[1].rstrip(":."), _CODE_LINK.sub("", bold[2]), link[1] if link else "")
 
 
-def _check_roles(on_cards: list[_Block], around_cards: list[_Block]) -> None:
+def _check_roles(on_cards: list[Block], around_cards: list[Block]) -> None:
     texts = [(block.line, block.text) for block in on_cards if block.kind != "code"]
-    for number, text in sorted([*texts, *_code_lines(on_cards, ""), *_code_lines(on_cards, "check")]):
+    for number, text in sorted([*texts, *code_lines(on_cards, ""), *code_lines(on_cards, "check")]):
         if unknown := [role for role in roles_in(text) if role not in DEFAULT_SERVERS_BY_ROLE]:
             reason = _(
                 "there is no role {name}; the roles are {names}",
@@ -456,7 +456,7 @@ def _check_roles(on_cards: list[_Block], around_cards: list[_Block]) -> None:
 # Markdown.
 
 
-def _without_padding(plan: str) -> str:
+def without_padding(plan: str) -> str:
     """Remove NULs from the end, and refuse one elsewhere: it stands where text was lost."""
     plan = plan.rstrip("\0") or plan
     if "\0" in plan:
@@ -465,7 +465,7 @@ def _without_padding(plan: str) -> str:
     return plan
 
 
-def _format_of(plan: str) -> int:
+def format_of(plan: str) -> int:
     match = _FORMAT.search(plan)
     if match is None:
         return 1
@@ -479,7 +479,7 @@ def _format_of(plan: str) -> int:
     return int(match[1])
 
 
-def _without_comments(plan: str) -> tuple[list[str], list[tuple[int, str]]]:
+def without_comments(plan: str) -> tuple[list[str], list[tuple[int, str]]]:
     """Return the lines of a plan, with an empty one for each line of a comment. Also return the lines of a comment
     that is never closed, with their numbers: it hides the rest of the file, which is rarely meant."""
 
@@ -492,8 +492,8 @@ def _without_comments(plan: str) -> tuple[list[str], list[tuple[int, str]]]:
     return lines[:end], [(number, line) for number, line in enumerate(lines[end:], end + 1) if line.strip()]
 
 
-def _blocks(lines: list[str], version: int) -> Iterator[_Block]:
-    open_block: _Block | None = None
+def read_blocks(lines: list[str], version: int) -> Iterator[Block]:
+    open_block: Block | None = None
     """The paragraph or item that the next line may continue."""
     heading = ""
     numbered = enumerate(lines, 1)
@@ -504,7 +504,9 @@ def _blocks(lines: list[str], version: int) -> Iterator[_Block]:
             heading = block.kind
         if block.kind == "text" and (item := _BULLET.fullmatch(block.text)) and _begins_item(heading, open_block, line):
             block = block._replace(kind="bullet", text=item[1])
-        stands_alone = block.text.startswith(">") or _result(block) or (version > 2 and _WHY.match(block.text))
+        stands_alone = (
+            block.text.startswith(">") or card_result(block) or (version > 2 and WHY_PARAGRAPH.match(block.text))
+        )
         if open_block and block.kind == "text" and block.text and not stands_alone:
             open_block = open_block._replace(text=f"{open_block.text} {block.text}")
             continue
@@ -517,7 +519,7 @@ def _blocks(lines: list[str], version: int) -> Iterator[_Block]:
         yield open_block
 
 
-def _begins_item(heading: str, open_block: _Block | None, line: str) -> bool:
+def _begins_item(heading: str, open_block: Block | None, line: str) -> bool:
     """A line with a dash is no item of its own if it is part of the goal, of a card's text, or of a sheet's answer."""
     if open_block is None:
         return heading != "#"
@@ -526,17 +528,17 @@ def _begins_item(heading: str, open_block: _Block | None, line: str) -> bool:
     return heading == "##" and (open_block.kind == "text" or "?" in line)
 
 
-def _parse_line(number: int, line: str) -> _Block:
+def _parse_line(number: int, line: str) -> Block:
     if match := _HEADING.fullmatch(line):
-        return _Block(number, match[1], match[2])
+        return Block(number, match[1], match[2])
     if match := _CHOICE.fullmatch(line):
-        return _Block(number, "choice", match[3], (match[1] or match[2]).upper())
+        return Block(number, "choice", match[3], (match[1] or match[2]).upper())
     if match := _NUMBERED.fullmatch(line):
-        return _Block(number, "numbered", match[1])
-    return _Block(number, "text", line)
+        return Block(number, "numbered", match[1])
+    return Block(number, "text", line)
 
 
-def _read_code_block(number: int, line: str, remaining_lines: Iterator[tuple[int, str]]) -> _Block | None:
+def _read_code_block(number: int, line: str, remaining_lines: Iterator[tuple[int, str]]) -> Block | None:
     """If this line is a fence, take the lines up to the next one."""
     fence = _FENCE.fullmatch(line.rstrip())
     if fence is None:
@@ -544,21 +546,21 @@ def _read_code_block(number: int, line: str, remaining_lines: Iterator[tuple[int
     lines: list[str] = []
     for _number, code_line in remaining_lines:
         if code_line.strip() == fence[1]:
-            return _Block(number, "code", "\n".join(lines), fence[2].lower())
+            return Block(number, "code", "\n".join(lines), fence[2].lower())
         lines.append(code_line.rstrip())
     raise UnreadableError(_("this block is never closed with {fence}", fence=fence[1]), number)
 
 
-def _numbered_lines(block: _Block) -> Iterator[_Line]:
+def _numbered_lines(block: Block) -> Iterator[NumberedLine]:
     """Yield the lines of code that are not empty, each with its number and without its remark."""
     for number, line in enumerate(block.text.split("\n"), block.line + 1):
         if line.strip():
             text = re.sub(r"^>\s*", "> ", line.strip())
             without_remark = _REMARK.split(text)[0]
-            yield _Line(number, without_remark.strip())
+            yield NumberedLine(number, without_remark.strip())
 
 
-def _code_lines(blocks: list[_Block], mark: str) -> list[_Line]:
+def code_lines(blocks: list[Block], mark: str) -> list[NumberedLine]:
     """Return the lines of all blocks of code that have this mark."""
     return [line for block in blocks if block.kind == "code" and block.mark == mark for line in _numbered_lines(block)]
 
@@ -566,7 +568,7 @@ def _code_lines(blocks: list[_Block], mark: str) -> list[_Line]:
 # A card.
 
 
-class _Result(NamedTuple):
+class CardResult(NamedTuple):
     """The paragraph that ends a card."""
 
     letter: str
@@ -575,52 +577,54 @@ class _Result(NamedTuple):
     text: str
 
 
-def _result(block: _Block) -> _Result | None:
-    bold = _BOLD.fullmatch(block.text)
+def card_result(block: Block) -> CardResult | None:
+    bold = BOLD_LABEL.fullmatch(block.text)
     if bold is None:
         return None
     answer = _ANSWER.fullmatch(bold[1].strip())
     lens_name = comparable((answer[2] if answer else bold[1]).strip(" .:").replace("\u2019", "'"))
     lens = next((lens for lens, names in LENSES.items() if lens_name in map(comparable, names)), "")
-    if lens in _SOCKET_LENSES and block.format < 4:
+    if lens in SOCKET_LENSES and block.format < 4:
         lens = ""
     if not answer and not lens:
         return None
     letter = answer[1].upper() if answer else ""
-    return _Result(letter, lens, bold[2])
+    return CardResult(letter, lens, bold[2])
 
 
-def _parts_of_card(section: list[_Block], version: int) -> list[_Block]:
+def parts_of_card(section: list[Block], version: int) -> list[Block]:
     """Return the blocks that are no notes for the teacher."""
-    parts = [block for block in section if block.kind in ("###", "choice", "code") or _is_result(block)]
+    parts = [block for block in section if block.kind in ("###", "choice", "code") or is_card_result(block)]
     return [*parts, *_explanation(section), *_why_paragraphs(section), *_steps(section)] if version > 2 else parts
 
 
-def _is_result(block: _Block) -> bool:
-    return block.kind == "text" and _result(block) is not None
+def is_card_result(block: Block) -> bool:
+    return block.kind == "text" and card_result(block) is not None
 
 
-def _explanation(section: list[_Block]) -> list[_Block]:
-    before_result = takewhile(lambda block: not _is_result(block), section)
-    return [block for block in before_result if block.kind in ("text", "bullet") and not _WHY.match(block.text)]
+def _explanation(section: list[Block]) -> list[Block]:
+    before_result = takewhile(lambda block: not is_card_result(block), section)
+    return [
+        block for block in before_result if block.kind in ("text", "bullet") and not WHY_PARAGRAPH.match(block.text)
+    ]
 
 
-def _why_paragraphs(section: list[_Block]) -> dict[_Block, tuple[list[str], str]]:
+def _why_paragraphs(section: list[Block]) -> dict[Block, tuple[list[str], str]]:
     """Return the letters and the text of each `**Why not A or C?**`; a `**Why?**` has one empty letter."""
     paragraphs = {}
     for block in section:
-        match = _WHY.fullmatch(block.text)
+        match = WHY_PARAGRAPH.fullmatch(block.text)
         if block.kind == "text" and match:
             letters = re.findall(r"\b\w\b", (match[1] or "").upper())
             paragraphs[block] = (letters or [""], match[2])
     return paragraphs
 
 
-def _steps(section: list[_Block]) -> list[_Block]:
-    return [block for block in section if block.kind == "numbered" and not _BOLD.fullmatch(block.text)]
+def _steps(section: list[Block]) -> list[Block]:
+    return [block for block in section if block.kind == "numbered" and not BOLD_LABEL.fullmatch(block.text)]
 
 
-def _with_explanations(card: Card, section: list[_Block]) -> Card:
+def _with_explanations(card: Card, section: list[Block]) -> Card:
     """Return the card with the texts for somebody who learns alone."""
     letters = LETTERS[: len(card.choices)]
     text_by_letter: dict[str, str] = {}
@@ -644,7 +648,7 @@ def _with_explanations(card: Card, section: list[_Block]) -> Card:
     )
 
 
-def _card(section: list[_Block], version: int, check: LineValidator) -> Card:
+def read_card(section: list[Block], version: int, check: LineValidator) -> Card:
     line, result = _card_ending(section)
     choices = [block for block in section if block.kind == "choice"]
     for index, choice in enumerate(choices):
@@ -657,15 +661,15 @@ def _card(section: list[_Block], version: int, check: LineValidator) -> Card:
     if result.letter and result.letter not in LETTERS[: len(choices)]:
         raise UnreadableError(_("the card has no choice {letter}", letter=result.letter), line)
     playable_marks = ("", "sandbox", "script", "check") if version > 1 else ("", "sandbox", "script")
-    moves = _code_lines(section, "sandbox")
-    scripts = _code_lines(section, "script")
+    moves = code_lines(section, "sandbox")
+    scripts = code_lines(section, "script")
     shown_before = None
     move_texts = [move.text for move in moves]
     if version > 2 and QUESTION_MARK in move_texts:
         question_index = move_texts.index(QUESTION_MARK)
         shown_before = _moves(moves[:question_index], result.lens)
         del moves[question_index]
-    if result.lens in _SOCKET_LENSES and (not moves or _code_lines(section, "")):
+    if result.lens in SOCKET_LENSES and (not moves or code_lines(section, "")):
         raise UnreadableError(_("the lenses Sockets and Bytes need a block `sandbox`, and take no action"), line)
     if version > 2 and len(scripts) > 1:
         shown_before = (_script([scripts.pop(0)], result.lens, check),)
@@ -674,7 +678,7 @@ def _card(section: list[_Block], version: int, check: LineValidator) -> Card:
         sentence=section[0].text,
         choices=tuple(choice.text for choice in choices),
         answer=LETTERS.index(result.letter) if result.letter else None,
-        action=_action(_code_lines(section, ""), version, check),
+        action=_action(code_lines(section, ""), version, check),
         lens=result.lens,
         result=result.text,
         shown="\n\n".join(code_to_show),
@@ -683,16 +687,16 @@ def _card(section: list[_Block], version: int, check: LineValidator) -> Card:
         before=shown_before,
     )
     if version > 1:
-        card = msgspec.structs.replace(card, facts=_facts(_code_lines(section, "check"), card, version))
+        card = msgspec.structs.replace(card, facts=_facts(code_lines(section, "check"), card, version))
     return _with_explanations(card, section) if version > 2 else card
 
 
-def _card_ending(section: list[_Block]) -> tuple[int, _Result]:
+def _card_ending(section: list[Block]) -> tuple[int, CardResult]:
     texts = [block for block in section if block.kind == "text"]
     for block in texts:
         if block.text.startswith(">"):
             raise UnreadableError(_("put the lines of an action between two lines of ```"), block.line)
-    results = [(block.line, result) for block in texts if (result := _result(block))]
+    results = [(block.line, result) for block in texts if (result := card_result(block))]
     if len(results) > 1:
         second_line, _second_result = results[1]
         raise UnreadableError(_("this ends a card, but no line with `### ` has begun one"), second_line)
@@ -704,7 +708,7 @@ def _card_ending(section: list[_Block]) -> tuple[int, _Result]:
             return line, result
         error_line = line
     for block in texts:
-        if (result_in_newest_format := _result(block._replace(format=FORMAT))) and result_in_newest_format.lens:
+        if (result_in_newest_format := card_result(block._replace(format=FORMAT))) and result_in_newest_format.lens:
             raise UnreadableError(_needs_format(FORMAT), block.line)
     reason = _(
         "a card ends with its lens in bold, as in `**Log.**`; the lenses are Log, Election, Clocks, Lamport and "
@@ -717,7 +721,7 @@ def _needs_format(version: int) -> str:
     return _("this needs the first line {line}", line=f"`<!-- lesson format {version} -->`")
 
 
-def _action(lines: list[_Line], version: int, check: LineValidator) -> tuple[str, ...]:
+def _action(lines: list[NumberedLine], version: int, check: LineValidator) -> tuple[str, ...]:
     for index, (number, line) in enumerate(lines):
         if not line.startswith("> "):
             reason = _("a line of an action begins with `> `; code to show needs a language, as in ```python")
@@ -739,17 +743,17 @@ def _with_any_name(text: str) -> str:
     return with_names(text, dict.fromkeys(DEFAULT_SERVERS_BY_ROLE, ("s1",)))
 
 
-def _fact(number: int, line: str, version: int) -> Fact:
-    match = _FACT.fullmatch(line)
+def read_fact(number: int, line: str, version: int) -> Fact:
+    match = FACT_LINE.fullmatch(line)
     assert match is not None  # the line is not empty
     letter = match[1]
     kind = match[2].lower()
     value = re.sub(r"^[\u2010-\u2015\u2212]", "-", match[3])
-    if version < _FACT_FORMATS.get(kind, 2):
-        raise UnreadableError(_needs_format(_FACT_FORMATS[kind]), number)
+    if version < FACT_FORMATS.get(kind, 2):
+        raise UnreadableError(_needs_format(FACT_FORMATS[kind]), number)
     if kind in COUNTS:
         value = " ".join(value.lower().split())
-    if kind not in _FACT_VALUES or not re.fullmatch(_FACT_VALUES[kind], _with_any_name(value)):
+    if kind not in FACT_VALUES or not re.fullmatch(FACT_VALUES[kind], _with_any_name(value)):
         reason = _(
             "a line of a check is `stored`, `refused`, `waiting`, `disks 2`, `has s1,s2`, `lacks s1`, "
             "`coordinator s3`, `corrected s1` or `ahead +5s`; `coreto guide lessons` has more"
@@ -758,14 +762,14 @@ def _fact(number: int, line: str, version: int) -> Fact:
     return Fact(kind, value, ord(letter.upper()) - ord("A") if letter else None)
 
 
-def _facts(lines: list[_Line], card: Card, version: int) -> tuple[Fact, ...]:
+def _facts(lines: list[NumberedLine], card: Card, version: int) -> tuple[Fact, ...]:
     if len(lines) > FACTS_MAX:
         raise UnreadableError(_("a check has at most {limit} lines", limit=FACTS_MAX), lines[FACTS_MAX].number)
-    facts = tuple(_fact(number, line, version) for number, line in lines)
+    facts = tuple(read_fact(number, line, version) for number, line in lines)
     for (number, line), fact in zip(lines, facts, strict=True):
         if fact.kind == "vector" and not (card.moves and card.lens == "lamport-by-vectors"):
             raise UnreadableError(_("`vector` needs a sandbox of the lens Vector clocks"), number)
-        if (fact.kind in COUNTS) != (card.lens in _SOCKET_LENSES):
+        if (fact.kind in COUNTS) != (card.lens in SOCKET_LENSES):
             raise UnreadableError(
                 _("the lenses Sockets and Bytes, and only they, check counts such as `got ana 1`"), number
             )
@@ -780,8 +784,8 @@ def _facts(lines: list[_Line], card: Card, version: int) -> tuple[Fact, ...]:
     return facts
 
 
-def _moves(lines: list[_Line], lens: str) -> tuple[str, ...]:
-    if lens in _SOCKET_LENSES:
+def _moves(lines: list[NumberedLine], lens: str) -> tuple[str, ...]:
+    if lens in SOCKET_LENSES:
         return tuple(move.line for move in read_moves(list(lines)))
     moves = [" ".join(line.lower().split()) for _number, line in lines]
     in_flight = Counter[str]()
@@ -805,7 +809,7 @@ def _moves(lines: list[_Line], lens: str) -> tuple[str, ...]:
     return tuple(moves)
 
 
-def _script(lines: list[_Line], lens: str, check: LineValidator) -> str:
+def _script(lines: list[NumberedLine], lens: str, check: LineValidator) -> str:
     if not lines:
         return ""
     number, text = lines[-1]
