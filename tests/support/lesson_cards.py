@@ -10,7 +10,8 @@ from playwright.sync_api import Error as PlaywrightError
 from playwright.sync_api import expect
 
 from coreto import Client
-from coreto.teaching.lesson_file import LETTERS, lessons
+from coreto.teaching.lesson import LETTERS
+from coreto.teaching.lesson_file import lessons
 from coreto.teaching.lesson_roles import PLACEHOLDER
 from coreto.teaching.manual import documents
 from tests.support.browser import accessibility_problems, unreadable_texts

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from playwright.sync_api import expect
 
-from coreto.teaching.lesson_file import LETTERS
+from coreto.teaching.lesson import LETTERS
 from tests.support.browser import accessibility_problems, unreadable_texts
 from tests.support.classroom import PICTURES, PROJECTOR
 from tests.support.lesson_cards import LESSONS, with_any_names

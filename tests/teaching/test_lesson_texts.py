@@ -4,7 +4,8 @@ import re
 
 import pytest
 
-from coreto.teaching.lesson_file import LETTERS, lessons
+from coreto.teaching.lesson import LETTERS
+from coreto.teaching.lesson_file import lessons
 from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE, with_names
 from coreto.teaching.manual import documents
 

@@ -23,7 +23,7 @@ from coreto.page.teaching.lesson_fit import USUAL_PROGRAMS, obstacles
 from coreto.page.teaching.own_lessons import LessonError, read_own, warnings_of
 from coreto.prompt.interpreter.name_suggestions import nearest
 from coreto.teaching.learning_path import KINDS, Step, steps
-from coreto.teaching.lesson_file import LENSES, LETTERS, Card, Plan
+from coreto.teaching.lesson import LENSES, LETTERS, Card, Plan
 from coreto.teaching.lesson_roles import VOTERS_MIN
 from coreto.teaching.manual import chapters, documents, find_chapter
 from coreto.texts import _, choose_language

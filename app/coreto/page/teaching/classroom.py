@@ -28,7 +28,7 @@ from coreto.texts import LANGUAGES, speaking
 
 if TYPE_CHECKING:
     from coreto.page.teaching.own_lessons import OwnLessons
-    from coreto.teaching.lesson_file import Card, Lesson, Plan
+    from coreto.teaching.lesson import Card, Lesson, Plan
 
 UPLOAD_BYTES_MAX = 200_000
 """Maximum size of a request that carries a lesson: a file just above its own limit, in Base64."""

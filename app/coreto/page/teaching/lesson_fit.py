@@ -13,7 +13,7 @@ from coreto.prompt.commands import command_named
 from coreto.prompt.commands.faults_and_learning import ALL, COORDINATOR, request_of
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.parse import is_command, parse
-from coreto.teaching.lesson_file import FACTS_ABOUT_SERVERS, Card, Plan
+from coreto.teaching.lesson import FACTS_ABOUT_SERVERS, Card, Plan
 from coreto.teaching.lesson_roles import (
     DEFAULT_SERVERS_BY_ROLE,
     PLACEHOLDER,

@@ -11,7 +11,8 @@ from coreto.page.web.access_keys import allows
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.parse import parse
 from coreto.store.files import make_folder, write_whole
-from coreto.teaching.lesson_file import Plan, read_plan
+from coreto.teaching.lesson import Plan
+from coreto.teaching.lesson_file import read_plan
 from coreto.texts import _
 from coreto.texts.user_text import UnreadableError, excerpt, read_file, reason_of
 

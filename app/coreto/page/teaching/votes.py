@@ -16,7 +16,7 @@ from coreto.page.web.connection_limit import HOST_CONNECTIONS_MAX
 from coreto.texts import _
 
 if TYPE_CHECKING:
-    from coreto.teaching.lesson_file import Lesson
+    from coreto.teaching.lesson import Lesson
 
 VOTERS_MAX = 500
 """Maximum votes on one card."""
@@ -75,7 +75,7 @@ def votes_csv(lesson: Lesson, votes: Mapping[int, Votes], lang: str) -> str:
 
 
 def _rows(lesson: Lesson, votes: Mapping[int, Votes]) -> Iterator[list[str | float]]:
-    from coreto.teaching.lesson_file import LETTERS
+    from coreto.teaching.lesson import LETTERS
 
     yield [_("lesson"), _("card"), _("question"), _("choice"), _("is right"), _("votes"), _("votes, one per address")]
     for card_index, card in enumerate(lesson.cards):

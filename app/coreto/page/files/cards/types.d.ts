@@ -1,4 +1,4 @@
-// The data of the lessons. Coreto sends it from teaching/lesson_file.py and page/teaching/classroom.py.
+// The data of the lessons. Coreto sends it from teaching/lesson.py and page/teaching/classroom.py.
 
 import type { Condition } from "../model/condition.js";
 import type { Fact, Surprise } from "../model/facts.js";

@@ -1,4 +1,4 @@
-// Compares what a card claims (its `check` in teaching/lesson_file.py) with what the cluster has reported.
+// Compares what a card claims (its `check` in teaching/lesson_cards.py) with what the cluster has reported.
 
 import { claimants } from "./cast.js";
 import { NARROW_SECONDS, turnedAt } from "./clocks.js";

@@ -1,0 +1,184 @@
+"""Divides the Markdown of a lesson into blocks: headings, paragraphs, items and code (see `lesson_file`)."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from coreto.teaching.lesson import FORMAT, LENSES, SOCKET_LENSES
+from coreto.texts import _
+from coreto.texts.user_text import UnreadableError, excerpt
+from coreto.wire.names import comparable
+
+_FORMAT = re.compile(r"<!--\s*lesson format (\S+?)\s*-->", re.IGNORECASE)
+_FENCE = re.compile(r"\s*(`{3,}|~{3,})\s*([\w+#-]*)")
+_HEADING = re.compile(r"(#{1,6})(?:\s+|(?<=##))([^#\s].*)")
+_CHOICE = re.compile(r"(?:[-*+•\u2010-\u2015]\s*([A-Za-z])[:).]|([A-Ea-e])[:)])\s+(.*)")
+_NUMBERED = re.compile(r"\d{1,3}[.)]\s+(.*)")
+_BULLET = re.compile(r"[-*+•\u2010-\u2015]\s+(.*)")
+WHY_PARAGRAPH = re.compile(
+    r"(?:\*\*|__)\s*(?:why|por ?qu[eê])(?:\s+(?:not|n[ãa]o)\s+(?:a\s+(?=[a-z]\b))?"
+    r"([a-z](?:(?:, ?| (?:n?or|ou|nem) )[a-z])*))?[\s?:.]*(?:\*\*|__)[?:.]?\s*(.*)",
+    re.IGNORECASE,
+)
+"""The label of a reason: its letters, if any, and its text."""
+BOLD_LABEL = re.compile(r"\*\*(.+?)\*\*(?!\*)[.:]?\s*(.*)")
+_ANSWER = re.compile(r"(?:answer|resposta):?\s+([a-z])\b[\s·•,.:|\u2010-\u2015-]*(.*)", re.IGNORECASE)
+_REMARK = re.compile(r" {3}|\t")
+"""Where the remark after a line of an action begins."""
+
+
+class NumberedLine(NamedTuple):
+    number: int
+    text: str
+
+
+class Block(NamedTuple):
+    """A heading, a paragraph, an item of a list, or the lines between two fences."""
+
+    line: int
+    kind: str
+    """`#` to `######`, `text`, `choice`, `numbered`, `bullet` or `code`."""
+    text: str
+    mark: str = ""
+    """The letter of a choice, or the language of code."""
+    format: int = FORMAT
+    """The format of its file. Before format 4, a paragraph that begins with **Sockets.** does not end a card."""
+
+
+def without_padding(plan: str) -> str:
+    """Remove NULs from the end, and refuse one elsewhere: it stands where text was lost."""
+    plan = plan.rstrip("\0") or plan
+    if "\0" in plan:
+        reason = _("this line has a NUL character, so the file is damaged or is not plain text: type the line again")
+        raise UnreadableError(reason, plan.count("\n", 0, plan.index("\0")) + 1)
+    return plan
+
+
+def format_of(plan: str) -> int:
+    match = _FORMAT.search(plan)
+    if match is None:
+        return 1
+    if match[1] not in map(str, range(1, FORMAT + 1)):
+        reason = _(
+            "the lesson has format {number}, and this Coreto reads format {known}: use a newer Coreto",
+            number=excerpt(match[1]),
+            known=FORMAT,
+        )
+        raise UnreadableError(reason, plan.count("\n", 0, match.start()) + 1)
+    return int(match[1])
+
+
+def without_comments(plan: str) -> tuple[list[str], list[tuple[int, str]]]:
+    """Return the lines of a plan, with an empty one for each line of a comment. Also return the lines of a comment
+    that is never closed, with their numbers: it hides the rest of the file, which is rarely meant."""
+
+    def blank(comment: re.Match[str]) -> str:
+        return "\n" * comment[0].count("\n") if comment[1] else comment[0]
+
+    lines = re.sub(r"(?ms)^<!--.*?(-->|\Z)", blank, plan).split("\n")
+    unclosed_indexes = (index for index, line in enumerate(lines) if line.startswith("<!--") and "-->" not in line)
+    end = next(unclosed_indexes, len(lines))
+    return lines[:end], [(number, line) for number, line in enumerate(lines[end:], end + 1) if line.strip()]
+
+
+def read_blocks(lines: list[str], version: int) -> Iterator[Block]:
+    open_block: Block | None = None
+    """The paragraph or item that the next line may continue."""
+    heading = ""
+    numbered = enumerate(lines, 1)
+    for number, line in numbered:
+        block = _read_code_block(number, line, numbered) or _parse_line(number, " ".join(line.split()))
+        block = block._replace(format=version)
+        if block.kind in ("#", "##", "###"):
+            heading = block.kind
+        if block.kind == "text" and (item := _BULLET.fullmatch(block.text)) and _begins_item(heading, open_block, line):
+            block = block._replace(kind="bullet", text=item[1])
+        stands_alone = (
+            block.text.startswith(">") or card_result(block) or (version > 2 and WHY_PARAGRAPH.match(block.text))
+        )
+        if open_block and block.kind == "text" and block.text and not stands_alone:
+            open_block = open_block._replace(text=f"{open_block.text} {block.text}")
+            continue
+        if open_block:
+            yield open_block
+        open_block = block if block.kind in ("text", "choice", "numbered", "bullet") and block.text else None
+        if open_block is None and block.kind != "text":
+            yield block
+    if open_block:
+        yield open_block
+
+
+def _begins_item(heading: str, open_block: Block | None, line: str) -> bool:
+    """A line with a dash is no item of its own if it is part of the goal, of a card's text, or of a sheet's answer."""
+    if open_block is None:
+        return heading != "#"
+    if open_block.kind == "bullet":
+        return not line[0].isspace() or "?" in line or "**" in line
+    return heading == "##" and (open_block.kind == "text" or "?" in line)
+
+
+def _parse_line(number: int, line: str) -> Block:
+    if match := _HEADING.fullmatch(line):
+        return Block(number, match[1], match[2])
+    if match := _CHOICE.fullmatch(line):
+        return Block(number, "choice", match[3], (match[1] or match[2]).upper())
+    if match := _NUMBERED.fullmatch(line):
+        return Block(number, "numbered", match[1])
+    return Block(number, "text", line)
+
+
+def _read_code_block(number: int, line: str, remaining_lines: Iterator[tuple[int, str]]) -> Block | None:
+    """If this line is a fence, take the lines up to the next one."""
+    fence = _FENCE.fullmatch(line.rstrip())
+    if fence is None:
+        return None
+    lines: list[str] = []
+    for _number, code_line in remaining_lines:
+        if code_line.strip() == fence[1]:
+            return Block(number, "code", "\n".join(lines), fence[2].lower())
+        lines.append(code_line.rstrip())
+    raise UnreadableError(_("this block is never closed with {fence}", fence=fence[1]), number)
+
+
+def _numbered_lines(block: Block) -> Iterator[NumberedLine]:
+    """Yield the lines of code that are not empty, each with its number and without its remark."""
+    for number, line in enumerate(block.text.split("\n"), block.line + 1):
+        if line.strip():
+            text = re.sub(r"^>\s*", "> ", line.strip())
+            without_remark = _REMARK.split(text)[0]
+            yield NumberedLine(number, without_remark.strip())
+
+
+def code_lines(blocks: list[Block], mark: str) -> list[NumberedLine]:
+    """Return the lines of all blocks of code that have this mark."""
+    return [line for block in blocks if block.kind == "code" and block.mark == mark for line in _numbered_lines(block)]
+
+
+class CardResult(NamedTuple):
+    """The paragraph that ends a card."""
+
+    letter: str
+    lens: str
+    """Empty if the paragraph has an answer, but no lens that exists."""
+    text: str
+
+
+def card_result(block: Block) -> CardResult | None:
+    bold = BOLD_LABEL.fullmatch(block.text)
+    if bold is None:
+        return None
+    answer = _ANSWER.fullmatch(bold[1].strip())
+    lens_name = comparable((answer[2] if answer else bold[1]).strip(" .:").replace("\u2019", "'"))
+    lens = next((lens for lens, names in LENSES.items() if lens_name in map(comparable, names)), "")
+    if lens in SOCKET_LENSES and block.format < 4:
+        lens = ""
+    if not answer and not lens:
+        return None
+    letter = answer[1].upper() if answer else ""
+    return CardResult(letter, lens, bold[2])
+
+
+def is_card_result(block: Block) -> bool:
+    return block.kind == "text" and card_result(block) is not None
