@@ -25,7 +25,7 @@ SAME = "epoch 2 of s3 is not epoch 2 of s2"
 def test_second_coordinator_with_the_same_number_is_explained_once(number, count):
     views = [
         ClusterView(coordinator="s2", epoch=2),
-        ClusterView(epoch=2, trouble="no quorum"),
+        ClusterView(epoch=2, problem="no quorum"),
         *[ClusterView(coordinator="s3", epoch=number)] * 3,
     ]
     notices = Notices()

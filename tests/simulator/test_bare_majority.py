@@ -12,10 +12,10 @@ from tests.simulator.profiles import QUIET
 
 
 def run_until(cluster, holds, seconds=20.0):
-    end = cluster.world.now + seconds
+    end = cluster.scheduler.now + seconds
     while not holds():
-        assert cluster.world.now < end, "it never happened"
-        cluster.world.run_until(cluster.world.now + 0.05)
+        assert cluster.scheduler.now < end, "it never happened"
+        cluster.scheduler.run_until(cluster.scheduler.now + 0.05)
 
 
 def coordinator(cluster):
@@ -27,7 +27,9 @@ def promote(cluster, name):
     def is_committed():
         if (leader := coordinator(cluster)) is None:
             return False
-        leader.receive(DirectRequest((b"operator",), write_request("promote", {"name": name}, 1, cluster.world.now)))
+        leader.receive(
+            DirectRequest((b"operator",), write_request("promote", {"name": name}, 1, cluster.scheduler.now))
+        )
         return name in {voter.name for voter in leader.node.log.config_at(leader.node.replica.commit_index).voters}
 
     run_until(cluster, is_committed)
@@ -43,7 +45,7 @@ def test_server_that_was_down_while_the_cluster_grew_completes_a_majority(others
     for server in (cluster.add_server(), cluster.add_server()):
         server.start()
     for name in ("s4", "s5"):
-        cluster.world.run_until(cluster.world.now + 1.5)  # everybody has greeted everybody
+        cluster.scheduler.run_until(cluster.scheduler.now + 1.5)  # everybody has greeted everybody
         if name == missed[0]:
             cluster.servers["s1"].crash()
         promote(cluster, name)

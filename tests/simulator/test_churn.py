@@ -10,7 +10,7 @@ from coreto.simulator.clients import PlainClient
 from coreto.simulator.disk import Disk
 from coreto.simulator.random_cluster import SeededCluster
 from coreto.simulator.run import run
-from coreto.simulator.virtual_time import World
+from coreto.simulator.virtual_time import Scheduler
 from coreto.wire.log import Config, make_batch
 from tests.simulator.profiles import QUIET
 from tests.support.machines import config_of, entry, epoch, replica
@@ -42,7 +42,7 @@ class Stage:
             self.run(0.2)
 
     def run(self, seconds: float) -> None:
-        self.cluster.world.run_until(self.cluster.world.now + seconds)
+        self.cluster.scheduler.run_until(self.cluster.scheduler.now + seconds)
 
     def follower(self):
         return next(
@@ -131,7 +131,7 @@ GENESIS = config_of("abc")
 @pytest.fixture
 def disk():
     """A disk that the checkers watch."""
-    return Checkers(World(1), GENESIS).watch(Disk("a", replica("a"), "sim", GENESIS))
+    return Checkers(Scheduler(1), GENESIS).watch(Disk("a", replica("a"), "sim", GENESIS))
 
 
 def write(disk, *configs: Config):

@@ -49,7 +49,7 @@ class Lab(SeededCluster):
         self.wait(1.5)
 
     def wait(self, seconds):
-        self.world.run_until(self.world.now + seconds)
+        self.scheduler.run_until(self.scheduler.now + seconds)
 
     def slow_down(self):
         self.profile = msgspec.structs.replace(self.profile, bandwidth=SLOW)

@@ -6,12 +6,12 @@ import pytest
 from coreto.simulator.fault_profile import draw_profile
 from coreto.simulator.removed_rules import RULES, without
 from coreto.simulator.run import Simulation
-from coreto.simulator.virtual_time import World
+from coreto.simulator.virtual_time import Scheduler
 from tests.simulator.mutants import FOUND_BY, OF_NAMES
 
 
 def violation(seed, servers, *, has_names):
-    profile = msgspec.structs.replace(draw_profile(World(seed).stream("profile")), has_names=has_names)
+    profile = msgspec.structs.replace(draw_profile(Scheduler(seed).stream("profile")), has_names=has_names)
     return Simulation(seed, servers, profile=profile).violation()
 
 

@@ -50,7 +50,7 @@ def test_command_of_the_player_can_be_undone(game):
     game.next()
     game.next()
     assert game.do("crash s1").servers[0].role == "down"
-    assert game.place == 2
+    assert game.position == 2
     game.back()
     assert game.steps[-1].servers[0].role == "follower"
 
@@ -79,7 +79,7 @@ def test_impossible_command_gives_the_reason_and_changes_nothing(game, text, why
     step = game.next()
     with pytest.raises(PlayError) as caught:
         game.do(text)
-    assert caught.value.why.written == why
+    assert caught.value.reason.written == why
     assert game.steps == [step]
 
 

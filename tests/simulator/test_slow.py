@@ -29,10 +29,10 @@ def coordinators(cluster):
 @pytest.mark.parametrize("seconds", [0.1, 0.3, 0.6], ids=lambda s: f"{s} s a message")
 def test_slow_servers_elect_a_coordinator_and_keep_it(seconds):
     cluster = cluster_with_delay(seconds)
-    cluster.world.run_until(FIRST_MINUTE)
+    cluster.scheduler.run_until(FIRST_MINUTE)
     first = coordinators(cluster)
     assert len(first) == 1, "no coordinator in a minute"
-    cluster.world.run_until(LATER)
+    cluster.scheduler.run_until(LATER)
     assert coordinators(cluster)[0].counter - first[0].counter <= 1, "elections do not end"
 
 
@@ -60,17 +60,17 @@ OUTAGES = {
 def test_failover_after_three_outages_is_as_quick_as_in_a_new_cluster(outage):
     cluster = SeededCluster(1, 3, profile=Profile(delay_low=0.001, delay_high=0.001))
     cluster.start()
-    world, servers = cluster.world, cluster.servers.values()
-    world.run_until(3.0)
+    scheduler, servers = cluster.scheduler, cluster.servers.values()
+    scheduler.run_until(3.0)
     for _ in range(3):
         OUTAGES[outage](cluster)
-        world.run_until(world.now + 7)
+        scheduler.run_until(scheduler.now + 7)
         cluster.heal()
         for server in servers:
             server.resume()
-        world.run_until(world.now + 4)
+        scheduler.run_until(scheduler.now + 4)
     followers = [server.node for server in servers if server.node.replica.role is Role.FOLLOWER]
     assert max(node.election.failure_detector.election_timeout for node in followers) < 2
     next(server for server in servers if server.node not in followers).pause()
-    world.run_until(world.now + 2.2)
+    scheduler.run_until(scheduler.now + 2.2)
     assert Role.COORDINATOR in [node.replica.role for node in followers]

@@ -29,7 +29,7 @@ class CountingCluster(SeededCluster):
         self.wait(2 + 20 * delay)
 
     def wait(self, seconds):
-        self.world.run_until(self.world.now + seconds)
+        self.scheduler.run_until(self.scheduler.now + seconds)
 
     def write_and_slow_down(self):
         """Commit one batch that takes about three seconds on a slow link."""

@@ -5,12 +5,12 @@ import pytest
 from coreto.core.chat.tables import Tables, _no_changes
 from coreto.simulator.fault_profile import draw_profile, with_snapshots
 from coreto.simulator.run import Simulation
-from coreto.simulator.virtual_time import World
+from coreto.simulator.virtual_time import Scheduler
 from tests.support.repetitions import repetitions
 
 
 def simulation(seed):
-    return Simulation(seed, 3, profile=with_snapshots(draw_profile(World(seed).stream("profile"))))
+    return Simulation(seed, 3, profile=with_snapshots(draw_profile(Scheduler(seed).stream("profile"))))
 
 
 @pytest.mark.parametrize("seed", range(repetitions(2)))

@@ -6,12 +6,12 @@ import pytest
 from coreto.simulator.cluster import Cluster
 from coreto.simulator.fault_profile import draw_profile
 from coreto.simulator.run import Simulation
-from coreto.simulator.virtual_time import World
+from coreto.simulator.virtual_time import Scheduler
 from tests.support.repetitions import repetitions
 
 
 def violation(seed):
-    profile = msgspec.structs.replace(draw_profile(World(seed).stream("profile")), is_streamed=True)
+    profile = msgspec.structs.replace(draw_profile(Scheduler(seed).stream("profile")), is_streamed=True)
     return Simulation(seed, 3, profile=profile).violation()
 
 

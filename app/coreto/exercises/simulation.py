@@ -42,7 +42,7 @@ from coreto.exercises.trace import (
     Store,
 )
 from coreto.exercises.variables import describe, variables_of
-from coreto.simulator.virtual_time import World
+from coreto.simulator.virtual_time import Scheduler
 from coreto.texts import _
 
 TICK_SECONDS = 0.25
@@ -77,8 +77,8 @@ class _Simulation:
     def __init__(self, solution: Solution, judge: Judge, is_inspected: bool) -> None:
         self.solution = solution
         self.schedule: Schedule = judge.schedule
-        self.world = World(self.schedule.seed)
-        self.world.now = 0.0
+        self.scheduler = Scheduler(self.schedule.seed)
+        self.scheduler.now = 0.0
         self.steps: list[Step] = []
         self.judge = judge
         self._is_inspected = is_inspected
@@ -93,14 +93,14 @@ class _Simulation:
         """Return if the run passes; raise `FailureError` if it fails."""
         self._plan()
         goal_since = math.inf
-        while self.world.now < goal_since + HOLD_SECONDS:
+        while self.scheduler.now < goal_since + HOLD_SECONDS:
             self._tick()
-            if self.world.now < self.schedule.end:
+            if self.scheduler.now < self.schedule.end:
                 continue
             unmet_goal = self.judge.unmet_goal()
             if unmet_goal is None:
-                goal_since = min(goal_since, self.world.now)
-            elif self.world.now < self.schedule.end + GOAL_SECONDS:
+                goal_since = min(goal_since, self.scheduler.now)
+            elif self.scheduler.now < self.schedule.end + GOAL_SECONDS:
                 goal_since = math.inf
             else:
                 raise FailureError(unmet_goal)
@@ -128,7 +128,7 @@ class _Simulation:
         delay, duplicate_delay = 0.0, 0.0
         send.is_lost = self._is_cut(step.node, send.receiver)
         for fault in self._link_faults:
-            if send.receiver == step.node or not fault.affects(step.node, send.receiver, self.world.now):
+            if send.receiver == step.node or not fault.affects(step.node, send.receiver, self.scheduler.now):
                 continue
             if fault.effect is LinkEffect.LOSE:
                 send.is_lost = True
@@ -139,27 +139,27 @@ class _Simulation:
         if send.is_lost:
             return
         latency = self._hosts[step.node].latencies[send.receiver]
-        self.world.after(latency + delay, partial(self._deliver, step, send))
+        self.scheduler.after(latency + delay, partial(self._deliver, step, send))
         if duplicate_delay:
-            self.world.after(latency + duplicate_delay, partial(self._deliver, step, send))
+            self.scheduler.after(latency + duplicate_delay, partial(self._deliver, step, send))
 
     def _plan(self) -> None:
         for fault in self.schedule.faults:
             if not isinstance(fault, Crash):
-                self.world.at(fault.time, partial(self.record, Step(fault.time, StepKind.NETWORK, 0, fault)))
+                self.scheduler.at(fault.time, partial(self.record, Step(fault.time, StepKind.NETWORK, 0, fault)))
         for host in self._hosts.values():
-            self.world.at(0.0, partial(host.start, StepKind.START))
+            self.scheduler.at(0.0, partial(host.start, StepKind.START))
         for crash in self.schedule.faults:
             if isinstance(crash, Crash):
-                self.world.at(crash.time, partial(self._hosts[crash.node].plan_crash, crash))
+                self.scheduler.at(crash.time, partial(self._hosts[crash.node].plan_crash, crash))
         for request in self.schedule.requests:
-            self.world.at(request.time, partial(self._hosts[request.node].receive_request, request.content))
+            self.scheduler.at(request.time, partial(self._hosts[request.node].receive_request, request.content))
 
     def _tick(self) -> None:
         self._action_count = 0
         self._actions_by_line.clear()
-        self.world.run_until(self.world.now + TICK_SECONDS)
-        for request in self.judge.periodic_requests(self.world.now):
+        self.scheduler.run_until(self.scheduler.now + TICK_SECONDS)
+        for request in self.judge.periodic_requests(self.scheduler.now):
             self._hosts[request.node].receive_request(request.content)
 
     def _deliver(self, cause: Step, send: Send) -> None:
@@ -167,7 +167,7 @@ class _Simulation:
             self._hosts[send.receiver].receive_message(cause, send)
 
     def _is_cut(self, sender: int, receiver: int) -> bool:
-        return any(partition.separates(sender, receiver, self.world.now) for partition in self._partitions)
+        return any(partition.separates(sender, receiver, self.scheduler.now) for partition in self._partitions)
 
 
 class _Host:
@@ -177,7 +177,7 @@ class _Host:
         schedule = simulation.schedule
         self.latencies = {other: schedule.latency(node_id, other) for other in schedule.nodes}
         self._simulation = simulation
-        self._world = simulation.world
+        self._scheduler = simulation.scheduler
         self._id = node_id
         self._clock_at_start = schedule.clock_at_start(node_id)
         self._node: Node | None = None
@@ -207,16 +207,16 @@ class _Host:
             node_class.__init__(node)  # called last, so that her own `__init__` can use `id` and `peers`
             node.on_start()
 
-        self._handle(Step(self._world.now, kind, self._id), initialize)
+        self._handle(Step(self._scheduler.now, kind, self._id), initialize)
 
     def receive_message(self, cause: Step, send: Send) -> None:
         if self._node is not None:
-            step = Step(self._world.now, StepKind.MESSAGE, self._id, send, cause)
+            step = Step(self._scheduler.now, StepKind.MESSAGE, self._id, send, cause)
             self._handle(step, self._node.on_message, cause.node, unpack(send.packed))
 
     def receive_request(self, request: dict[str, Any]) -> None:
         if self._node is not None:
-            step = Step(self._world.now, StepKind.REQUEST, self._id, request)
+            step = Step(self._scheduler.now, StepKind.REQUEST, self._id, request)
             self._handle(step, self._node.on_request, dict(request))
 
     def plan_crash(self, crash: Crash) -> None:
@@ -255,7 +255,7 @@ class _Host:
         timer = SetTimer(_calling_line(), name, seconds)
         if self._perform(timer):
             self._timers[name] = timer
-            self._world.after(seconds, partial(self._fire, self._step, timer))
+            self._scheduler.after(seconds, partial(self._fire, self._step, timer))
 
     def cancel_timer(self, name: str) -> None:
         self._timers.pop(name, None)
@@ -274,7 +274,7 @@ class _Host:
         return unpack(self._disk[name]) if name in self._disk else default
 
     def now(self) -> float:
-        return self._clock_at_start + self._world.now
+        return self._clock_at_start + self._scheduler.now
 
     def report(self, result: dict[str, object]) -> None:
         report = Report(_calling_line(), unpack(_pack(result)))
@@ -288,7 +288,7 @@ class _Host:
     def _fire(self, cause: Step, timer: SetTimer) -> None:
         if self._node is not None and self._timers.get(timer.name) is timer:
             del self._timers[timer.name]
-            step = Step(self._world.now, StepKind.TIMER, self._id, timer.name, cause)
+            step = Step(self._scheduler.now, StepKind.TIMER, self._id, timer.name, cause)
             self._handle(step, self._node.on_timer, timer.name)
 
     def _handle(self, step: Step, handler: Callable[..., None], *arguments: object) -> None:
@@ -322,14 +322,14 @@ class _Host:
         return any(isinstance(action, Send | Report) for action in self._step.actions)
 
     def _is_crash_waiting(self) -> bool:
-        return self._planned_crash is not None and self._world.now <= self._planned_crash.time + TRIGGER_SECONDS
+        return self._planned_crash is not None and self._scheduler.now <= self._planned_crash.time + TRIGGER_SECONDS
 
     def _trigger(self, trigger: Trigger) -> None:
         if self._planned_crash is not None and self._planned_crash.trigger is trigger and self._is_crash_waiting():
             self._is_triggered = True
 
     def _crash(self, crash: Crash) -> None:
-        step = Step(self._world.now, StepKind.CRASH, self._id, self._prevented_store)
+        step = Step(self._scheduler.now, StepKind.CRASH, self._id, self._prevented_store)
         self._node = None
         self._timers.clear()
         self._planned_crash = None
@@ -338,7 +338,7 @@ class _Host:
         self._simulation.record(step)
         self._simulation.judge.observe(step)
         if math.isfinite(crash.downtime):
-            self._world.after(crash.downtime, partial(self.start, StepKind.RESTART))
+            self._scheduler.after(crash.downtime, partial(self.start, StepKind.RESTART))
 
 
 def _calling_line() -> int:

@@ -410,7 +410,7 @@ class ChatSession:
 
     def latest_cluster_view(self) -> ClusterView:
         """Return the last known state of the cluster. Update it first if no other thread does, or has done so yet."""
-        is_known = bool(self._last_status.status or self.cluster.trouble)
+        is_known = bool(self._last_status.status or self.cluster.problem)
         if not self.is_watched or self.has_skipped_refresh or not is_known:
             self.refresh()
         return self.cluster

@@ -59,14 +59,14 @@ class Broker(VirtualRole):
         if self._dispatch is None:
             self._queued_requests.append((route, raw))
         else:
-            self._dispatch.on_request(route, raw, self._world.now, self._cluster.source_of(route))
+            self._dispatch.on_request(route, raw, self._scheduler.now, self._cluster.source_of(route))
             if self._traffic is not None:
                 self._traffic.from_client(route, raw)
                 self._traffic.report_requests()
             self._schedule_turn()
 
     def on_message(self, link: bytes, message: BackendMessage) -> None:
-        dispatch, now = self._dispatch, self._world.now
+        dispatch, now = self._dispatch, self._scheduler.now
         if dispatch is None:
             return
         match message:
@@ -82,7 +82,7 @@ class Broker(VirtualRole):
 
     def on_unsent(self, link: bytes, message: BackendMessage) -> None:
         if self._dispatch is not None:
-            self._dispatch.on_unsent(link, message, self._world.now)
+            self._dispatch.on_unsent(link, message, self._scheduler.now)
             self._schedule_turn()
 
     def _turn(self) -> None:
@@ -90,10 +90,10 @@ class Broker(VirtualRole):
         dispatch = self._dispatch
         if dispatch is None:
             return
-        dispatch.tick(self._world.now)
-        for effect in dispatch.flush(self._world.now):
+        dispatch.tick(self._scheduler.now)
+        for effect in dispatch.flush(self._scheduler.now):
             self._perform(dispatch, effect)
-        self._alarm.set(max(dispatch.deadline(), self._world.now + TIMER_MIN))
+        self._alarm.set(max(dispatch.deadline(), self._scheduler.now + TIMER_MIN))
 
     def _perform(self, dispatch: Dispatch, effect: Effect) -> None:
         match effect:
@@ -108,7 +108,7 @@ class Broker(VirtualRole):
                 self._cluster.answer(route, body)
             case Probe(link):
                 if self._cluster.server_at(link) is None and self._cluster.is_noticed():
-                    dispatch.on_broken(link, self._world.now)
+                    dispatch.on_broken(link, self._scheduler.now)
                     self._schedule_turn()
             case Report(event):
                 if self._recorder is not None:

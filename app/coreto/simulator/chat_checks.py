@@ -245,7 +245,7 @@ def _rows(model: ChatModel, name: str, conversation: Conversation) -> list[_Mess
 
 def _judge_subscription(model: ChatModel, subscriber: Subscriber) -> Iterator[Finding]:
     """A subscriber that has got a message of a channel gets all later ones, however the channel is renamed."""
-    delivered_indexes = {publication.index for publication in subscriber.shown}
+    delivered_indexes = {publication.index for publication in subscriber.delivered}
     for name, conversation in model.channels.items():
         first_delivered = next(
             (position for position, index in enumerate(conversation.messages) if index in delivered_indexes),

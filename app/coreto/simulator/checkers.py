@@ -18,7 +18,7 @@ from coreto.core.server.node import Node
 from coreto.journal.events import Event
 from coreto.simulator.chat_model import HIDDEN, PRIVATE
 from coreto.simulator.disk import Disk, configs_in
-from coreto.simulator.virtual_time import World
+from coreto.simulator.virtual_time import Scheduler
 from coreto.wire.broker_messages import Answers, BackendMessage
 from coreto.wire.log import Batch, ChannelCommand, Command, Config, Entry, Epoch, chain_at, is_majority
 from coreto.wire.peer import Append, PeerMessage
@@ -36,8 +36,8 @@ class ViolationError(AssertionError):
 class Checkers:
     """Checks one run, and raises `ViolationError` at the first violation."""
 
-    def __init__(self, world: World, initial_config: Config) -> None:
-        self._world = world
+    def __init__(self, scheduler: Scheduler, initial_config: Config) -> None:
+        self._scheduler = scheduler
         self._config = initial_config
         """The latest committed configuration."""
         self._config_index = 0
@@ -265,14 +265,14 @@ class Checkers:
                 self._fail("I11", f"{disk.name} changes the voters at {index}, and {previous_index} is not committed")
 
     def _fail(self, invariant: str, text: str) -> None:
-        raise ViolationError(invariant, self._world.now, text)
+        raise ViolationError(invariant, self._scheduler.now, text)
 
 
 class StreamCheckers(Checkers):
     """The checks for a cluster whose log is in a NATS stream. Every acknowledged entry must be in the stream."""
 
-    def __init__(self, world: World, initial_config: Config, stream: list[tuple[Batch, ...]]) -> None:
-        super().__init__(world, initial_config)
+    def __init__(self, scheduler: Scheduler, initial_config: Config, stream: list[tuple[Batch, ...]]) -> None:
+        super().__init__(scheduler, initial_config)
         self._stream = stream
 
     def _check_on_majority(self, name: str, index: int) -> None:

@@ -71,7 +71,7 @@ class ClientConnections:
     def choose_endpoint(self, *, is_idle: bool) -> bool:
         """Run the timers of the choice, and send its probes. Return whether the connection in use has changed since
         the last call. `is_idle`: the client waits for no reply."""
-        self.endpoints.tick(self._cluster.world.now, is_idle=is_idle)
+        self.endpoints.tick(self._cluster.scheduler.now, is_idle=is_idle)
         for endpoint, service in self.endpoints.take_probes():
             self._send(endpoint, _PROBE_TOKEN, service, {SERVER_LIST_KEY: True})
         previous_connection = self._connection_in_use
@@ -81,13 +81,13 @@ class ClientConnections:
     def send(self, token: bytes, service: str, data: dict[str, Any]) -> None:
         """Send a request to the current endpoint. If there is none, the request is lost."""
         if endpoint := self.endpoints.current:
-            self._send(endpoint, token, service, data | self.endpoints.on_request(self._cluster.world.now))
+            self._send(endpoint, token, service, data | self.endpoints.on_request(self._cluster.scheduler.now))
 
     def on_answer(self, route: Route, body: bytes) -> None:
         _name, token, *generation = route
         is_direct = bool(generation)
         _service, data = read_reply(body)
-        now = self._cluster.world.now
+        now = self._cluster.scheduler.now
         if is_direct and int(generation[0]) != self.endpoints.generation:
             return  # that connection is closed
         endpoint: Endpoint = "server" if is_direct else "broker"
@@ -102,7 +102,7 @@ class ClientConnections:
         """Handle a broken connection to the broker. If the broker runs, the network has broken both connections."""
         self._break_count += 1
         if not self._uses_only_broker:  # else its requests wait for the next broker
-            now = self._cluster.world.now
+            now = self._cluster.scheduler.now
             broker = self._cluster.broker
             self.endpoints.on_lost("broker", now)
             if broker is not None and broker.is_up:
@@ -118,12 +118,12 @@ class ClientConnections:
             self._reconnect_to_broker_soon()
         # Chance decides whether the client notices the broken connection. If not, only its timeouts can tell.
         elif has_own_server_ended and cluster.is_noticed():
-            self.endpoints.on_lost("server", cluster.world.now)
+            self.endpoints.on_lost("server", cluster.scheduler.now)
             self._step()
 
     def _reconnect_to_broker_soon(self) -> None:
         """Reconnect after the short time that a socket needs to notice a change of its connection."""
-        self._cluster.world.after(HINT_DELAY, self._reconnect_to_broker)
+        self._cluster.scheduler.after(HINT_DELAY, self._reconnect_to_broker)
 
     def _reconnect_to_broker(self) -> None:
         if self._cluster.broker is not None and self._cluster.broker.is_up:
@@ -136,7 +136,7 @@ class ClientConnections:
         return self.endpoints.current, generation
 
     def _send(self, endpoint: Endpoint, token: bytes, service: str, data: dict[str, Any]) -> None:
-        raw = write_request(service, data, _LAMPORT_CLOCK, self._cluster.world.now)
+        raw = write_request(service, data, _LAMPORT_CLOCK, self._cluster.scheduler.now)
         if endpoint == "broker":
             self._cluster.request((self._name, token), raw)
         else:

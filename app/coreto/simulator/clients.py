@@ -57,8 +57,8 @@ class _Client:
     def __init__(self, cluster: Cluster, name: str, source: str) -> None:
         self._source = source
         self._cluster = cluster
-        self._world = cluster.world
-        self._random = cluster.world.stream(f"client {name}")
+        self._scheduler = cluster.scheduler
+        self._random = cluster.scheduler.stream(f"client {name}")
         self.name = name
         self.operations: list[Operation] = []
         self.stopped = False
@@ -85,8 +85,10 @@ class PlainClient(_Client):
 
     def ask(self, service: str, data: dict[str, Any]) -> None:
         number = len(self.operations)
-        self.operations.append(Operation(self.name, service, data, self._world.now, plain=True, source=self._source))
-        raw = write_request(service, data, number + 1, self._world.now)
+        self.operations.append(
+            Operation(self.name, service, data, self._scheduler.now, plain=True, source=self._source)
+        )
+        raw = write_request(service, data, number + 1, self._scheduler.now)
         self._cluster.request((self.name.encode(), str(number).encode()), raw)
 
     def on_answer(self, route: Route, body: bytes) -> None:
@@ -95,12 +97,12 @@ class PlainClient(_Client):
         if operation.code == CUT:
             return
         operation.answers += 1
-        operation.ended = self._world.now
+        operation.ended = self._scheduler.now
         operation.answer = read_reply(body)[1]
         # The protocol's status for a failure is the Portuguese word.
         failed = operation.answer.get("status") == "erro"
         operation.code = operation.answer.get("code", "") if failed else "ok"
-        self._world.after(self._random.uniform(THINK_LOW, THINK_HIGH), self.next_request)
+        self._scheduler.after(self._random.uniform(THINK_LOW, THINK_HIGH), self.next_request)
 
     def on_broken(self) -> None:
         """Abandon the current request, and continue with the next one."""
@@ -108,8 +110,8 @@ class PlainClient(_Client):
         for operation in unanswered:
             operation.code = CUT
             operation.answers = 1
-            operation.ended = self._world.now
-            self._world.after(self._random.uniform(THINK_LOW, THINK_HIGH), self.next_request)
+            operation.ended = self._scheduler.now
+            self._scheduler.after(self._random.uniform(THINK_LOW, THINK_HIGH), self.next_request)
 
 
 class SessionClient(_Client):
@@ -123,7 +125,7 @@ class SessionClient(_Client):
         self._open_operations: dict[int, Operation] = {}
         self.resent = 0
         """Number of retries."""
-        self._alarm = Alarm(self._world, self._step)
+        self._alarm = Alarm(self._scheduler, self._step)
         self._connections = ClientConnections(
             cluster, name, source, cluster.profile.through, self._on_reply, self._step
         )
@@ -139,9 +141,9 @@ class SessionClient(_Client):
         self._step()
 
     def ask(self, service: str, data: dict[str, Any]) -> None:
-        operation = Operation(self.name, service, data, self._world.now, source=self._source)
+        operation = Operation(self.name, service, data, self._scheduler.now, source=self._source)
         self.operations.append(operation)
-        self._open_operations[self._session.submit(service, data, self._world.now)] = operation
+        self._open_operations[self._session.submit(service, data, self._scheduler.now)] = operation
         self._step()
 
     def _on_reply(self, token: bytes, data: dict[str, Any], is_direct: bool) -> None:
@@ -149,11 +151,11 @@ class SessionClient(_Client):
         operation = self._open_operations.get(int(token) // ATTEMPTS_MAX)
         if operation is not None:
             operation.is_direct = is_direct
-        self._session.on_answer(int(token), data, self._world.now, is_direct=is_direct)
+        self._session.on_answer(int(token), data, self._scheduler.now, is_direct=is_direct)
 
     def _step(self) -> None:
         """Run the timers, send the attempts that are due, record the results, and set the alarm."""
-        now = self._world.now
+        now = self._scheduler.now
         connections = self._connections
         if connections.choose_endpoint(is_idle=self._session.is_idle):
             self._session.on_disconnected(now)
@@ -169,7 +171,7 @@ class SessionClient(_Client):
             operation.code = result.code
             operation.answer = result.data
             operation.answers += 1
-            self._world.after(self._random.uniform(THINK_LOW, THINK_HIGH), self.next_request)
+            self._scheduler.after(self._random.uniform(THINK_LOW, THINK_HIGH), self.next_request)
         self._alarm.set(min(self._session.deadline(), connections.endpoints.deadline()))
 
 
@@ -182,44 +184,46 @@ class Subscriber:
     def __init__(self, cluster: Cluster, name: str, topics: dict[str, bool]) -> None:
         """`topics` says for each name whether it is a user, whose direct messages are followed (True), or a channel."""
         self._cluster = cluster
-        self._world = cluster.world
+        self._scheduler = cluster.scheduler
         self._inbox = Inbox(DEFAULTS)
         self.name = name
         self.topics = topics
-        self.shown: list[Publication] = []
+        self.delivered: list[Publication] = []
         self._fetches_by_token: dict[bytes, Fetch] = {}
         self._fetch_count = 0
-        self._alarm = Alarm(self._world, self._on_timer)
+        self._alarm = Alarm(self._scheduler, self._on_timer)
         through: Through = "broker" if cluster.profile.through == "broker" else "either"
         self._connections = ClientConnections(cluster, name, "", through, self._on_reply, self._step)
         for topic, direct in topics.items():
-            self._inbox.follow(topic, direct=direct, now=self._world.now, after=0)
+            self._inbox.follow(topic, direct=direct, now=self._scheduler.now, after=0)
         self._step()
 
     def on_publication(self, topic: bytes, body: bytes) -> None:
         if topic.decode() in self._inbox.names():
-            self._inbox.on_publication(read_publication(topic, body), self._world.now)
+            self._inbox.on_publication(read_publication(topic, body), self._scheduler.now)
             self._step()
 
     def on_proxy(self, *, is_up: bool) -> None:
-        self._inbox.on_proxy(self._world.now, is_up=is_up)
+        self._inbox.on_proxy(self._scheduler.now, is_up=is_up)
         self._step()
 
     def _on_reply(self, token: bytes, data: dict[str, Any], _is_direct: bool) -> None:
         """Pass a page of history to the inbox. Errors are ignored, because the inbox retries its requests."""
         fetch = self._fetches_by_token.pop(token)
         if data.get("status") != "erro":
-            self._inbox.on_history(fetch, read_history_page(fetch.topic, data, direct=fetch.direct), self._world.now)
+            self._inbox.on_history(
+                fetch, read_history_page(fetch.topic, data, direct=fetch.direct), self._scheduler.now
+            )
 
     def _step(self) -> None:
         """Record what the inbox delivers, send its requests for history, and set the alarm."""
         if self._connections.choose_endpoint(is_idle=True):
-            self._inbox.on_reconnected(self._world.now)
+            self._inbox.on_reconnected(self._scheduler.now)
         for delivery in self._inbox.take():
             if not isinstance(delivery, ChannelChange):
-                self.shown.append(delivery)
+                self.delivered.append(delivery)
             elif delivery.change == "rename" and delivery.channel not in self._inbox.names():
-                self._inbox.follow(delivery.channel, direct=False, now=self._world.now, after=0)
+                self._inbox.follow(delivery.channel, direct=False, now=self._scheduler.now, after=0)
         for fetch in self._inbox.fetches():
             self._fetch_count += 1
             token = str(self._fetch_count).encode()
@@ -228,5 +232,5 @@ class Subscriber:
         self._alarm.set(min(self._inbox.deadline(), self._connections.endpoints.deadline()))
 
     def _on_timer(self) -> None:
-        self._inbox.tick(self._world.now)
+        self._inbox.tick(self._scheduler.now)
         self._step()

@@ -48,7 +48,7 @@ from coreto.simulator.server_inputs import (
     StreamChanged,
     Synced,
 )
-from coreto.simulator.virtual_time import World
+from coreto.simulator.virtual_time import Scheduler
 from coreto.wire.broker_messages import BackendMessage
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.log import Batch, Config
@@ -119,18 +119,18 @@ class ReferencePort(Protocol):
 
     def on_request(self, source: str, raw: bytes) -> None: ...
 
-    def listed(self) -> list[str]: ...
+    def listed_names(self) -> list[str]: ...
 
 
 class Cluster(ABC):
     """A virtual cluster: the network, the servers, the broker, the reference and the clients."""
 
-    def __init__(self, world: World, profile: Profile, sink: Sink | None = None) -> None:
+    def __init__(self, scheduler: Scheduler, profile: Profile, sink: Sink | None = None) -> None:
         """`sink` receives the journal."""
-        self.world = world
-        self.journal = None if sink is None else Journal(world, sink)
+        self.scheduler = scheduler
+        self.journal = None if sink is None else Journal(scheduler, sink)
         self.profile = profile
-        self._random = world.stream("network")
+        self._random = scheduler.stream("network")
         self.servers: Mapping[str, ServerPort] = {}
         """The servers by name. The subclass adds them."""
         self.slept = 0.0
@@ -185,8 +185,8 @@ class Cluster(ABC):
         return chance > 0 and self._random.random() < chance
 
     @abstractmethod
-    def show(self, name: str, happening: str | Persist | Synced | Halt | DamageError | Event) -> None:
-        """Show what happened at the server `name`. If `happening` is a string, it is a translatable message, in which
+    def show(self, name: str, observation: str | Persist | Synced | Halt | DamageError | Event) -> None:
+        """Show what happened at the server `name`. If `observation` is a string, it is a translatable message, in which
         `{who}` stands for the server's name."""
 
     # Servers.
@@ -215,12 +215,12 @@ class Cluster(ABC):
         notice = ConnectionBroken(server.disk.replica)
         for peer in self.servers.values():
             if peer is not server and self.happens(self.profile.hints):
-                self.world.after(HINT_DELAY, partial(peer.receive, notice))
+                self.scheduler.after(HINT_DELAY, partial(peer.receive, notice))
 
     def random_for_incarnation(self) -> Random:
         """Return the random generator for the next server that starts."""
         self._incarnation_count += 1
-        return self.world.stream(f"life {self._incarnation_count}")
+        return self.scheduler.stream(f"life {self._incarnation_count}")
 
     def give_address(self, server: ServerPort) -> None:
         """Give a server its address. If servers look up the addresses of their peers (`Profile.looks_up_peers`), each
@@ -298,7 +298,7 @@ class Cluster(ABC):
 
     def _encode(self, request: Request) -> bytes:
         fields = {key: getattr(request, key) for key in request.__struct_fields__}
-        return write_request(str(request.__struct_config__.tag), fields, 1, self.world.now)
+        return write_request(str(request.__struct_config__.tag), fields, 1, self.scheduler.now)
 
     def answer_server(self, name: str, answer: RankReply | ListReply) -> None:
         self.carry(REFERENCE, name, answer, partial(self.servers[name].receive, answer))

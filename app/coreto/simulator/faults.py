@@ -89,7 +89,7 @@ class Faults:
 
     def __init__(self, cluster: SeededCluster, variant: Variant) -> None:
         self._cluster = cluster
-        self._world = cluster.world
+        self._scheduler = cluster.scheduler
         self._profile = cluster.profile
         self._variant = variant
         self._random = random.Random()
@@ -136,7 +136,7 @@ class Faults:
 
     def _start_kind(self, kind: str, rate: float, action: Callable[[], None]) -> None:
         if rate > 0:
-            self._schedule(kind, 1, self._world.stream(f"faults {kind}"), rate, action)
+            self._schedule(kind, 1, self._scheduler.stream(f"faults {kind}"), rate, action)
 
     def _schedule(
         self, kind: str, number: int, timing_random: random.Random, rate: float, action: Callable[[], None]
@@ -150,11 +150,11 @@ class Faults:
             if name not in self._variant.skipped:
                 self.happened.append(name)
                 self.counts[kind] += 1
-                self._random = self._world.stream(name)
+                self._random = self._scheduler.stream(name)
                 action()
             self._schedule(kind, number + 1, timing_random, rate, action)
 
-        self._world.after(timing_random.expovariate(rate), inject)
+        self._scheduler.after(timing_random.expovariate(rate), inject)
 
     # The kinds of faults.
 
@@ -210,7 +210,7 @@ class Faults:
             victim.disk_fails = False
             _start_if_down(victim)
 
-        self._world.after(self._random.uniform(0.01, self._profile.down_high), restart)
+        self._scheduler.after(self._random.uniform(0.01, self._profile.down_high), restart)
 
     def _pick_victim(self) -> Server:
         """Return a random server, with a preference for coordinators."""
@@ -238,7 +238,7 @@ class Faults:
                     self._cluster.cut(source, target)
         if self._random.random() < CUT_BROKER:
             self._cut_from_broker(first_group)
-        self._world.after(self._random.uniform(0.1, self._profile.partition_high), self._cluster.heal)
+        self._scheduler.after(self._random.uniform(0.1, self._profile.partition_high), self._cluster.heal)
 
     def _cut_from_broker(self, names: set[str]) -> None:
         for name in sorted(names):
@@ -250,25 +250,25 @@ class Faults:
         broker = self._cluster.broker
         seconds = self._random.uniform(0.05, seconds_max)
         if broker is not None and broker.is_up:
-            self.broker_downs.append((self._world.now, self._world.now + seconds))
+            self.broker_downs.append((self._scheduler.now, self._scheduler.now + seconds))
             self._cluster.crash_broker()
-            self._world.after(seconds, partial(_start_if_down, broker))
+            self._scheduler.after(seconds, partial(_start_if_down, broker))
 
     def _crash_proxy(self) -> None:
         self._cluster.set_proxy(is_up=False)
-        self._world.after(self._random.uniform(0.05, PROXY_DOWN_HIGH), partial(self._cluster.set_proxy, is_up=True))
+        self._scheduler.after(self._random.uniform(0.05, PROXY_DOWN_HIGH), partial(self._cluster.set_proxy, is_up=True))
 
     def _crash_reference(self) -> None:
         reference = self._cluster.reference
         seconds = self._random.uniform(0.05, REFERENCE_DOWN_HIGH)
         if reference is not None and reference.is_up:
             reference.crash(forgets=self._random.random() < 0.5)
-            self._world.after(seconds, partial(_start_if_down, reference))
+            self._scheduler.after(seconds, partial(_start_if_down, reference))
 
     def _pause(self) -> None:
         victim = self._pick_victim()
         victim.pause()
-        self._world.after(self._random.uniform(0.1, PAUSE_HIGH), victim.resume)
+        self._scheduler.after(self._random.uniform(0.1, PAUSE_HIGH), victim.resume)
 
 
 def _with_wrong_column(row: Value, column: int) -> Value:
@@ -287,7 +287,7 @@ class Churn:
 
     def __init__(self, cluster: SeededCluster) -> None:
         self._cluster = cluster
-        self._world = cluster.world
+        self._scheduler = cluster.scheduler
         self._random = random.Random()
         self._erased: set[str] = set()
         """Replica ids of servers whose disk was erased."""
@@ -315,7 +315,7 @@ class Churn:
             victim.crash()
         self._erased.add(victim.disk.replica)
         self._cluster.replace_disk(victim)
-        self._world.after(self._random.uniform(0.01, RETURN_HIGH), partial(_start_if_down, victim))
+        self._scheduler.after(self._random.uniform(0.01, RETURN_HIGH), partial(_start_if_down, victim))
         return True
 
     def _damage_log(self) -> bool:
@@ -361,7 +361,7 @@ class Churn:
         return True
 
     def _request_change(self, node: Node, service: str, name: str) -> None:
-        raw = write_request(service, {"name": name}, 1, self._world.now)
+        raw = write_request(service, {"name": name}, 1, self._scheduler.now)
         self._cluster.servers[node.identity.name].receive(DirectRequest((b"operator",), raw))
 
     def _coordinator(self) -> Node | None:
@@ -380,20 +380,20 @@ class ClockFaults:
 
     def __init__(self, cluster: SeededCluster) -> None:
         self._cluster = cluster
-        self._world = cluster.world
-        self._random = cluster.world.stream("skews")
-        self._sleep_random = cluster.world.stream("naps")
+        self._scheduler = cluster.scheduler
+        self._random = cluster.scheduler.stream("skews")
+        self._sleep_random = cluster.scheduler.stream("naps")
         self._is_calm = False
         servers = list(cluster.servers)
         self._server_with_wrong_clock = self._random.choice(servers) if len(servers) >= WRONG_CLOCK_SERVERS_MIN else ""
 
     def start(self) -> None:
         """Schedule the first clock error, and the moment when most computers go to sleep."""
-        self._world.after(self._sleep_random.uniform(0.0, SLEEP_WITHIN), self._sleep)
+        self._scheduler.after(self._sleep_random.uniform(0.0, SLEEP_WITHIN), self._sleep)
         self._schedule_skew()
 
     def _schedule_skew(self) -> None:
-        self._world.after(self._random.expovariate(1 / SKEW_EVERY), self._skew)
+        self._scheduler.after(self._random.expovariate(1 / SKEW_EVERY), self._skew)
 
     def calm(self) -> None:
         self._is_calm = True

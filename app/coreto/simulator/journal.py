@@ -14,7 +14,7 @@ from coreto.journal.event_sentences import SIMULATED
 from coreto.journal.events import FaultChanged, RoleEnded, RoleStarted, Violated
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink
-from coreto.simulator.virtual_time import CLOCK_START, World
+from coreto.simulator.virtual_time import CLOCK_START, Scheduler
 
 CLUSTER_LANE = "cluster"
 
@@ -22,8 +22,8 @@ CLUSTER_LANE = "cluster"
 class Journal:
     """The journal of one virtual cluster."""
 
-    def __init__(self, world: World, sink: Sink) -> None:
-        self._world = world
+    def __init__(self, scheduler: Scheduler, sink: Sink) -> None:
+        self._scheduler = scheduler
         self._sink = sink
         self._incarnations: Counter[str] = Counter()
         self._stopped_roles: set[str] = set()
@@ -38,7 +38,7 @@ class Journal:
         return Recorder(lane, self._sink, clock, lamport=lamport, detailed=True, now=self._now, incarnation=incarnation)
 
     def _now(self) -> tuple[float, float]:
-        return self._world.now, CLOCK_START + self._world.now
+        return self._scheduler.now, CLOCK_START + self._scheduler.now
 
     def started(self, name: str) -> None:
         """Report a restart. Like a real cluster, report nothing for the first start."""

@@ -20,7 +20,7 @@ from coreto.simulator.fault_profile import Profile, calmed, draw_profile
 from coreto.simulator.reference import Reference
 from coreto.simulator.server import Server
 from coreto.simulator.server_inputs import Synced
-from coreto.simulator.virtual_time import World
+from coreto.simulator.virtual_time import Scheduler
 from coreto.wire.broker_messages import BackendMessage, Work
 from coreto.wire.log import Config, Voter
 from coreto.wire.peer import PeerMessage, SnapshotPart, write_peer
@@ -46,9 +46,9 @@ class SeededCluster(Cluster):
     ) -> None:
         """`without` names the kinds of faults to disable (fields of `Profile`). If `profile` is given, it replaces the
         profile that is drawn from the seed."""
-        world = World(seed)
-        full_profile = profile or draw_profile(world.stream("profile"))
-        super().__init__(world, msgspec.structs.replace(full_profile, **dict.fromkeys(without, 0.0)), sink)
+        scheduler = Scheduler(seed)
+        full_profile = profile or draw_profile(scheduler.stream("profile"))
+        super().__init__(scheduler, msgspec.structs.replace(full_profile, **dict.fromkeys(without, 0.0)), sink)
         self.initial_size = servers
         """Number of servers at the start."""
         self.subscribers: list[Subscriber] = []
@@ -62,8 +62,8 @@ class SeededCluster(Cluster):
         """Number of retries."""
         names = [f"s{number}" for number in range(1, servers + 1)]
         self._initial_config = Config(tuple(Voter(REPLICA_PREFIX + name, name) for name in names))
-        stream_checkers = StreamCheckers(world, self._initial_config, self.stream)
-        self.checkers = stream_checkers if full_profile.is_streamed else Checkers(world, self._initial_config)
+        stream_checkers = StreamCheckers(scheduler, self._initial_config, self.stream)
+        self.checkers = stream_checkers if full_profile.is_streamed else Checkers(scheduler, self._initial_config)
         self.broker = Broker(self)
         self.reference = Reference(self)
         for rank, name in enumerate(names, 1):
@@ -76,7 +76,7 @@ class SeededCluster(Cluster):
         """Start the servers one after another. Those on one computer wait for the last, as with `coreto up` (E8)."""
         for position, server in enumerate(self.servers.values()):
             expects_higher_rank = not self.profile.looks_up_peers and position < self.initial_size - 1
-            self.world.after(0.01 * position, partial(server.start, expects_higher_rank=expects_higher_rank))
+            self.scheduler.after(0.01 * position, partial(server.start, expects_higher_rank=expects_higher_rank))
 
     def add_server(self) -> Server:
         """Add a server with an empty disk. Once started, it searches for the cluster, and joins it as a learner."""
@@ -113,11 +113,11 @@ class SeededCluster(Cluster):
         copies = 2 if self.happens(self.profile.duplication) else 1
         for _ in range(copies):
             delay = self._random.uniform(0, STRAGGLE_MAX) if self.happens(self.profile.straggle) else self._delay()
-            self.world.after(delay, partial(self._arrive_unless_cut, source, target, arrive))
+            self.scheduler.after(delay, partial(self._arrive_unless_cut, source, target, arrive))
 
     def send_peer(self, source: str, target: str, message: PeerMessage) -> None:
         """Queue a message behind the earlier ones on its link. No part of a snapshot may wait there twice (I21)."""
-        now, bandwidth = self.world.now, self.profile.bandwidth
+        now, bandwidth = self.scheduler.now, self.profile.bandwidth
         if not bandwidth:
             super().send_peer(source, target, message)
             return
@@ -128,20 +128,20 @@ class SeededCluster(Cluster):
             if self._part_sent_at.get(part, now) > now:
                 raise ViolationError("I21", now, f"{source} repeats part {message.number}, which is still on its way")
             self._part_sent_at[part] = sent_at
-        self.world.at(sent_at, partial(super().send_peer, source, target, message))
+        self.scheduler.at(sent_at, partial(super().send_peer, source, target, message))
 
     def _arrive_unless_cut(self, source: str, target: str, arrive: Callable[[], None]) -> None:
         if (source, target) not in self._cuts:
             arrive()
 
     def carry_reliably(self, arrive: Callable[[], None]) -> None:
-        self.world.after(self._delay(), arrive)
+        self.scheduler.after(self._delay(), arrive)
 
     def soon(self, turn: Callable[[], None]) -> None:
-        self.world.after(TURN_DELAY, turn)
+        self.scheduler.after(TURN_DELAY, turn)
 
     def schedule_sync(self, moment: float, sync: Callable[[], None]) -> None:
-        self.world.at(moment, sync)
+        self.scheduler.at(moment, sync)
 
     def publish(self, source: str, publication: Publish) -> None:
         if not self.has_proxy:
@@ -153,7 +153,7 @@ class SeededCluster(Cluster):
     def _delay(self) -> float:
         return self._random.uniform(self.profile.delay_low, self.profile.delay_high)
 
-    def show(self, name: str, happening: str | Persist | Synced | Halt | DamageError | Event) -> None:
+    def show(self, name: str, observation: str | Persist | Synced | Halt | DamageError | Event) -> None:
         """Do nothing: random runs print nothing."""
 
     def send_server(self, link: bytes, message: BackendMessage) -> None:

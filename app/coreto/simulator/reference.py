@@ -19,7 +19,7 @@ class Reference:
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
-        self._world = cluster.world
+        self._scheduler = cluster.scheduler
         self._registry: Registry | None = None
         self._ranks: dict[str, tuple[int, str]] = {}
         """The data on the disk of the reference: the rank and address of each server."""
@@ -47,12 +47,12 @@ class Reference:
     def on_request(self, source: str, raw: bytes) -> None:
         if self._registry is None:
             return
-        self._registry.on_request((source.encode(),), raw, self._world.now)
-        for effect in self._registry.flush(self._world.now):
+        self._registry.on_request((source.encode(),), raw, self._scheduler.now)
+        for effect in self._registry.flush(self._scheduler.now):
             if isinstance(effect, ReplyTo):
                 data = read_reply(effect.body)[1]
                 answer = ListReply(data["list"]) if "list" in data else RankReply(int(data.get("rank", 0)))
                 self._cluster.answer_server(source, answer)
 
-    def listed(self) -> list[str]:
-        return [row.name for row in self._registry.live_servers(self._world.now)] if self._registry else []
+    def listed_names(self) -> list[str]:
+        return [row.name for row in self._registry.live_servers(self._scheduler.now)] if self._registry else []

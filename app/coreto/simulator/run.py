@@ -152,7 +152,7 @@ class Simulation:
         except (ViolationError, StormError) as error:
             violation = str(error)
         except AssertionError as error:
-            violation = f"assertion at {self.cluster.world.now:.4f} s: {error!r}"
+            violation = f"assertion at {self.cluster.scheduler.now:.4f} s: {error!r}"
         else:
             return ""
         if self.cluster.journal is not None:
@@ -161,28 +161,28 @@ class Simulation:
 
     def run(self) -> None:
         """Run both phases and check the results; raise `ViolationError` if an invariant is violated."""
-        world = self.cluster.world
+        scheduler = self.cluster.scheduler
         bandwidth = self.cluster.profile.bandwidth
         # The phase with faults. Virtual time begins at 1.0.
         self.cluster.start()
-        world.after(SETUP, self._set_up)
-        world.after(SETUP, self.faults.start)
-        world.after(SETUP, self.skews.start)
-        world.run_until(1.0 + FAULTS_SECONDS)
-        while len(self.operations()) < OPERATIONS_MIN and world.now < FAULTS_SECONDS_MAX:
-            world.run_until(world.now + EXTENSION)
+        scheduler.after(SETUP, self._set_up)
+        scheduler.after(SETUP, self.faults.start)
+        scheduler.after(SETUP, self.skews.start)
+        scheduler.run_until(1.0 + FAULTS_SECONDS)
+        while len(self.operations()) < OPERATIONS_MIN and scheduler.now < FAULTS_SECONDS_MAX:
+            scheduler.run_until(scheduler.now + EXTENSION)
         # The calm phase. A new server must be able to join, and a write 8 s before the end must succeed.
         self.faults.calm()
         self.skews.calm()
         self.cluster.add_server().start()
-        calm_began_at = world.now
+        calm_began_at = scheduler.now
         for client in self._clients():
             client.stopped = True
-        world.run_until(calm_began_at + CALM_SECONDS - 8)
+        scheduler.run_until(calm_began_at + CALM_SECONDS - 8)
         last_client = PlainClient(self.cluster, "last")
         last_client.stopped = True
         last_client.ask("login", {"user": "zeca"})
-        world.run_until(calm_began_at + CALM_SECONDS)
+        scheduler.run_until(calm_began_at + CALM_SECONDS)
         # A handover might be under way, and learners notice a new coordinator later than voters.
         self._wait_until(self._is_settled, SETTLE_MAX)
         self._judge(last_client)
@@ -203,11 +203,11 @@ class Simulation:
         report.coordinators = self.cluster.checkers.coordinators
         report.snapshots = self.cluster.checkers.snapshots
         report.acknowledged = self.cluster.checkers.acknowledged
-        report.shown = sum(len(subscriber.shown) for subscriber in self.subscribers)
+        report.shown = sum(len(subscriber.delivered) for subscriber in self.subscribers)
         report.reads = sum(operation.service not in WRITES and operation.code == "ok" for operation in operations)
         report.resent = self.cluster.resent + sum(client.resent for client in self.sessions)
-        report.events = self.cluster.world.events
-        report.virtual = self.cluster.world.now
+        report.events = self.cluster.scheduler.events
+        report.virtual = self.cluster.scheduler.now
 
     def operations(self) -> list[Operation]:
         return [operation for client in self._clients() for operation in client.operations]
@@ -229,12 +229,12 @@ class Simulation:
 
     def _wait_until(self, condition: Callable[[], bool], seconds: float, step: float = SETTLE_STEP) -> bool:
         """Advance virtual time in steps until the condition holds, for at most `seconds`. Return whether it holds."""
-        world = self.cluster.world
-        deadline = world.now + seconds
+        scheduler = self.cluster.scheduler
+        deadline = scheduler.now + seconds
         while not condition():
-            if world.now >= deadline:
+            if scheduler.now >= deadline:
                 return False
-            world.run_until(world.now + step)
+            scheduler.run_until(scheduler.now + step)
         return True
 
     def _is_settled(self) -> bool:
@@ -416,7 +416,7 @@ class Simulation:
         """Check that a subscriber has received every stored message of each topic once, and in order."""
         stored_counts = Counter((row.topic, row.message) for row in self._stored_messages())
         for topic in (*CHANNELS, *USERS):
-            seqs = [publication.seq for publication in subscriber.shown if publication.topic == topic]
+            seqs = [publication.seq for publication in subscriber.delivered if publication.topic == topic]
             total = sum(count for (name, _), count in stored_counts.items() if name == topic)
             if seqs != list(range(1, total + 1)):
                 self._fail("I10", f"{subscriber.name} saw {seqs} of {total} in {topic}")
@@ -432,7 +432,7 @@ class Simulation:
         return rows
 
     def _fail(self, invariant: str, text: str) -> None:
-        raise ViolationError(invariant, self.cluster.world.now, text)
+        raise ViolationError(invariant, self.cluster.scheduler.now, text)
 
 
 def _is_voter(server: Server) -> bool:
@@ -446,7 +446,7 @@ class _StoredMessage(msgspec.Struct, frozen=True):
 
 def largest_clock_error(cluster: SeededCluster) -> float:
     """Return the largest difference between a clock and the true time, in seconds."""
-    now = cluster.world.now
+    now = cluster.scheduler.now
     return max(
         abs(server.clock.read(now) - CLOCK_START - cluster.slept - now)
         for server in cluster.servers.values()
@@ -461,7 +461,7 @@ def clock_spread(cluster: SeededCluster) -> float:
 
 
 def _clock_readings(cluster: SeededCluster) -> list[float]:
-    now = cluster.world.now
+    now = cluster.scheduler.now
     return [server.clock.read(now) for server in cluster.servers.values() if server.node is not None]
 
 

@@ -42,10 +42,10 @@ TURN_MARK = "%"
 class ScriptError(Exception):
     """Raised if a script has a syntax error."""
 
-    def __init__(self, line: int, why: Line, usage: str = "") -> None:
+    def __init__(self, line: int, reason: Line, usage: str = "") -> None:
         """`usage` is the syntax of the command."""
-        super().__init__(f"line {line}: {why.written}" + (f" ({usage})" if usage else ""))
-        self.why = why
+        super().__init__(f"line {line}: {reason.written}" + (f" ({usage})" if usage else ""))
+        self.reason = reason
         self.usage = usage
         self.line = line
 
@@ -193,4 +193,4 @@ class Run:
                 self.stage.greet()
         except UsageError as error:
             usage = {"stage": STAGE_USAGE, "genesis": GENESIS_USAGE}.get(name) or COMMANDS[name][1]
-            raise ScriptError(command.line, error.why, usage) from error
+            raise ScriptError(command.line, error.reason, usage) from error

@@ -29,8 +29,8 @@ class UsageError(Exception):
     """Raised if the arguments of a command are wrong."""
 
     def __init__(self, message: str, /, **fields: str | int) -> None:
-        self.why = Line(message, tuple(fields.items()))
-        super().__init__(self.why.written)
+        self.reason = Line(message, tuple(fields.items()))
+        super().__init__(self.reason.written)
 
 
 def number_in(word: str, high: float) -> float:

@@ -452,7 +452,7 @@ def _copy(stage: Stage, arguments: list[str]) -> None:
 
 
 @command("put back NAME")
-def _put(stage: Stage, arguments: list[str]) -> None:
+def _put_back(stage: Stage, arguments: list[str]) -> None:
     """Replace the data folder of a stopped server with the one that `copy` saved."""
     if arguments[:1] != ["back"]:
         raise UsageError(N_("write `put back NAME`"))

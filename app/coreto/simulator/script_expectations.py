@@ -21,9 +21,9 @@ ROWS_MAX = 1_000_000
 class ExpectationError(AssertionError):
     """Raised if an `expect` of a script is not met."""
 
-    def __init__(self, what: Line) -> None:
-        self.what = what
-        super().__init__(what.written)
+    def __init__(self, actual: Line) -> None:
+        self.actual = actual
+        super().__init__(actual.written)
 
 
 def check_expectation(stage: Stage, arguments: list[str]) -> None:
@@ -85,7 +85,7 @@ def _expect_effects(stage: Stage, arguments: list[str]) -> None:
 def _expect_reference(stage: Stage, arguments: list[str]) -> None:
     if stage.reference is None or arguments[0] != "lists":
         raise UsageError(N_("begin with `stage N reference`, and write `expect reference lists NAMES`"))
-    listed_names = stage.reference.listed()
+    listed_names = stage.reference.listed_names()
     _require(
         sorted(listed_names) == sorted(arguments[1:]), N_("the reference lists {names}"), names=" ".join(listed_names)
     )
@@ -157,7 +157,7 @@ def _expect_received(stage: Stage, name: str, arguments: list[str]) -> None:
     subscriber = stage.clients.subscribers.get(name)
     if subscriber is None:
         raise UsageError(N_("no subscriber is named `{name}`"), name=name)
-    texts = [publication.message for publication in subscriber.shown]
+    texts = [publication.message for publication in subscriber.delivered]
     _require(texts == arguments, N_("{name} received {texts}"), name=name, texts=" ".join(texts) or Line(N_("nothing")))
 
 

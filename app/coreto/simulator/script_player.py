@@ -89,7 +89,7 @@ class Step(msgspec.Struct, frozen=True):
     command: str
     story: Words = Words()
     """The text of the lesson before this command."""
-    shown: tuple[tuple[Line, int], ...] = ()
+    output: tuple[tuple[Line, int], ...] = ()
     """The output lines. Identical lines are listed once, with their count."""
     checks: tuple[str, ...] = ()
     """The successful checks after this command."""
@@ -133,13 +133,13 @@ class ScriptPlayer(msgspec.Struct, frozen=True):
 
 
 class PlayError(Exception):
-    """Raised if a command cannot be executed. `why` is the reason, and `usage` is the syntax of the command."""
+    """Raised if a command cannot be executed. `reason` is the reason, and `usage` is the syntax of the command."""
 
-    def __init__(self, why: Line, usage: str = "", line: int = 0) -> None:
-        super().__init__(why.written)
+    def __init__(self, reason: Line, usage: str = "", line: int = 0) -> None:
+        super().__init__(reason.written)
         self.line = line
         """The line of the command in its script."""
-        self.why = why
+        self.reason = reason
         self.usage = usage
 
 
@@ -262,19 +262,19 @@ class Game:
         self._run = Run(self._events.append)
 
     @property
-    def place(self) -> int:
+    def position(self) -> int:
         """Number of lesson commands executed so far."""
         return sum(part in self.lesson.parts for part in self._played_parts)
 
     @property
     def is_over(self) -> bool:
         """Whether there is no next step."""
-        return self.place == len(self.lesson.parts) or bool(self.steps and self.steps[-1].broken)
+        return self.position == len(self.lesson.parts) or bool(self.steps and self.steps[-1].broken)
 
     @property
     def is_scripted(self) -> bool:
         """Whether every step so far is one of the lesson. Otherwise its texts may be false, and are left out."""
-        return self.place == len(self._played_parts)
+        return self.position == len(self._played_parts)
 
     @property
     def ending(self) -> Words:
@@ -287,7 +287,7 @@ class Game:
         """Execute the next command of the lesson; raise `PlayError` if there is none."""
         if self.is_over:
             raise PlayError(Line(N_("The script ends here.")))
-        return self._play_and_record(self.lesson.parts[self.place])
+        return self._play_and_record(self.lesson.parts[self.position])
 
     def do(self, text: str) -> Step:
         """Execute a command that the player typed; raise `PlayError` if the command is unknown or cannot be used
@@ -334,7 +334,7 @@ class Game:
             for command in part.checks:
                 self._run.execute(command)
         except ScriptError as error:
-            raise PlayError(error.why, error.usage, error.line) from None
+            raise PlayError(error.reason, error.usage, error.line) from None
         except ViolationError as error:
             description = Line(INVARIANTS[error.invariant]) if error.invariant in INVARIANTS else str(error)
             violation = Line(N_("This must never happen: {what}."), (("what", description),))
@@ -342,7 +342,7 @@ class Game:
                 self._run.stage.journal.violated(error.invariant, str(error))
         except ExpectationError as error:
             expectation = command.text.removeprefix(EXPECT).strip()
-            violation = Line(N_("Expected `{wanted}`, but {what}."), (("wanted", expectation), ("what", error.what)))
+            violation = Line(N_("Expected `{wanted}`, but {what}."), (("wanted", expectation), ("what", error.actual)))
         if violation and self._run.stage is not None:
             output += self._run.stage.take_output()
         checks = () if violation else tuple(check.text.removeprefix(EXPECT).strip() for check in part.checks)

@@ -50,7 +50,7 @@ from coreto.simulator.script_text import (
 )
 from coreto.simulator.server import Server
 from coreto.simulator.server_inputs import DirectRequest, Synced
-from coreto.simulator.virtual_time import World
+from coreto.simulator.virtual_time import Scheduler
 from coreto.texts import N_
 from coreto.wire.log import Config, Voter
 from coreto.wire.peer import Hello, HelloReply, PeerMessage
@@ -158,7 +158,7 @@ class IncarnationRandom(MidpointRandom):
         return number
 
 
-class WorldWithoutRandomness(World):
+class SchedulerWithoutRandomness(Scheduler):
     """Virtual time without randomness."""
 
     def stream(self, purpose: str) -> random.Random:
@@ -224,10 +224,10 @@ class Clients:
                     self._reported.add((name, number))
                     self._stage.say("{who}: {what}", who=name, what=answer_text(operation))
         for name, subscriber in self.subscribers.items():
-            for publication in subscriber.shown[self._reported_counts.get(name, 0) :]:
+            for publication in subscriber.delivered[self._reported_counts.get(name, 0) :]:
                 text = f"{publication.topic}/{publication.seq} {publication.message}"
                 self._stage.say(N_("{who} receives {what}"), who=name, what=text)
-            self._reported_counts[name] = len(subscriber.shown)
+            self._reported_counts[name] = len(subscriber.delivered)
 
 
 class Stage(Cluster):
@@ -238,7 +238,7 @@ class Stage(Cluster):
     checkers_type = Checkers
 
     def __init__(self, settings: Settings = DEFAULTS, sink: Sink | None = None) -> None:
-        super().__init__(WorldWithoutRandomness(0), msgspec.structs.replace(CALM, settings=settings), sink)
+        super().__init__(SchedulerWithoutRandomness(0), msgspec.structs.replace(CALM, settings=settings), sink)
         self.checkers_by_cluster: list[Checkers] = []
         """The checkers, one for each cluster."""
         self.links = Links()
@@ -257,7 +257,7 @@ class Stage(Cluster):
     def add_cluster(self, cluster: str, names: list[str], ranks: dict[str, int]) -> None:
         """Add the servers of a cluster, but do not start them."""
         initial_config = Config(tuple(Voter(REPLICA_PREFIX + name, name) for name in names))
-        self.checkers_by_cluster.append(self.checkers_type(self.world, initial_config))
+        self.checkers_by_cluster.append(self.checkers_type(self.scheduler, initial_config))
         self._has_ranks = bool(ranks)
         for name in names:
             self._put_server(self.blank_disk(name, cluster, initial_config), ranks.get(name, 0))
@@ -316,13 +316,13 @@ class Stage(Cluster):
         lines, self._lines = self._lines, Counter()
         return list(lines.items())
 
-    def show(self, name: str, happening: str | Persist | Synced | Halt | DamageError | Event) -> None:
+    def show(self, name: str, observation: str | Persist | Synced | Halt | DamageError | Event) -> None:
         """Add an event of a server to the output."""
-        match happening:
+        match observation:
             case str():
-                self.say(happening, who=name)
+                self.say(observation, who=name)
             case Persist():
-                self.detail(N_("{who} writes {what}"), who=name, what=persist_text(happening))
+                self.detail(N_("{who} writes {what}"), who=name, what=persist_text(observation))
             case Synced(persist):
                 self.detail(N_("{who} has synced {what} to disk"), who=name, what=persist_text(persist))
             case Halt(reason):
@@ -330,14 +330,14 @@ class Stage(Cluster):
             case DamageError(first=first):
                 self.say(N_("{who} finds damage in entry {index}, and restarts"), who=name, index=first)
             case Event():
-                self._show_event(name, happening)
+                self._show_event(name, observation)
 
     def _show_event(self, name: str, event: Event) -> None:
         match event:
             case RoleChanged():
-                state, why = Line(event.state), Line(ROLE_REASONS[event.reason])
+                state, reason = Line(event.state), Line(ROLE_REASONS[event.reason])
                 message = N_("{who} is {state} in epoch {epoch}: {why}")
-                self.say(message, who=name, state=state, epoch=event.epoch, why=why)
+                self.say(message, who=name, state=state, epoch=event.epoch, why=reason)
             case PreVoteStarted():
                 self.pre_vote_counts[name] += 1
                 self.detail(N_("{who} starts a pre-vote: {why}"), who=name, why=Line(PRE_VOTE_REASONS[event.reason]))
@@ -400,16 +400,16 @@ class Stage(Cluster):
 
     def tick(self, seconds: float) -> None:
         """Advance the time: timers expire, but no message arrives."""
-        self.world.run_until(self.world.now + seconds)
+        self.scheduler.run_until(self.scheduler.now + seconds)
         self.clients.report()
 
     def run(self, seconds: float) -> None:
         """Advance the time, and deliver all messages that are not held."""
-        end_time = self.world.now + seconds
+        end_time = self.scheduler.now + seconds
         with self.without_details():
             self.flow()
-            while self.world.now < end_time:
-                self.world.run_until(min(end_time, self.world.now + FLOW_STEP))
+            while self.scheduler.now < end_time:
+                self.scheduler.run_until(min(end_time, self.scheduler.now + FLOW_STEP))
                 self.flow()
         self.clients.report()
 
@@ -424,7 +424,7 @@ class Stage(Cluster):
         """Queue a message for another server. HELLO messages need no command: `greet` delivers them."""
         if isinstance(message, Hello | HelloReply):
             self._hello_deliveries.append(partial(self._deliver_hello, source, target, message))
-            self.world.at(self.world.now, self.greet)
+            self.scheduler.at(self.scheduler.now, self.greet)
         else:
             super().send_peer(source, target, message)
 

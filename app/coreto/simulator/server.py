@@ -82,10 +82,10 @@ class Server(VirtualRole):
     def __init__(self, cluster: Cluster, disk: Disk, checkers: Checkers) -> None:
         super().__init__(cluster)
         self._checkers = checkers
-        self._random = cluster.world.stream(f"server {disk.name}")
+        self._random = cluster.scheduler.stream(f"server {disk.name}")
         self.wall = CLOCK_START
         """Difference between the wall clock and the monotonic clock of the server's computer, in seconds."""
-        self._drift = cluster.world.stream(f"drift {disk.name}").uniform(-DRIFT_PPM_MAX, DRIFT_PPM_MAX)
+        self._drift = cluster.scheduler.stream(f"drift {disk.name}").uniform(-DRIFT_PPM_MAX, DRIFT_PPM_MAX)
         """Drift of the computer's clock, in ppm."""
         self.disk = checkers.watch(disk)
         self.node: Node | None = None
@@ -180,9 +180,9 @@ class Server(VirtualRole):
         self._inputs = []
         self._peer_addresses.clear()
         if not self.disk.cluster:
-            self._discovery = ClusterDiscovery(self._world.now)
+            self._discovery = ClusterDiscovery(self._scheduler.now)
         else:
-            machine = self._startup.begin(self.disk.start(), self._new_environment(), self._world.now)
+            machine = self._startup.begin(self.disk.start(), self._new_environment(), self._scheduler.now)
             if isinstance(machine, Repair):
                 self.repair = machine
             else:
@@ -194,7 +194,7 @@ class Server(VirtualRole):
         profile = self._cluster.profile
         self.wall = CLOCK_START + self._cluster.slept + self._random.uniform(-CLOCK_ERROR_MAX, CLOCK_ERROR_MAX)
         self.clock = ApplicationClock(self.wall)
-        self.clock.drift(self._world.now, self._drift)
+        self.clock.drift(self._scheduler.now, self._drift)
         lamport = Lamport()
         if self._cluster.journal is not None:
             self._recorder = self._cluster.journal.recorder(self.name, self.clock.read, lambda: lamport.value)
@@ -290,7 +290,7 @@ class Server(VirtualRole):
             self._boot()
 
     def _take_turn(self, inputs: list[Input]) -> None:
-        now = self._world.now
+        now = self._scheduler.now
         node = self.node
         repair = self.repair
         if node is not None:
@@ -322,16 +322,16 @@ class Server(VirtualRole):
             self.disk.initial_config = discovery.initial_config
             self._discovery = None
             self._boot()
-        elif discovery.has_timed_out(self._world.now):
+        elif discovery.has_timed_out(self._scheduler.now):
             self.crash(reason="crashed")
-            self._world.after(JOIN_AGAIN_AFTER, self._start_if_down)
+            self._scheduler.after(JOIN_AGAIN_AFTER, self._start_if_down)
         else:
             self._ask_for_cluster_if_due(discovery)
             self._set_alarm(discovery.deadline())
 
     def _ask_for_cluster_if_due(self, discovery: ClusterDiscovery) -> None:
         broker = self._cluster.broker
-        if discovery.begin_round_if_due(self._world.now, reaches_broker=broker is not None and broker.is_up):
+        if discovery.begin_round_if_due(self._scheduler.now, reaches_broker=broker is not None and broker.is_up):
             self._cluster.ask_reference(self.name, ListServers())
             for address, request in discovery.server_requests():
                 self._cluster.ask_member(self.name, address, request)
@@ -375,7 +375,7 @@ class Server(VirtualRole):
 
     def _flush(self, node: Node) -> None:
         """Let the node finish the work of this turn, check its state, and perform its effects."""
-        now = self._world.now
+        now = self._scheduler.now
         node.flush(now)
         self._checkers.after_turn(node)
         traffic = self._traffic
@@ -388,7 +388,7 @@ class Server(VirtualRole):
             traffic.report_publications()
 
     def _finish_repair_turn(self, repair: Repair) -> None:
-        for effect in repair.take(self._world.now):
+        for effect in repair.take(self._scheduler.now):
             self._perform(effect)
         if repair.done and not self._unsynced:
             self._cluster.show(self.name, N_("{who} has repaired its log and is restarting"))
@@ -398,7 +398,7 @@ class Server(VirtualRole):
             self._set_alarm(repair.deadline())
 
     def _set_alarm(self, moment: float) -> None:
-        self._alarm.set(max(moment, self._world.now + TIMER_MIN))
+        self._alarm.set(max(moment, self._scheduler.now + TIMER_MIN))
 
     # The disk.
 
@@ -409,7 +409,7 @@ class Server(VirtualRole):
     @property
     def is_sync_due(self) -> bool:
         """Whether it is time to finish the oldest write."""
-        return bool(self._unsynced) and not self.paused and self._world.now >= self._unsynced[0][0]
+        return bool(self._unsynced) and not self.paused and self._scheduler.now >= self._unsynced[0][0]
 
     def sync_due(self) -> None:
         """Finish every write that is due."""
@@ -427,7 +427,7 @@ class Server(VirtualRole):
     def _write(self, persist: Persist) -> None:
         """Begin a write. It takes a random time, after the writes before it have finished."""
         profile = self._cluster.profile
-        starts_at = self._unsynced[-1][0] if self._unsynced else self._world.now
+        starts_at = self._unsynced[-1][0] if self._unsynced else self._scheduler.now
         done_at = starts_at + self._random.uniform(profile.sync_low, profile.sync_high) + self.sync_seconds
         self._unsynced.append((done_at, persist))
         self._cluster.schedule_sync(done_at, self.sync_due)
@@ -437,10 +437,10 @@ class Server(VirtualRole):
         self.disk.sync(persist)
         self._cluster.show(self.name, Synced(persist))
         if self.node is not None:
-            self.node.persisted(persist.number, self._world.now)
+            self.node.persisted(persist.number, self._scheduler.now)
             self._finish_turn(self.node)
         elif self.repair is not None:
-            self.repair.persisted(persist.number, self._world.now)
+            self.repair.persisted(persist.number, self._scheduler.now)
             self._finish_repair_turn(self.repair)
 
     # Effects.

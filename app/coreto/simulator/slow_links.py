@@ -38,9 +38,9 @@ class SlowLinkCheck:
     def __init__(self, cluster: SeededCluster, bandwidth: float) -> None:
         """`bandwidth`: bytes per second from one server to another."""
         self._cluster = cluster
-        self._world = cluster.world
+        self._scheduler = cluster.scheduler
         self._bandwidth = bandwidth
-        self._random = cluster.world.stream("slow links")
+        self._random = cluster.scheduler.stream("slow links")
 
     def run(self) -> None:
         """Raise `ViolationError` if the majority does not commit in time."""
@@ -56,7 +56,7 @@ class SlowLinkCheck:
         self._grow_log()
         for voter in voters[majority_size:]:
             voter.crash()
-        self._world.run_until(self._world.now + 2 * self._cluster.profile.settings.quorum_timeout)
+        self._scheduler.run_until(self._scheduler.now + 2 * self._cluster.profile.settings.quorum_timeout)
 
         last_committed = max(self._cluster.checkers.committed)
         missing_bytes = max(map(_log_bytes, voters[:majority_size])) - _log_bytes(lagging_voter)
@@ -82,10 +82,10 @@ class SlowLinkCheck:
         batch_size = self._random.choice(BATCH_SIZES)
         for number in range(int(BACKLOG_SECONDS * self._bandwidth / MESSAGE_BYTES)):
             data = {"user": "ana", "channel": "geral", "message": str(number).ljust(MESSAGE_BYTES, "x")}
-            coordinator.receive(DirectRequest((b"backlog",), write_request("publish", data, 1, self._world.now)))
+            coordinator.receive(DirectRequest((b"backlog",), write_request("publish", data, 1, self._scheduler.now)))
             if number % batch_size == 0:
-                self._world.run_until(self._world.now + 0.001)
-        self._world.run_until(self._world.now + 1.0)
+                self._scheduler.run_until(self._scheduler.now + 0.001)
+        self._scheduler.run_until(self._scheduler.now + 1.0)
 
     def _coordinator(self) -> Server | None:
         servers = self._cluster.servers.values()
@@ -96,11 +96,11 @@ class SlowLinkCheck:
         return coordinator.node.replica.commit_index if coordinator and coordinator.node else 0
 
     def _wait_until(self, condition: Callable[[], bool], seconds: float, violation: str) -> None:
-        deadline = self._world.now + seconds
+        deadline = self._scheduler.now + seconds
         while not condition():
-            if self._world.now >= deadline:
-                raise ViolationError("L4", self._world.now, violation)
-            self._world.run_until(self._world.now + STEP_SECONDS)
+            if self._scheduler.now >= deadline:
+                raise ViolationError("L4", self._scheduler.now, violation)
+            self._scheduler.run_until(self._scheduler.now + STEP_SECONDS)
 
 
 def _rank(server: Server) -> int:

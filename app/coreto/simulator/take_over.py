@@ -34,7 +34,7 @@ from coreto.core.take_over import (
     next_with_key,
     next_without_key,
 )
-from coreto.simulator.virtual_time import Alarm, World
+from coreto.simulator.virtual_time import Alarm, Scheduler
 
 FAULT_SECONDS, CALM_SECONDS = 120.0, 60.0
 """The lengths of the two phases."""
@@ -61,7 +61,7 @@ class Computer:
         """None while the computer is off."""
         self.is_teacher = False
         """Whether it runs a broker that gives its user the teacher's rights."""
-        self._alarm = Alarm(lab.world, self._begin_round)
+        self._alarm = Alarm(lab.scheduler, self._begin_round)
 
     def start(self) -> None:
         if self.claimant is None and self.disk is not None:
@@ -87,8 +87,12 @@ class Computer:
     def _claim(self, key: TeacherKey | None, survey: Survey) -> None:
         """Finish a take-over: if the survey allows it, store a description of the next generation, and start."""
         tie_break = f"{self._lab.random.getrandbits(64):016x}"
-        own = self.disk.first if self.disk else _BLANK
-        first = next_with_key(survey, key, own, tie_break) if key else next_without_key(survey, own, tie_break)
+        stored_first = self.disk.first if self.disk else _BLANK
+        first = (
+            next_with_key(survey, key, stored_first, tie_break)
+            if key
+            else next_without_key(survey, stored_first, tie_break)
+        )
         if survey.answers and first:
             self.crash()
             self.disk = StoreFirstMachine(first)
@@ -104,7 +108,7 @@ class Computer:
         # A computer that has crashed during the round has no claimant, or a new one.
         if claimant is self.claimant:
             connected = [server.name for server in self._lab.servers if server.connected_to is self]
-            self._perform(claimant.on_survey(survey, connected, self._lab.world.now))
+            self._perform(claimant.on_survey(survey, connected, self._lab.scheduler.now))
 
     def _perform(self, effects: Sequence[StoreFirstMachine | StepDown | CallServer]) -> None:
         assert self.claimant is not None
@@ -124,22 +128,24 @@ class Computer:
 class JoinedServer:
     """A computer that runs `coreto server`."""
 
-    def __init__(self, lab: Lab, name: str, given: str) -> None:
+    def __init__(self, lab: Lab, name: str, configured_host: str) -> None:
         self._lab = lab
         self.name = name
-        self.given = given
+        self.configured_host = configured_host
         """The `--host` in its operator's command."""
         self.disk: FirstMachine | None = None
         self.follower: FirstMachineFollower | None = None
         """None while the server is off."""
-        self._host = given
+        self._host = configured_host
         self.connected_to: Computer | None = None
         self._connect()
 
     def start(self) -> None:
         if self.follower is None:
-            has_broker = self._lab.broker_at(self.given) is not None
-            self.follower = FirstMachineFollower(self.given, self.disk, self._lab.world.now, has_broker=has_broker)
+            has_broker = self._lab.broker_at(self.configured_host) is not None
+            self.follower = FirstMachineFollower(
+                self.configured_host, self.disk, self._lab.scheduler.now, has_broker=has_broker
+            )
             self._host = self.follower.host
 
     def crash(self) -> None:
@@ -147,16 +153,16 @@ class JoinedServer:
 
     def restart_at(self, host: str) -> None:
         self.crash()
-        self.given = host
+        self.configured_host = host
         self.start()
 
     def on_call(self, key: str, first: FirstMachine) -> None:
         if self.follower is not None and self.disk is not None and self.disk.teacher == key:
-            self._perform(self.follower.on_call(first, self._lab.world.now))
+            self._perform(self.follower.on_call(first, self._lab.scheduler.now))
 
     def _connect(self) -> None:
         """Try to connect to the first machine, and schedule the next attempt."""
-        self._lab.world.after(CONNECT_SECONDS, self._connect)
+        self._lab.scheduler.after(CONNECT_SECONDS, self._connect)
         first_machine = self._lab.broker_at(self._host)
         if first_machine is None or self.follower is None:
             self.connected_to = None
@@ -184,8 +190,8 @@ class Lab:
     """One run. `run` returns the violations, as sentences."""
 
     def __init__(self, seed: int) -> None:
-        self.world = World(seed)
-        self.random = self.world.stream("take-over")
+        self.scheduler = Scheduler(seed)
+        self.random = self.scheduler.stream("take-over")
         self.violations: list[str] = []
         self.computers = [Computer(self, f"up{number}") for number in range(self.random.randint(3, 4))]
         founder = self.computers[0]
@@ -202,24 +208,24 @@ class Lab:
 
     def run(self) -> list[str]:
         self._start_all()
-        self.world.run_until(5.0)
+        self.scheduler.run_until(5.0)
         # The phase with faults: one every 5 s on average.
         self._loss = self.random.choice([0.0, 0.2, 0.5])
         self._delay = self.random.choice([0.1, 1.0, 3.0])
-        while self.world.now < FAULT_SECONDS:
+        while self.scheduler.now < FAULT_SECONDS:
             self._inject_fault()
-            self.world.run_until(self.world.now + self.random.expovariate(1 / 5))
-        self.world.run_until(self.world.now + SURVEY_SECONDS)
+            self.scheduler.run_until(self.scheduler.now + self.random.expovariate(1 / 5))
+        self.scheduler.run_until(self.scheduler.now + SURVEY_SECONDS)
         # The calm phase.
         self._loss = 0.0
         self._delay = CALM_DELAY
         self._start_all()
-        self.world.run_until(self.world.now + CALM_SECONDS)
+        self.scheduler.run_until(self.scheduler.now + CALM_SECONDS)
         winner = max(self.claims, key=lambda claim: claim[0])[1]
         for server in self.servers:
             if server.disk and server.disk.teacher != winner.key.public:  # only after a take-over without the key
                 server.restart_at(winner.host)
-        self.world.run_until(self.world.now + CALM_SECONDS if self._loses_key else self.world.now)
+        self.scheduler.run_until(self.scheduler.now + CALM_SECONDS if self._loses_key else self.scheduler.now)
         return self.violations + self._judge(winner)
 
     def broker_at(self, host: str) -> Computer | None:
@@ -227,7 +233,7 @@ class Lab:
 
     def send(self, deliver: Callable[[], None]) -> None:
         if self.random.random() >= self._loss:
-            self.world.after(self.random.uniform(0, self._delay), deliver)
+            self.scheduler.after(self.random.uniform(0, self._delay), deliver)
 
     def survey(self, on_end: Callable[[Survey], None]) -> None:
         """Ask every server whom it follows. Questions and answers may be lost, or come too late."""
@@ -240,7 +246,7 @@ class Lab:
 
         for respondent in self._all_machines:
             self.send(partial(answer, respondent))
-        self.world.after(SURVEY_SECONDS, lambda: on_end(Survey(dict(answers), self._voters)))
+        self.scheduler.after(SURVEY_SECONDS, lambda: on_end(Survey(dict(answers), self._voters)))
 
     @property
     def _all_machines(self) -> list[Computer | JoinedServer]:
@@ -259,7 +265,7 @@ class Lab:
             case "return":
                 random.choice(self._all_machines).start()
             case "move":
-                computer.move(f"{computer.name} at {self.world.now:.3f}")
+                computer.move(f"{computer.name} at {self.scheduler.now:.3f}")
             case "restart":
                 random.choice(self.servers).restart_at(computer.host)
             case "take over":

@@ -20,9 +20,9 @@ class VirtualRole(ABC):
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
-        self._world = cluster.world
+        self._scheduler = cluster.scheduler
         self._is_turn_scheduled = False
-        self._alarm = Alarm(cluster.world, self._schedule_turn)
+        self._alarm = Alarm(cluster.scheduler, self._schedule_turn)
 
     def _schedule_turn(self) -> None:
         if not self._is_turn_scheduled:

@@ -8,7 +8,7 @@ from functools import partial
 from heapq import heappop, heappush
 
 CLOCK_START = 1_700_000_000.0
-"""Unix time at the start of the virtual world."""
+"""Unix time at the start of a run."""
 EVENTS_MAX = 5_000_000
 """Maximum actions in one run."""
 
@@ -17,7 +17,7 @@ class StormError(RuntimeError):
     """Raised if a run executes more actions than any correct run needs."""
 
 
-class World:
+class Scheduler:
     """Runs actions in chronological order. `now` is the time of the current action."""
 
     def __init__(self, seed: int) -> None:
@@ -54,8 +54,8 @@ class World:
 class Alarm:
     """Runs `action` at the time last passed to `set`."""
 
-    def __init__(self, world: World, action: Callable[[], None]) -> None:
-        self._world = world
+    def __init__(self, scheduler: Scheduler, action: Callable[[], None]) -> None:
+        self._scheduler = scheduler
         self._action = action
         self._generation = 0
 
@@ -63,7 +63,7 @@ class Alarm:
         """Set the alarm to `moment`. Infinity turns it off."""
         self._generation += 1
         if moment < float("inf"):
-            self._world.at(moment, partial(self._ring, self._generation))
+            self._scheduler.at(moment, partial(self._ring, self._generation))
 
     def _ring(self, generation: int) -> None:
         if generation == self._generation:

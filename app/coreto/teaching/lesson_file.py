@@ -161,8 +161,8 @@ def _warnings(blocks: list[Block], on_cards: list[Block], version: int) -> tuple
     """Return the first line that was probably written for a newer format than the file names, with what to do."""
     format_by_line = {}
     for block in blocks:
-        why = WHY_PARAGRAPH.match(block.text)
-        if block.kind == "text" and why and why[1]:
+        why_label = WHY_PARAGRAPH.match(block.text)
+        if block.kind == "text" and why_label and why_label[1]:
             format_by_line[block.line] = 3
     format_by_line |= {block.line: 2 for block in on_cards if set(roles_in(block.text)) & set(DEFAULT_SERVERS_BY_ROLE)}
     for number, line in code_lines(on_cards, "check"):

@@ -62,14 +62,14 @@ class Client:
         self._ask()
 
     def on_answer(self, _route: Route, _body: bytes) -> None:
-        self.latencies[self._service].append((self._cluster.world.now - self._sent) * 1000)
+        self.latencies[self._service].append((self._cluster.scheduler.now - self._sent) * 1000)
         self._ask()
 
     def on_broken(self) -> None:
         """Do nothing: the broker is never killed."""
 
     def _ask(self) -> None:
-        self._service, self._sent = next(self._services), self._cluster.world.now
+        self._service, self._sent = next(self._services), self._cluster.scheduler.now
         self._cluster.request((b"ana", b""), write_request(self._service, REQUESTS[self._service], 1, 0.0))
 
 
@@ -77,13 +77,13 @@ def run(delay: float, *services: str, kills: bool = False) -> tuple[Client, Coun
     """Run a client for a while; `kills`: the coordinator is killed meanwhile."""
     cluster = CountedCluster(delay)
     cluster.start()
-    cluster.world.run_until(START_SECONDS)
+    cluster.scheduler.run_until(START_SECONDS)
     cluster.counts.clear()
     client = Client(cluster, services)
-    cluster.world.run_until(START_SECONDS + RUN_SECONDS)
+    cluster.scheduler.run_until(START_SECONDS + RUN_SECONDS)
     if kills:
         next(one for one in cluster.servers.values() if one.node and one.node.replica.is_established).crash()
-        cluster.world.run_until(START_SECONDS + 2 * RUN_SECONDS)
+        cluster.scheduler.run_until(START_SECONDS + 2 * RUN_SECONDS)
     return client, cluster.counts
 
 

@@ -253,10 +253,10 @@ def test_status_with_braces_in_a_key_is_shown_unchanged(run, chat, monkeypatch):
 def test_status_check_detects_a_problem_and_its_end(session, chat):
     chat.failure = UnreachableError("Nobody answers.")
     session.refresh()
-    assert session.cluster.trouble == "Nobody answers."
+    assert session.cluster.problem == "Nobody answers."
     chat.failure = None
     session.refresh()
-    assert (session.cluster.trouble, session.cluster.coordinator) == ("", "s3")
+    assert (session.cluster.problem, session.cluster.coordinator) == ("", "s3")
 
 
 def test_recent_speakers_come_first_in_completion(run, session, chat):

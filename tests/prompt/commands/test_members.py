@@ -98,7 +98,7 @@ def test_servers_that_are_all_blank_are_named_as_the_cause():
     names = ["s1", "s2", "s3"]
     status = {"voters": names, "lost_disks": names, "last": 0, "quorum": False, "no_quorum": True}
     view = view_of(ClusterStatus(status, [{"name": name} for name in names], None))
-    assert "s1, s2, s3 came back without their data" in view.trouble
+    assert "s1, s2, s3 came back without their data" in view.problem
 
 
 def test_error_for_a_refused_promotion_names_the_server(session, chat):

@@ -74,12 +74,12 @@ def test_status_line_describes_a_clock_difference(session, offset, words):
     ],
 )
 def test_status_line_describes_a_problem(view, words):
-    assert view.trouble == words
+    assert view.problem == words
 
 
 def test_status_line_counts_only_the_servers_on_this_side_of_a_partition():
     view = looked(hearing={"s1": False, "s2": True, "s3": True}, quorum=False, no_quorum=True)
-    assert view.trouble == "no quorum: 1 of 3 servers reachable, new messages are refused"
+    assert view.problem == "no quorum: 1 of 3 servers reachable, new messages are refused"
 
 
 @pytest.mark.parametrize(
@@ -222,7 +222,7 @@ def test_problem_and_its_end_are_reported_once(session, chat):
 
 
 def test_end_of_a_problem_is_logged_but_not_shown_if_a_command_caused_the_problem():
-    fine, cut = ClusterView(), ClusterView(trouble="no coordinator")
+    fine, cut = ClusterView(), ClusterView(problem="no coordinator")
     notices = Notices()
     notices.compare(fine, cut, is_reported=True)
     notices.compare(cut, cut)
@@ -246,7 +246,7 @@ def test_end_of_a_problem_is_logged_but_not_shown_if_a_command_caused_the_proble
 def test_problem_is_reported_only_if_a_second_check_finds_it(found, reported):
     notices = Notices()
     for before, now in pairwise(["", *found]):
-        notices.compare(ClusterView(trouble=before), ClusterView(trouble=now))
+        notices.compare(ClusterView(problem=before), ClusterView(problem=now))
     assert notices.take_news() == reported
 
 
@@ -286,7 +286,7 @@ def test_status_line_shows_waiting_commands_and_progress(session):
 
 def test_server_killed_during_a_problem_is_reported_when_the_problem_ends():
     fine = ClusterView("s3", 1, {"s1": "alive", "s2": "alive", "s3": "alive"})
-    choosing = ClusterView("", 1, {"s1": "alive", "s2": "alive", "s3": "killed"}, trouble="no coordinator")
+    choosing = ClusterView("", 1, {"s1": "alive", "s2": "alive", "s3": "killed"}, problem="no coordinator")
     after = ClusterView("s2", 2, {"s1": "alive", "s2": "alive", "s3": "killed"})
     notices = Notices()
     notices.compare(fine, choosing)

@@ -471,5 +471,5 @@ def test_resting_prompt_skips_checks_but_answers_status_from_a_new_one(person, c
     wait_for(lambda: ana.session.has_skipped_refresh, ana.screen)
     chat.quorum = False
     time.sleep(0.3)
-    assert not ana.session.cluster.trouble
-    assert "no coordinator" in ana.session.latest_cluster_view().trouble
+    assert not ana.session.cluster.problem
+    assert "no coordinator" in ana.session.latest_cluster_view().problem

@@ -37,9 +37,9 @@ def altered(name: str, old: str, new: str) -> Scenario:
     return parsed(text.replace(old, new), name, RUNNER)
 
 
-def run(scenario: Scenario, tell: Callable[[str], None] = lambda line: None) -> ScenarioReport:
+def run(scenario: Scenario, on_progress: Callable[[str], None] = lambda line: None) -> ScenarioReport:
     """Run a scenario."""
-    return run_scenario(scenario, RunOptions("test", "en", RUNNER, tell, nowhere))
+    return run_scenario(scenario, RunOptions("test", "en", RUNNER, on_progress, nowhere))
 
 
 def broken(report: ScenarioReport) -> dict[str, RuleResult]:

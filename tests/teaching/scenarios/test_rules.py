@@ -88,7 +88,7 @@ TAMPERED = {
     "logs": (lambda e: e.logs["s2"].__setitem__(2, logged(3, lamport=9)), "entry 13"),
     "real_time": (lambda e: e.operations.__setitem__(2, operation(3, start=9.0, end=9.5)), ID),
     "read": (lambda e: e.pages.append(HistoryPage("reader-1", "praca", 0, 15, (row(3, message="else"),))), ID),
-    "heard": (listening(shown=(shown(1), shown(2), shown(4))), "k:4"),
+    "heard": (listening(delivered=(shown(1), shown(2), shown(4))), "k:4"),
     "caught_up": (lambda e: e.applied.__setitem__("s2", 12), ID),
     "progress": (lambda e: e.without_progress.append("ana"), "k:5"),
     "monitored": (
@@ -127,7 +127,7 @@ def test_reading_older_data_than_before_is_reported_as_a_violation():
 
 def test_subscriber_that_could_not_catch_up_in_time_may_miss_messages():
     evidence = sound()
-    listening(shown=(shown(1),), complete=False)(evidence)
+    listening(delivered=(shown(1),), complete=False)(evidence)
     assert list(INVARIANTS["heard"](evidence)) == []
 
 

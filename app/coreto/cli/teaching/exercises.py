@@ -215,7 +215,7 @@ class _Session:
         page = counterexample_page(
             title=f"{self._path.name} · {_level_heading(self._exercise, self._failed_level)}",
             sentence=self.failure.sentence,
-            place=self._place_of(self.failure),
+            source_location=self._place_of(self.failure),
             command=self._repeat_command(),
             steps=self._steps,
         )

@@ -114,7 +114,7 @@ def _find_script(name: str, lessons: list[ScriptPlayer]) -> ScriptPlayer:
     except UnreadableError as error:
         error_text = _("The script {file} cannot be read: {reason}", file=name, reason=error)
     except ScriptError as error:
-        error_text = _("Line {number} of {file}: {reason}.", number=error.line, file=name, reason=error.why)
+        error_text = _("Line {number} of {file}: {reason}.", number=error.line, file=name, reason=error.reason)
     raise CommandError(error_text, USAGE)
 
 
@@ -178,7 +178,7 @@ class _Player:
     def _lines(self) -> Iterator[str]:
         while True:
             rule = _("(rule switched off)") + " " if self._game.lacks_rule else ""
-            prompt = f"{self._lesson.name} {rule}{self._game.place}/{len(self._lesson.parts)}> "
+            prompt = f"{self._lesson.name} {rule}{self._game.position}/{len(self._lesson.parts)}> "
             try:
                 yield input(prompt).strip()
             except EOFError:
@@ -256,7 +256,7 @@ class _Player:
             self._write_story(step.story.in_language(self._language))
         self._write([""])
         self._write([f"> {step.command}"], BOLD)
-        self._write([f"{INDENT}{_with_count(str(line), count)}" for line, count in step.shown])
+        self._write([f"{INDENT}{_with_count(str(line), count)}" for line, count in step.output])
         self._write([f"{INDENT}✓ {check}" for check in step.checks])
         if step.broken is not None:
             self._write([f"{INDENT}✗ {step.broken}"], RED)
@@ -317,12 +317,12 @@ def _step_count(arguments: list[str]) -> int:
     try:
         return int(number_in(arguments[0], STEPS_MAX)) if arguments else 1
     except UsageError as error:
-        raise PlayError(error.why, "next [N]") from None
+        raise PlayError(error.reason, "next [N]") from None
 
 
 def _explain(error: PlayError) -> str:
-    reason = str(error.why)
-    begins_with_name = error.why.message.startswith("{")
+    reason = str(error.reason)
+    begins_with_name = error.reason.message.startswith("{")
     text = reason if begins_with_name else reason[:1].upper() + reason[1:]
     if error.usage:
         return _("{why}. Write it like this: {usage}.", why=text, usage=error.usage)

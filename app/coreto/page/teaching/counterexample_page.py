@@ -13,15 +13,17 @@ from coreto.texts import language
 from coreto.texts.html_page import html_start
 
 
-def counterexample_page(*, title: str, sentence: str, place: list[str], command: str, steps: list[ToldStep]) -> str:
-    """Return the document. `place` is the line of the learner's file, if one is to blame."""
+def counterexample_page(
+    *, title: str, sentence: str, source_location: list[str], command: str, steps: list[ToldStep]
+) -> str:
+    """Return the document. `source_location` is the line of the learner's file, if one is to blame."""
     script = bundle("counterexample/main.js")
     style = bundle("counterexample.css")
     counterexample = {
         "language": language(),
         "title": title,
         "sentence": sentence,
-        "place": place,
+        "place": source_location,
         "command": command,
         "steps": msgspec.to_builtins(steps),
     }

@@ -139,16 +139,16 @@ def answer(lessons: dict[str, ScriptPlayer], request_line: bytes, games: PuzzleG
             for move in request.moves:
                 _play(game, move)
         except PlayError as error:
-            return {"error": str(error.why)}
+            return {"error": str(error.reason)}
         steps = zip(game.steps, _frames(game), strict=True)
         return {
             "steps": [{**_step_data(step, request.lang), "frame": frame} for step, frame in steps][request.known :],
-            "place": game.place,
+            "place": game.position,
             "count": len(lesson.parts),
             "is_over": game.is_over,
             "chapters": chapters_of(lesson, request.lang),
             "story": _story(game, request.lang),
-            "watched": lesson.parts[game.place - 1].watched if game.place else "",
+            "watched": lesson.parts[game.position - 1].watched if game.position else "",
         }
 
 
@@ -223,7 +223,7 @@ def _step_data(step: Step, lang: str) -> dict[str, Any]:
     return {
         "command": step.command,
         "story": step.story.in_language(lang),
-        "shown": [f"{line} (x{count})" if count > 1 else str(line) for line, count in step.shown],
+        "shown": [f"{line} (x{count})" if count > 1 else str(line) for line, count in step.output],
         "checks": step.checks,
         "servers": [{**msgspec.structs.asdict(server), "said": _(server.role)} for server in step.servers],
         "messages": [msgspec.structs.asdict(message) for message in step.messages],

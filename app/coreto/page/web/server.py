@@ -287,12 +287,12 @@ class PageServer:
     async def _send_frames(self) -> None:
         while not self._stop.is_set():
             await asyncio.get_running_loop().run_in_executor(self._refresher, self._refresh)
-            began = time.thread_time()
+            cpu_time_before = time.thread_time()
             for feed in {self._feed, self._view_routes.feed}:
                 feed.collect()
             for stream in self._streams:
                 stream.push()
-            await asyncio.sleep(seconds_to_next_frame(time.thread_time() - began))
+            await asyncio.sleep(seconds_to_next_frame(time.thread_time() - cpu_time_before))
 
     # The requests.
 

@@ -166,9 +166,9 @@ class Arrivals:
         self._session.unread_counts.rename(channel, new_name)
         self._session.read_sync.rename(channel, new_name)
         with self._session.known_names_lock:
-            known = self._session.known_names
+            known_names = self._session.known_names
             self._session.known_names = msgspec.structs.replace(
-                known, joined=renamed(known.joined), channels=renamed(known.channels)
+                known_names, joined=renamed(known_names.joined), channels=renamed(known_names.channels)
             )
         if self._session.open_conversation == channel:
             self._session.open_conversation = new_name

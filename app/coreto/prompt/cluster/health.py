@@ -68,7 +68,7 @@ def health_of(view: ClusterView, surveyed: Iterable[SurveyedServer]) -> Health:
     servers = tuple(_server_health(view, name, progress) for name in view.voters or ())
     learners = reports[view.coordinator].status.get("learners", ()) if view.coordinator in reports else ()
     server_problems = [_problem_of(server, learners) for server in servers]
-    problems = tuple(problem for problem in (view.trouble, *server_problems, *view.warnings) if problem)
+    problems = tuple(problem for problem in (view.problem, *server_problems, *view.warnings) if problem)
     return Health(view.coordinator, view.epoch, servers, problems)
 
 

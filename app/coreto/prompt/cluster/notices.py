@@ -3,7 +3,7 @@
 The prompt *checks* the cluster every few seconds, and each check gives a `ClusterView`. `compare` turns the difference
 between two views into notices. Every notice is *kept* for /log; most are also *shown* at once.
 
-A view's `trouble` is a sentence about its worst problem. While there is one, other changes are not reported. When it
+A view's `problem` is its worst one, as a sentence. While there is one, other changes are not reported. When it
 ends, the new view is compared with the last one before it, so an election gives one notice, not one for each step.
 """
 
@@ -37,13 +37,13 @@ class Notices:
         self._lock = threading.Lock()
         self._history: deque[ClusterNotice] = deque(maxlen=KEPT_MAX)
         self._unshown: deque[str] = deque(maxlen=KEPT_MAX)
-        self._trouble = ""
+        self._problem = ""
         """The latest problem in the notices, or an empty string if it has been resolved."""
-        self._was_trouble_shown = False
+        self._was_problem_shown = False
         """Whether the latest problem was shown. Only then is its end shown too."""
         self._last_coordinator: tuple[str, int | None] = ("", None)
         """The latest coordinator that was seen, and the number of its epoch."""
-        self._before_trouble: ClusterView | None = None
+        self._before_problem: ClusterView | None = None
         """The last view before the current problem."""
 
     def add(self, text: str) -> None:
@@ -73,7 +73,7 @@ class Notices:
 
         If `is_reported` is true, a command has just reported the change, so the notices are kept but not shown.
         """
-        self._compare_trouble(old_view, new_view, is_reported=is_reported)
+        self._compare_problem(old_view, new_view, is_reported=is_reported)
         if _is_other_cluster(old_view, new_view):
             self._record(
                 _(
@@ -82,14 +82,14 @@ class Notices:
                 ),
                 is_shown=not is_reported,
             )
-        baseline = self._before_trouble or old_view
+        baseline = self._before_problem or old_view
         if old_view.coordinator:
             self._last_coordinator = (old_view.coordinator, old_view.epoch)
         former_coordinator, former_epoch = self._last_coordinator
-        if new_view.trouble:
-            self._before_trouble = new_view if is_reported else baseline
+        if new_view.problem:
+            self._before_problem = new_view if is_reported else baseline
             return
-        self._before_trouble = None
+        self._before_problem = None
         for text in _change_notices(baseline, new_view):
             self._record(text, is_shown=not is_reported)
         # Two coordinators in a row with the same epoch number look like a fault, so explain it.
@@ -97,26 +97,26 @@ class Notices:
         if has_new_coordinator and new_view.epoch == former_epoch and not _is_other_cluster(old_view, new_view):
             self.add(explain_equal_epoch_numbers(former_coordinator, new_view.coordinator, new_view.epoch or 0))
 
-    def _compare_trouble(self, old_view: ClusterView, new_view: ClusterView, *, is_reported: bool) -> None:
+    def _compare_problem(self, old_view: ClusterView, new_view: ClusterView, *, is_reported: bool) -> None:
         """Report a problem when a second check in a row finds one. Report another problem only if two checks agree on
         it: right after a repair, the servers may describe a problem that is about to end differently."""
         if is_reported:
-            is_confirmed = new_view.trouble != old_view.trouble
-        elif self._trouble:
-            is_confirmed = new_view.trouble == old_view.trouble
+            is_confirmed = new_view.problem != old_view.problem
+        elif self._problem:
+            is_confirmed = new_view.problem == old_view.problem
         else:
-            is_confirmed = old_view.trouble != ""
-        if new_view.trouble == self._trouble or (new_view.trouble and not is_confirmed):
+            is_confirmed = old_view.problem != ""
+        if new_view.problem == self._problem or (new_view.problem and not is_confirmed):
             return
-        is_shown = not is_reported and (new_view.trouble != "" or self._was_trouble_shown)
+        is_shown = not is_reported and (new_view.problem != "" or self._was_problem_shown)
         text = (
-            _("Problem: {trouble}", trouble=new_view.trouble)
-            if new_view.trouble
+            _("Problem: {trouble}", trouble=new_view.problem)
+            if new_view.problem
             else _("The problem has been resolved.")
         )
         self._record(text, is_shown=is_shown)
-        self._trouble = new_view.trouble
-        self._was_trouble_shown = is_shown
+        self._problem = new_view.problem
+        self._was_problem_shown = is_shown
 
     def _record(self, text: str, *, is_shown: bool) -> None:
         if is_shown:

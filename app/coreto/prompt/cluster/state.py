@@ -63,7 +63,7 @@ _CUT_LINK_WARNINGS = {
 
 
 class ClusterView(msgspec.Struct, frozen=True):
-    """The last known state of the cluster; `trouble` describes a problem, if there is one."""
+    """The last known state of the cluster; `problem` is empty if there is none."""
 
     coordinator: str = ""
     epoch: int | None = None
@@ -72,7 +72,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     servers: tuple[str, ...] = ()
     offset: float | None = None
     """Seconds by which the servers' clock is ahead of this computer's."""
-    trouble: str = ""
+    problem: str = ""
     warnings: tuple[str, ...] = ()
     """Problems of the computer on which the cluster runs, and of the links to its proxy and reference, as sentences."""
     is_closed: bool = False
@@ -139,20 +139,20 @@ def view_of(
         cluster=str(status.get("cluster") or ""),
         has_lost_data=status.get("has_lost_majority") is True or _is_blank_among_blank(status),
     )
-    trouble = _describe_trouble(cluster_status, view, role_states, has_supervisor=faults is not None)
+    problem = _describe_problem(cluster_status, view, role_states, has_supervisor=faults is not None)
     stream_problems = [notice(event) for event in faults.warnings if _stops_writes(event)] if faults else []
-    if trouble and stream_problems and not view.coordinator and 2 * view.alive > view.total:
+    if problem and stream_problems and not view.coordinator and 2 * view.alive > view.total:
         # The servers would elect a coordinator at once, if they could use the stream.
         warnings = tuple(warning for warning in view.warnings if warning != stream_problems[0])
-        return msgspec.structs.replace(view, trouble=stream_problems[0], warnings=warnings)
-    return msgspec.structs.replace(view, trouble=trouble)
+        return msgspec.structs.replace(view, problem=stream_problems[0], warnings=warnings)
+    return msgspec.structs.replace(view, problem=problem)
 
 
-def unreachable_view(former_view: ClusterView, faults: FaultsInForce | None, trouble: str) -> ClusterView:
+def unreachable_view(former_view: ClusterView, faults: FaultsInForce | None, problem: str) -> ClusterView:
     """Return what is still known while no server answers."""
     role_states = {role.name: role.state for role in faults.roles} if faults else {}
     voters = _voter_states(tuple(former_view.voters or ()), None, (), role_states) or None
-    return msgspec.structs.replace(former_view, coordinator="", voters=voters, trouble=trouble, is_unreachable=True)
+    return msgspec.structs.replace(former_view, coordinator="", voters=voters, problem=problem, is_unreachable=True)
 
 
 def _cut_link_warnings(faults: FaultsInForce, voters: Mapping[str, VoterState]) -> Iterator[str]:
@@ -238,7 +238,7 @@ def _voter_names(value: object) -> tuple[str, ...]:
     return tuple(dict.fromkeys(map(str, value))) if isinstance(value, list | tuple) else ()
 
 
-def _describe_trouble(
+def _describe_problem(
     cluster_status: ClusterStatus, view: ClusterView, role_states: Mapping[str, RunState], *, has_supervisor: bool
 ) -> str:
     """Return the worst problem as a sentence, or an empty string. The cases are tested from the worst down.

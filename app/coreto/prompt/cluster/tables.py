@@ -137,7 +137,7 @@ def servers_table(
         rows.append((name, state, listing.get("rank"), *detail_cells, address, listing.get("coordinator", False)))
     alive_count = sum(name in listed_by_name and view.state_of(name) == "alive" for name in names)
     title = _("Servers: {alive} of {total} alive", alive=alive_count, total=len(rows))
-    problems = (view.trouble, *view.warnings) if view.is_unreachable else view.warnings
+    problems = (view.problem, *view.warnings) if view.is_unreachable else view.warnings
     return Rows(title, columns, tuple(rows), " ".join(problems))
 
 

@@ -116,7 +116,7 @@ def _explain_if_empty(table: Rows, session: ChatSession) -> Rows:
     """Return a table of live servers. If it is empty, its title says why."""
     if table.rows:
         return table
-    return msgspec.structs.replace(table, title=session.latest_cluster_view().trouble or table.title, footer="")
+    return msgspec.structs.replace(table, title=session.latest_cluster_view().problem or table.title, footer="")
 
 
 @command("/status [SERVER]", N_("check the cluster, or one server"), "/status s1", also="estado situacao")
@@ -124,7 +124,7 @@ def _status(session: ChatSession, server: str = "") -> Rows | Facts:
     view = session.cluster
     if not server and session.is_watched and view.has_lost_data and not view.is_unreachable:
         return health_table(check_health(session))
-    if not server and session.is_watched and view.trouble and not view.coordinator:
+    if not server and session.is_watched and view.problem and not view.coordinator:
         return health_table(health_of(view, ()))  # asking the servers again would only add a wait
     if not server:
         facts = {fact.key: fact.value for fact in status_facts(session.chat.status())}

@@ -113,7 +113,7 @@ def _call(session: ChatSession, parsed: Parsed) -> Result:
             cause = _("The cluster cannot store anything yet.") if isinstance(error, RefusedError) else str(error)
             raise _with_message(error, " ".join([cause, _("You will be logged in as soon as it works.")])) from None
         if session.is_watched and session.cluster.is_unreachable and name not in SENDING_COMMANDS:
-            message = session.cluster.trouble.removesuffix(".") + "."
+            message = session.cluster.problem.removesuffix(".") + "."
             if error.code == "unknown" and name not in READ_ONLY_COMMANDS:
                 message += " " + _("The command may still be carried out.")
             raise _with_message(error, message.strip()) from None
@@ -126,7 +126,7 @@ def _why_no_answer(session: ChatSession, command_name: str) -> str:
     if session.stopped_servers():
         return _(NO_SERVER_RUNS)
     if command_name == "status":
-        return session.latest_cluster_view().trouble
+        return session.latest_cluster_view().problem
     return _("The servers cannot answer: they have no coordinator. Type /status to see which are missing.")
 
 

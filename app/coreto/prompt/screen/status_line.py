@@ -38,11 +38,11 @@ def status_line(session: ChatSession, columns: int = 0, waiting: int = 0) -> str
 
 def _cluster_parts(session: ChatSession) -> list[str]:
     cluster = session.cluster
-    if cluster.trouble:
+    if cluster.problem:
         if not cluster.unhealthy_voters:
-            return [cluster.trouble]
+            return [cluster.problem]
         # One part, so that a narrow line keeps both: restarting a server may be the remedy.
-        return [cluster.trouble + SEPARATOR + _alive_summary(cluster)]
+        return [cluster.problem + SEPARATOR + _alive_summary(cluster)]
     if cluster.epoch is None and not cluster.coordinator:
         return []
     parts = [_("coordinator {coordinator}", coordinator=cluster.coordinator or _("none"))]

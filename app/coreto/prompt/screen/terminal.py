@@ -363,7 +363,7 @@ class TerminalPrompt:
 
     def _may_rest(self) -> bool:
         cluster = self._session.cluster
-        if self._session.control is None or cluster.trouble or cluster.warnings or cluster.unhealthy_voters:
+        if self._session.control is None or cluster.problem or cluster.warnings or cluster.unhealthy_voters:
             return False
         return time.monotonic() > self._active_at + REST_AFTER_SECONDS
 
@@ -428,7 +428,7 @@ class TerminalPrompt:
         cluster = self._session.cluster
         style = (
             "class:status.trouble"
-            if cluster.trouble or cluster.warnings or cluster.unhealthy_voters
+            if cluster.problem or cluster.warnings or cluster.unhealthy_voters
             else "class:status"
         )
         columns = self._columns()

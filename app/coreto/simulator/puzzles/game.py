@@ -109,7 +109,7 @@ class PuzzleGame:
             return
         promised = node.replica.promised
         has_promised = (promised.counter, owner_of(promised)) >= (content.epoch, content.owner)
-        if not has_promised and node.replica.has_live_coordinator(stage.world.now):
+        if not has_promised and node.replica.has_live_coordinator(stage.scheduler.now):
             stage.notes.append(Note("loyal", content.target))
 
     def _cut_links(self) -> tuple[tuple[str, str], ...]:

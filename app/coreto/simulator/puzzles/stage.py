@@ -156,9 +156,9 @@ class PuzzleStage(Stage):
             free_slot = min(set(range(len(self.waiting_messages) + 1)) - used_slots)
             self.waiting_messages.append(WaitingMessage(self._held_count, free_slot, content, arrive))
 
-    def show(self, name: str, happening: str | Persist | Synced | Halt | DamageError | Event) -> None:
-        if isinstance(happening, Halt):
-            self.notes.append(Note("halted", name, happening.reason.code))
+    def show(self, name: str, observation: str | Persist | Synced | Halt | DamageError | Event) -> None:
+        if isinstance(observation, Halt):
+            self.notes.append(Note("halted", name, observation.reason.code))
 
     # The client.
 
@@ -169,9 +169,9 @@ class PuzzleStage(Stage):
 
     def _send(self, text: str, kind: str) -> None:
         write = self.writes[text]
-        write.sent_at = self.world.now
+        write.sent_at = self.scheduler.now
         data = {"user": CLIENT, "channel": CHANNEL, "message": text, "id": text}
-        request = DirectRequest((_ROUTE, text.encode()), write_request("publish", data, 1, self.world.now))
+        request = DirectRequest((_ROUTE, text.encode()), write_request("publish", data, 1, self.scheduler.now))
         if self._can_reach(CLIENT, write.server):
             self._hold_for_player(
                 MessageContent(CLIENT, write.server, kind, text=text),
@@ -263,16 +263,16 @@ class PuzzleStage(Stage):
             for server in writing_servers:
                 self.finish_writing(server)
             return
-        started_at = self.world.now
+        started_at = self.scheduler.now
         progress_at_start = self._visible_progress()
         while self._visible_progress() == progress_at_start:
-            elapsed = self.world.now - started_at
+            elapsed = self.scheduler.now - started_at
             if elapsed >= WAIT_SECONDS_MAX or (elapsed >= CALM_SECONDS and not self._expects_timeout()):
                 self.notes.append(Note(self._why_nothing_happens()))
                 return
-            self.world.run_until(self.world.now + STEP_SECONDS)
+            self.scheduler.run_until(self.scheduler.now + STEP_SECONDS)
             for text in self.texts_to_retry():
-                if self.world.now >= self.writes[text].sent_at + DEFAULTS.client_attempt:
+                if self.scheduler.now >= self.writes[text].sent_at + DEFAULTS.client_attempt:
                     self._send(text, "retry")
             self.run_routine()
 
@@ -287,7 +287,7 @@ class PuzzleStage(Stage):
     def _expects_timeout(self) -> bool:
         """Whether the client will retry, a server may step down, or a majority may hold an election."""
         nodes = {name: server.node for name, server in self.servers.items() if server.node is not None}
-        now = self.world.now
+        now = self.scheduler.now
         without_coordinator = [name for name, node in nodes.items() if not node.replica.has_live_coordinator(now)]
         may_elect = any(self._reaches_majority(candidate, without_coordinator) for candidate in without_coordinator)
         may_step_down = any(map(self._may_step_down, nodes.values()))
@@ -304,4 +304,4 @@ class PuzzleStage(Stage):
         coordinator_state = node.replica.coordinator_state
         if coordinator_state is None:
             return True
-        return not coordinator_state.check_quorum.active_within(CALM_SECONDS / 2, self.world.now)
+        return not coordinator_state.check_quorum.active_within(CALM_SECONDS / 2, self.scheduler.now)

@@ -53,7 +53,7 @@ class SubscriberRecord(msgspec.Struct, frozen=True):
 
     name: str
     topics: tuple[str, ...]
-    shown: tuple[Received, ...]
+    delivered: tuple[Received, ...]
     """What the client library delivered. It fetches missing messages from the history."""
     bare: tuple[Publication, ...]
     """What the bare socket received."""

@@ -322,7 +322,7 @@ def bare_socket_gets_only_its_topics(evidence: Evidence) -> Iterator[Finding]:
 def _subscriber_findings(listener: SubscriberRecord, topic: str, rows: list[Publication]) -> Iterator[Finding]:
     rows_by_seq = {row.seq: row for row in rows}
     last = 0
-    for item in listener.shown:
+    for item in listener.delivered:
         if item.topic != topic:
             continue
         row = rows_by_seq.get(item.seq)

@@ -41,12 +41,12 @@ EXPLAINED_ERRORS = (ExplainedError, OSError)
 
 
 class RunOptions(msgspec.Struct, frozen=True):
-    """The options of a run. `tell` receives a line about each step, and `sink` receives every event."""
+    """The options of a run. `on_progress` receives a line about each step, and `sink` receives every event."""
 
     name: str
     language: str
     runner: CommandRunner
-    tell: Callable[[str], None]
+    on_progress: Callable[[str], None]
     sink: Sink
     log: tuple[str, ...] = ()
     """Where the log is (see `LogStream.open`); empty if the servers store it on their own disks."""
@@ -114,7 +114,7 @@ def _run_steps(
     scenario: Scenario, stage: ScenarioCluster, meter: StallMeter, options: RunOptions
 ) -> tuple[Evidence, dict[str, str]]:
     with options.runner.open(stage.control, stage.cluster.info()) as run_command:
-        run = ScenarioRun(scenario, stage, meter, run_command, options.tell)
+        run = ScenarioRun(scenario, stage, meter, run_command, options.on_progress)
         try:
             run.begin()
             run.do_steps()

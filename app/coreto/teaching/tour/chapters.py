@@ -94,7 +94,7 @@ class TourOptions(msgspec.Struct, frozen=True):
     runner: CommandRunner
     folder: Path
     header: Header
-    trouble: Callable[[str], None]
+    on_problem: Callable[[str], None]
     sink: Sink = nowhere
     """Receives every event."""
 
@@ -103,7 +103,7 @@ def give_tour(options: TourOptions, narrator: Narrator) -> ScenarioReport:
     """Give the tour and return its report; raise `OSError` if its files cannot be written."""
     started_at = time.monotonic()
     meter = StallMeter()
-    journal = JournalFile(options.folder / JOURNAL, options.header, options.trouble)
+    journal = JournalFile(options.folder / JOURNAL, options.header, options.on_problem)
     meter.start()
     try:
         report = _Tour(options, narrator, meter, journal).give()
@@ -181,7 +181,9 @@ class _Tour:
         self._begin_chapter(_("Your files"))
         self._journal.close()
         self._say(_(FILES))
-        self._narrator.show(str(path) for path in draw_results(self._options.folder / JOURNAL, self._options.trouble))
+        self._narrator.show(
+            str(path) for path in draw_results(self._options.folder / JOURNAL, self._options.on_problem)
+        )
         rules = check_rules(SCENARIO, evidence, names)
         verdict = verdict_of(rules, evidence)
         reasons = tuple(evidence.slow) if verdict == "unknown" else ()
