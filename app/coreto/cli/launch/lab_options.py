@@ -34,8 +34,9 @@ def with_remembered_lab(options: UpOptions) -> UpOptions:
     folder = DataFolder(cluster_folder(options.data))
     if options.take_over and options.ephemeral:
         raise CommandError(_("A first machine needs a data folder: leave out --ephemeral."), USAGE)
-    # Only a cluster that has listened on the network has a key. Unlike Path.exists, os.path.exists never raises.
-    was_open_to_network = not options.ephemeral and os.path.exists(folder.path / KEY_FILE)  # noqa: PTH110
+    # Only a cluster that has listened on the network has a key.
+    has_key = os.path.exists(folder.path / KEY_FILE)  # noqa: PTH110 -- `Path.exists` raises in an unreadable folder
+    was_open_to_network = not options.ephemeral and has_key
     # `take` locks the folder, and fails if a cluster is running in it.
     if (options.take_over or was_open_to_network) and folder.take():
         try:
