@@ -9,7 +9,8 @@ from pathlib import Path
 from coreto.page.teaching.lesson_fit import card_with_names
 from coreto.page.teaching.own_lessons import read_own
 from coreto.page.teaching.progress import Progress, ProgressFile
-from coreto.teaching.lesson_file import Card, Fact, Lesson, Term, read_plan
+from coreto.teaching.lesson import Card, Fact, Lesson, Term
+from coreto.teaching.lesson_file import read_plan
 from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE
 from coreto.teaching.manual import PACKAGE, source_of, source_of_function
 from tests.support.program import run

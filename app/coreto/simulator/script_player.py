@@ -133,7 +133,7 @@ class ScriptPlayer(msgspec.Struct, frozen=True):
 
 
 class PlayError(Exception):
-    """Raised if a command cannot be executed. `reason` is the reason, and `usage` is the syntax of the command."""
+    """Raised if a command cannot be executed. `usage` is the syntax of the command."""
 
     def __init__(self, reason: Line, usage: str = "", line: int = 0) -> None:
         super().__init__(reason.written)
