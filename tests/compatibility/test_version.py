@@ -7,7 +7,7 @@ from coreto.launcher.offline import backup
 from coreto.page.teaching import progress
 from coreto.store import reference, server
 from coreto.store.migrations import newest_format
-from coreto.teaching import lesson_file
+from coreto.teaching import lesson
 from coreto.teaching.scenarios import model as scenario
 from coreto.tools.check.classes import class_check, decisions
 from coreto.tools.check.system import record
@@ -22,7 +22,7 @@ def test_version_has_the_number_of_each_format():
         "backup": backup.FORMAT,
         "journal": journal.VERSION,
         "scenario": scenario.FORMAT,
-        "lesson": lesson_file.FORMAT,
+        "lesson": lesson.FORMAT,
         progress.FILE_NAME: progress.FORMAT,
         "system.record": record.VERSION,
         lab_state.LAB_FILE: lab_state.FORMAT,
