@@ -85,6 +85,24 @@ def test_broker_that_stops_answering_gives_a_timeout(broker, asking):
     assert (caught.value.status, caught.value.code) == (5, "unknown")
 
 
+def test_election_waits_for_the_winner(broker, context):
+    with Client(INSIDE, context=context) as client, ThreadPoolExecutor(1) as executor:
+        result = executor.submit(client.election)
+        for coordinator in ("", "", "s2"):
+            broker.answer(broker.next()[0], coordinator=coordinator)
+        assert result.result(SECONDS)["coordinator"] == "s2"
+
+
+def test_election_without_a_winner_returns_an_empty_name_in_time(broker, context, monkeypatch):
+    monkeypatch.setattr("coreto.client.client.ELECTION_SECONDS", 0.15)
+    with Client(INSIDE, context=context) as client, ThreadPoolExecutor(1) as executor:
+        result = executor.submit(client.election)
+        while not result.done():
+            if broker.has_next:
+                broker.answer(broker.next()[0], coordinator="")
+        assert result.result()["coordinator"] == ""
+
+
 def test_refused_retry_after_an_unknown_outcome_does_not_say_that_nothing_was_stored(broker, asking):
     result = asking("publish", user="ana", channel="geral", message="oi")
     route, *_ = broker.next()

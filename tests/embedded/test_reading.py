@@ -102,6 +102,13 @@ def test_history_after_a_seq_past_the_end_is_empty(ana, room):
     assert ana.history(channel=room, after=2) == []
 
 
+def test_history_prefers_the_channel_and_takes_limit_0_as_the_default(ana, room):
+    for number in range(101):
+        ana.publish("ana", room, str(number))
+    messages = ana.history(channel=room, user="ana", peer="bia", limit=0)
+    assert [message.message for message in messages] == [str(number) for number in range(1, 101)]
+
+
 @pytest.fixture
 def between_pages(ana, room, monkeypatch):
     """Fill two pages of the room's history. Return a list of functions to call when the first has been read."""

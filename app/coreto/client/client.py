@@ -66,6 +66,9 @@ SEARCH_SECONDS = 7.0
 """The same for a client of a cluster that has already answered this process: it may have to try each server in turn."""
 SILENT_SECONDS = 5.0
 """The same while another computer neither accepts nor refuses the connection, because the network may be slow."""
+ELECTION_SECONDS = 5.0
+ELECTION_POLL_SECONDS = 0.1
+"""Maximum wait of `election` for a coordinator, and the pause between two of its requests."""
 CHANNELS_MAX = 100
 """Maximum channels of one subscription."""
 _TIME_SHIFT = 20
@@ -389,8 +392,17 @@ class Client:
         return self.ask("status")
 
     def election(self) -> dict[str, Any]:
-        """Return the name and epoch of the coordinator."""
-        return self.ask("election")
+        """Return the name and epoch of the coordinator.
+
+        During an election, wait for its winner. The name is empty only if none is elected within 5 s.
+        """
+        ask = self._begin_operation()
+        give_up_at = time.monotonic() + min(ELECTION_SECONDS, self._settings.client_deadline)
+        data = ask("election", {})
+        while self._serves_script and data.get("coordinator") == "" and time.monotonic() < give_up_at:
+            cancellation.sleep(ELECTION_POLL_SECONDS)
+            data = ask("election", {})
+        return data
 
     # Requests.
 
