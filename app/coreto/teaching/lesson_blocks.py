@@ -30,6 +30,8 @@ _REMARK = re.compile(r" {3}|\t")
 
 
 class NumberedLine(NamedTuple):
+    """A line of code, with its number in the file."""
+
     number: int
     text: str
 
