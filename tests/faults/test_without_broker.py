@@ -78,7 +78,7 @@ def test_each_message_is_stored_and_shown_once_in_order_whichever_part_dies(brok
 def test_prompt_that_starts_without_the_broker_works_and_says_what_is_wrong(broken: Broken):
     broken.coordinator()
     with chat_of(broken) as chat:
-        wait_until(lambda: len(chat.servers()) == 3, "the reference lists all servers")
+        wait_until(lambda: len(chat.poll_cluster().servers or ()) == 3, "the reference lists all servers")
     broken.do(Kill("broker"))
     with chat_of(broken) as chat:
         assert chat.login("ana")["status"] == "sucesso"

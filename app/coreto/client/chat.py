@@ -206,7 +206,10 @@ class NetworkChat(Client):
             return _as_rows(live_servers)
         if not rows:  # the reference may be cut off from all servers
             return _as_rows(self.directory.ask_servers(self._context, [self._current_broker]))
-        return rows + _as_rows(self.directory.ask_unlisted(self._context, read_list(rows)))
+        listed_servers = read_list(rows)
+        if unlisted_servers := self.directory.ask_unlisted(self._context, listed_servers):
+            return _as_rows(sorted([*listed_servers, *unlisted_servers], key=lambda server: server.rank))
+        return rows
 
     @property
     def _current_broker(self) -> str:
