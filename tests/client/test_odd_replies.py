@@ -35,7 +35,7 @@ def test_server_whose_topics_never_fit_is_not_asked_forever():
 
 
 def test_list_of_servers_that_is_no_list_is_empty():
-    assert read_list("s1 s2") == []
+    assert read_list(7) == []
 
 
 def test_error_for_an_unknown_server_names_the_live_ones():
