@@ -9,6 +9,7 @@ from coreto.client.chat import NetworkChat, ask_reference
 from coreto.client.client import Client
 from coreto.client.errors import RefusedError, UnreachableError
 from coreto.client.inbox import ChannelChange, Received
+from coreto.wire.name_codes import new_code
 from tests.support.waiting import wait_until
 
 SECONDS = 10.0
@@ -165,3 +166,15 @@ def test_search_goes_on_where_a_server_has_stopped_until_it_reaches_the_oldest_m
     found = chat.search(user, "needle", places=[channel], progress=shares.append)
     assert [(one.seq, one.message) for one in found] == [(1, "needle")]
     assert shares, "one reply was enough, so this test shows nothing"
+
+
+def test_protected_name_has_only_its_own_code(chat, fresh):
+    user, code = fresh("ana"), new_code()
+    chat.ask("protect", user=user, name_code=code)
+    assert chat.is_protected(user)
+    assert [chat.has_code(user, one) for one in (code, new_code())] == [True, False]
+
+
+def test_client_at_the_broker_has_no_entrance_and_its_clock_follows_the_replies(chat, fresh):
+    reply = chat.login(fresh("ana"))
+    assert (chat.entrance, chat.lamport >= reply["clock"]) == ("", True)

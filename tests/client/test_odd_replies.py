@@ -6,6 +6,7 @@ import pytest
 
 from coreto.client.bot import Bot
 from coreto.client.errors import ClientError, ProtocolError, RefusedError, TimedOutError
+from coreto.client.name_codes import Codes
 from coreto.client.paging import Pager
 from coreto.client.reference_list import ListedServer, find, read_list
 from coreto.client.refusals import read_page
@@ -63,3 +64,9 @@ def test_bot_that_is_refused_at_its_start_ends_with_the_refusal(method):
     with pytest.raises(RefusedError) as caught:
         bot.run()
     assert (caught.value.rule, bot.sent) == ("class_closed", 0)
+
+
+def test_codes_accept_a_name_that_the_servers_will_refuse():
+    codes = Codes()
+    codes.keep("", "secret")
+    assert (codes.of(""), "secret" in codes, "other" in codes) == ("secret", True, False)

@@ -3,7 +3,7 @@
 import pytest
 import zmq
 
-from coreto.net.owner_secret import OwnerSecret
+from coreto.net.owner_secret import OWNER_ID_PREFIX, OwnerSecret
 from coreto.net.security import PEER_PORT_STEP, ClusterKey, KeyCodeError, inner_address, is_network_address, read_code
 from coreto.net.sockets import AddressError, connected_socket, inner_socket
 from tests.support.intruders import INTRUDERS, intruder, try_to_send
@@ -122,3 +122,10 @@ def test_missing_or_forged_proof_of_the_owners_secret_is_rejected():
     forged = OwnerSecret(b"o" * 32).new_peer_id(HERE)
     for name in (b"", b"peer", b"peer" + bytes(32), b"x" * 36, forged):
         assert not OwnerSecret(b"s" * 32).is_valid_peer_id(name, [HERE])
+
+
+def test_owners_secret_is_not_printed_and_knows_only_its_own_routing_ids():
+    owner = OwnerSecret(b"s" * 32)
+    mine = owner.new_routing_id("pc")
+    assert repr(owner) == "OwnerSecret()"
+    assert [owner.machine_of(one) for one in (mine, mine.removeprefix(OWNER_ID_PREFIX))] == ["pc", None]

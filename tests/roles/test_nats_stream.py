@@ -1,9 +1,12 @@
 """The thread that talks to NATS."""
 
 import pytest
+from nats.errors import Error, MaxPayloadError
+from nats.js.errors import APIError
 
 from coreto.core.consensus.stream import Bookmark
 from coreto.net.worker import Worker
+from coreto.roles import nats_api
 from coreto.roles.nats_stream import StreamLink
 from tests.support.waiting import wait_until
 
@@ -38,3 +41,18 @@ def test_unexpected_error_in_a_task_ends_the_server(context, monkeypatch, task):
         reader.join()
     assert isinstance(reader.failure, ZeroDivisionError)
     assert reader.has_closed
+
+
+@pytest.mark.parametrize(
+    ("error", "said_separately", "reason"),
+    [
+        (TimeoutError(), Error("nats: permissions violation for publish"), "permissions violation for publish"),
+        (APIError(err_code=10047, description="insufficient storage"), None, "insufficient storage"),
+        (MaxPayloadError(), None, "maximum payload exceeded"),
+    ],
+)
+def test_request_that_nats_refuses_is_explained_in_its_own_words(error, said_separately, reason):
+    errors = nats_api.LatestError()
+    errors.latest = said_separately
+    sentence = nats_api.explain_failed_request("coreto-c1", error, errors)
+    assert (sentence.code, sentence.fields) == ("stream_refused", {"reason": reason})

@@ -2,6 +2,7 @@
 
 import queue
 import sqlite3
+import sys
 import threading
 from contextlib import closing
 
@@ -9,13 +10,15 @@ import msgpack
 import pytest
 import zmq
 
+from coreto.core.chat.checksums import WrongTablesError
 from coreto.core.consensus.bootstrap import JOIN_TIMEOUT
-from coreto.journal.events import Halted
+from coreto.journal.events import Halted, LogDamaged, TablesDiscarded
 from coreto.net.role_commands import HostChanged, encode_command
 from coreto.net.sockets import bound_socket, receive_all
 from coreto.roles.reference import ReferenceRole
 from coreto.roles.role import HaltError, Shared
 from coreto.roles.server import ServerAddresses, ServerRole
+from coreto.roles.server_phases import Serving
 from coreto.store.database import StoreError
 from coreto.store.server import FILE_NAME, ServerStore
 from coreto.texts import Catalogue
@@ -231,11 +234,12 @@ def test_new_server_waits_for_the_reference_once_it_reaches_the_broker(make, lau
     wait_until(lambda: role.status == {}, "it has lost the broker too")
 
 
-def damage_log(folder, *voters):
+def damage_log(folder, *voters, first=5):
+    """Store three rows, and damage the one that begins at `first`; by default, the last."""
     with closing(bootstrapped_store(folder, *voters)) as store:
-        store.persist(logged(*batches(2)))
+        store.persist(logged(*batches(2, 2, 2)))
     with closing(sqlite3.connect(folder / FILE_NAME)) as connection, connection:
-        connection.execute("UPDATE log SET chain = chain + 1")
+        connection.execute("UPDATE log SET chain = chain + 1 WHERE first = ?", (first,))
 
 
 def test_server_that_repairs_its_log_asks_for_copies_from_its_new_address(context, launch, tmp_path):
@@ -263,3 +267,33 @@ def test_only_server_with_a_damaged_log_halts(launch, make, tmp_path):
     damage_log(tmp_path / "s1", "s1")
     with pytest.raises(HaltError, match="damaged"):
         launch(make(born=False))
+
+
+def has_reported(events, kind):
+    return any(isinstance(events.get(), kind) for _event in range(events.qsize()))
+
+
+def test_damage_that_is_found_while_serving_begins_a_repair(launch, make, tmp_path, events):
+    damage_log(tmp_path / "s1", "s1", "s2", first=1)
+    role = launch(make(born=False))
+    wait_until(lambda: has_reported(events, LogDamaged), "the repair begins")
+    assert role.failure is None
+
+
+def test_tables_that_turn_out_wrong_while_serving_are_built_again(peer, events, monkeypatch):
+    def fail_once(*_arguments):
+        monkeypatch.undo()
+        raise WrongTablesError("damaged", "messages")
+
+    store_a_message(peer)
+    monkeypatch.setattr(Serving, "turn", fail_once)
+    wait_until(lambda: has_reported(events, TablesDiscarded), "they are discarded")
+    wait_until(lambda: peer.ask("status").get("role") == "coordinator", "it coordinates again")
+    assert [row["message"] for row in peer.ask("history", channel="geral")["messages"]] == ["oi"]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs a second loopback address")
+def test_server_listens_at_the_new_address_of_its_computer(peer, server, connect):
+    server.send_command(encode_command(HostChanged("127.0.0.1", "127.0.0.2")))
+    wait_until(lambda: "127.0.0.2" in server.address, "it has moved")
+    assert connect(server.address).ask("status")["name"] == "s1"

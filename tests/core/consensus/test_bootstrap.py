@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coreto.core.consensus.bootstrap import ANNOUNCEMENT_REPEATS, RETRY_INTERVAL, ClusterBootstrap
+from coreto.core.consensus.bootstrap import ANNOUNCEMENT_REPEATS, RETRY_INTERVAL, ClusterBootstrap, ClusterDiscovery
 from coreto.wire.log import Config, Voter
 from coreto.wire.services import RankRequest
 
@@ -113,3 +113,13 @@ def test_server_that_expects_a_different_number_of_founders_is_ignored():
     (one,), (other,) = blank("a", 2), blank("b", 3)
     converse([one, other])
     assert (one.config, other.config) == (None, None)
+
+
+@pytest.mark.parametrize("wrong", [{"cluster": ""}, {"cluster": 7}, {"genesis": 7}])
+def test_newcomer_ignores_a_list_of_members_without_cluster_or_founders(wrong):
+    members = {"cluster": "c1", "genesis": [["r-a", "a"]]}
+    discovery = ClusterDiscovery(0.0)
+    discovery.on_members(members | wrong)
+    assert discovery.initial_config is None
+    discovery.on_members(members)
+    assert discovery.cluster == "c1"

@@ -7,7 +7,7 @@ from coreto.core.server.admin_requests import CHANGES_MAX
 from coreto.core.settings import DEFAULTS
 from coreto.wire.envelope import read_reply
 from coreto.wire.log import POSITION_ZERO, Noop, make_batch
-from coreto.wire.peer import Append, StaleEpoch
+from coreto.wire.peer import Append, Forward, StaleEpoch
 from coreto.wire.services import TEACHER
 from tests.core.consensus.coordinator import Coordinator
 from tests.support.machines import ROUTE, Server, entry, epoch, from_peer, request
@@ -195,3 +195,13 @@ def test_sender_without_the_cluster_key_can_set_a_clock_only_near_the_true_time(
 def test_sender_with_the_cluster_key_can_set_a_clock_to_any_time(lead):
     answer, moved = set_clock(lead, trusted=True, adjust=-86_400.0)
     assert (answer["status"], moved) == ("OK", -86_400)
+
+
+def test_follower_forwards_the_change_of_a_teacher_without_the_key():
+    follower = Server("b", VOTERS)
+    append = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
+    follower.hear(from_peer("c", append))
+    change = request("promote", name="x", level="linear")
+    follower.node.on_request(ROUTE, change, follower.time.now, trusted=False, source=TEACHER)
+    follower.turn()
+    assert ([to for to, _forward in follower.said(Forward)], told(follower)) == (["c"], [])

@@ -3,9 +3,19 @@
 import pytest
 
 from coreto.core.consensus.replica import Role
+from coreto.texts import Catalogue
 from coreto.wire.broker_messages import RegisterSession, WorkItem
 from coreto.wire.envelope import read
-from coreto.wire.log import POSITION_ZERO, ChannelCommand, Command, ModerateCommand, Noop, RequestKey, make_batch
+from coreto.wire.log import (
+    ERASED,
+    POSITION_ZERO,
+    ChannelCommand,
+    Command,
+    ModerateCommand,
+    Noop,
+    RequestKey,
+    make_batch,
+)
 from coreto.wire.peer import Append, StaleEpoch
 from coreto.wire.publication import read_publication
 from tests.core.server.chatting import Town
@@ -177,3 +187,10 @@ def test_topic_that_is_hidden_in_the_same_commit_is_not_published():
     town.tell("moderate", action="hide", user="bia")
     town.sync()
     assert [item.user for item in messages(town)] == ["ana"]
+
+
+def test_erased_message_is_published_as_a_note():
+    server = follower(0, 4, 4, then=[Command("publish", RequestKey(2, 3, 1), "", "ana", "geral", f"{ERASED}5")])
+    take_over(server)
+    ((_topic, _seq, text),) = texts(server)
+    assert text == Catalogue("en").sentence("message_erased")

@@ -333,3 +333,9 @@ def test_session_that_is_asked_for_twice_before_its_commit_is_logged_once(b):
     last = b.node.log.last.index
     b.from_broker(RegisterSession(nonce="y.1"), RegisterSession(nonce="y.1"))
     assert b.node.log.last.index == last + 1
+
+
+def test_write_whose_time_is_up_before_it_is_proposed_stays_out_of_the_log(b):
+    last = b.node.log.last.index
+    b.work(1, request("login", user="ana"), RequestKey(2, 1, 1), left_ms=0)
+    assert (len(b.answers()), b.node.log.last.index) == (1, last)
