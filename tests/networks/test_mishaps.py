@@ -1,12 +1,16 @@
 """A few generated labs, and the shortened sequences that once failed. `scripts/mishaps` runs more."""
 
+import re
 import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from babel.messages.pofile import read_po
 
+from tests.networks.mishaps.advice import ADVICE
 from tests.networks.mishaps.campaign import ISOLATED, QUICK_STEP, Outcome, generate, replay, shorten
+from tests.support.advice import CATALOGUE
 from tests.support.repetitions import repetitions
 from tests.support.tools import missing
 
@@ -31,6 +35,12 @@ def test_lab_keeps_its_promises_through_mishaps(tmp_path):
     if reports := [outcome.report() for outcome in outcomes if outcome.promise]:
         pytest.fail("\n\n".join(reports))
     assert all(outcome.counts["(histories checked)"] for outcome in outcomes)
+
+
+def test_each_advice_that_the_generator_needs_is_in_a_message():
+    with CATALOGUE.open("rb") as file:
+        messages = "\n".join(message.id for message in read_po(file))
+    assert [pattern for pattern in ADVICE if not re.search(pattern, messages)] == []
 
 
 def test_failure_is_shortened_to_the_steps_that_break_the_same_promise():
