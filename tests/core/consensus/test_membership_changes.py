@@ -149,6 +149,13 @@ def test_new_coordinator_does_not_count_on_a_voter_that_has_never_answered_it():
     assert ask(server, "remove", "b") == {}, "proposed, and answered after the commit"
 
 
+def test_new_coordinator_reports_a_voter_as_promoted_only_if_that_has_answered_it():
+    server = Server("c", VOTERS)
+    establish(server, "a")
+    assert ask(server, "promote", "a")["status"] == "OK"
+    assert ask(server, "promote", "b").get("rule") == "learner_unknown"
+
+
 def test_coordinator_tells_how_long_each_voter_and_learner_has_been_silent(lead):
     lead.learn("x")
     lead.alive = {"a", "b"}

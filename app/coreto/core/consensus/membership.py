@@ -250,8 +250,12 @@ class Membership:
             index = self._uncommitted_change_index(name)
             if index:
                 return index
-        has_live_namesake = not self._active_peers(now).isdisjoint(namesakes) or self._identity.replica in namesakes
-        if has_live_namesake:
+        if self._identity.replica in namesakes:
+            return 0
+        if active_namesakes := self._active_peers(now).intersection(namesakes):
+            # A new coordinator counts every peer as active at first, even one that is down.
+            if not any(map(self._has_replied, active_namesakes)):
+                raise RefusalError("learner_unknown", name=name)
             return 0
         replica = self._live_learner(name, now)
         if not replica:
@@ -495,6 +499,10 @@ class Membership:
     def _active_peers(self, now: float) -> set[str]:
         coordinator_state = self._replica.coordinator_state
         return coordinator_state.check_quorum.recently_active(now) if coordinator_state else set()
+
+    def _has_replied(self, peer: str) -> bool:
+        coordinator_state = self._replica.coordinator_state
+        return coordinator_state is not None and coordinator_state.has_replied(peer)
 
     def _answering_peers(self, now: float) -> set[str]:
         """Return the active peers that have really answered us.
