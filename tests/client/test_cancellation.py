@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import zmq
 
-from coreto.client import Client, GivenUpError
+from coreto.client import Client, GivenUpError, reference_list
 from coreto.client.chat import ask_reference
 from coreto.client.direct_requests import ask_direct
 from coreto.client.errors import new_cancel_token
@@ -100,3 +100,9 @@ def test_stop_of_the_program_reaches_only_its_own_waits(monkeypatch):
     cancellation.sleep(0)
     with pytest.raises(stop_request.StopRequested):
         stop_request.wait()
+
+
+def test_bug_in_the_request_to_one_of_several_servers_reaches_the_caller(context, monkeypatch):
+    monkeypatch.setattr(reference_list, "ask_direct", lambda *_arguments, **_options: 1 / 0)
+    with pytest.raises(ZeroDivisionError):
+        reference_list.ask_each(context, [reference_list.ListedServer("s1", 1, "", coordinator=False)], "status")

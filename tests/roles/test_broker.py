@@ -10,6 +10,7 @@ import zmq
 from coreto.journal.events import BrokerOpened, ServerLost
 from coreto.journal.traffic_events import Received
 from coreto.net.owner_secret import BROKER, OwnerSecret
+from coreto.net.role_commands import RecordMessages, encode_command
 from coreto.net.sockets import AddressError, connected_socket
 from coreto.roles.broker import BrokerRole
 from coreto.roles.role import Shared
@@ -267,3 +268,12 @@ def test_busy_port_raises_an_error_at_the_start(context, broker, addresses):
     second = BrokerRole(Shared(context, Catalogue("en")), ["inproc://other"], [addresses[1]])
     with pytest.raises(AddressError, match="--backend"):
         second.start()
+
+
+def test_running_broker_begins_to_record_messages_on_command(broker, client, server, events):
+    def is_recorded():
+        client.send(b"", msgpack.packb({"service": "login", "data": {"user": "bia"}}))
+        return any(isinstance(events.get(), Received) for _event in range(events.qsize()))
+
+    broker.send_command(encode_command(RecordMessages()))
+    wait_until(is_recorded, "a request is in the journal")

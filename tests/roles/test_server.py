@@ -20,6 +20,7 @@ from coreto.roles.role import HaltError, Shared
 from coreto.roles.server import ServerAddresses, ServerRole
 from coreto.roles.server_phases import Serving
 from coreto.store.database import StoreError
+from coreto.store.log import TAIL_ROWS
 from coreto.store.server import FILE_NAME, ServerStore
 from coreto.texts import Catalogue
 from coreto.views.event_descriptions import describe_event
@@ -35,6 +36,8 @@ from tests.support.waiting import wait_until
 ANY_PORT = "tcp://127.0.0.1:*"
 PEERS = {"s1": "inproc://peer/s1"}
 SECONDS = 5.0
+ROWS = 2 * TAIL_ROWS
+"""More than a server verifies before it starts."""
 
 
 @pytest.fixture
@@ -46,7 +49,7 @@ def events():
 def make(context, tmp_path, events):
     """Creates a server with the folder of this test; no other role is necessary."""
 
-    def made(born=True, broker="inproc://backend"):
+    def made(born=True, broker="inproc://backend", **more):
         addresses = ServerAddresses(
             bind=["inproc://peer/s1", ANY_PORT],
             advertise=ANY_PORT,
@@ -54,6 +57,7 @@ def make(context, tmp_path, events):
             broker=broker,
             proxy="inproc://xsub",
             peers=PEERS,
+            **more,
         )
         shared = Shared(context, Catalogue("en"), events.put)
         return ServerRole("s1", shared, addresses, tmp_path / "s1", bootstrap_record() if born else None)
@@ -234,10 +238,10 @@ def test_new_server_waits_for_the_reference_once_it_reaches_the_broker(make, lau
     wait_until(lambda: role.status == {}, "it has lost the broker too")
 
 
-def damage_log(folder, *voters, first=5):
-    """Store three rows, and damage the one that begins at `first`; by default, the last."""
+def damage_log(folder, *voters, first=ROWS):
+    """Store a log, and damage the row that begins at `first`; by default, the last."""
     with closing(bootstrapped_store(folder, *voters)) as store:
-        store.persist(logged(*batches(2, 2, 2)))
+        store.persist(logged(*batches(*[1] * ROWS)))
     with closing(sqlite3.connect(folder / FILE_NAME)) as connection, connection:
         connection.execute("UPDATE log SET chain = chain + 1 WHERE first = ?", (first,))
 
@@ -297,3 +301,11 @@ def test_server_listens_at_the_new_address_of_its_computer(peer, server, connect
     server.send_command(encode_command(HostChanged("127.0.0.1", "127.0.0.2")))
     wait_until(lambda: "127.0.0.2" in server.address, "it has moved")
     assert connect(server.address).ask("status")["name"] == "s1"
+
+
+def test_server_whose_log_is_on_its_disk_does_not_start_on_a_stream(launch, make, tmp_path):
+    with closing(bootstrapped_store(tmp_path / "s1")) as store:
+        store.persist(logged(*batches(1)))
+    with pytest.raises(HaltError) as caught:
+        launch(make(born=False, stream=("nats://127.0.0.1:1",)))
+    assert caught.value.reason.code == "log_on_disk"

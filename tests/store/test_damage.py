@@ -8,6 +8,7 @@ import pytest
 from coreto.core.interfaces import DamageError
 from coreto.store.damage import end_checksum
 from coreto.store.server import FILE_NAME, ServerStore
+from coreto.wire.log import make_batch
 from tests.support.logs import after, batches, bootstrapped_store, config_entry, entry, logged
 
 
@@ -104,3 +105,14 @@ def test_intact_last_row_that_is_not_the_one_that_was_written_is_damage(folder):
         connection.execute("UPDATE log_end SET chain = 7, checksum = ?", (end_checksum(5, 7),))
     with closing(ServerStore(folder)) as store:
         assert [(found.first, found.last, found.chain) for found in store.log.damages()] == [(4, 5, 7)]
+
+
+def test_damaged_ranges_that_touch_are_one(tmp_path):
+    """The second row ends the damage of the first, and is then itself in doubt, because the third does not fit it."""
+    one, two, _three = batches(1, 1, 1)
+    stranger = make_batch(3, two.epoch, [entry("other")], two.chain ^ 1)
+    with closing(bootstrapped_store(tmp_path)) as store:
+        store.persist(logged(one, two, stranger))
+    damage(tmp_path, 1, "body", flip(0))
+    with closing(ServerStore(tmp_path)) as store:
+        assert [(found.first, found.last) for found in store.log.damages()] == [(1, 3)]

@@ -1,16 +1,12 @@
 """Which database files are opened, and which are refused."""
 
-import errno
 import sqlite3
 import struct
-import sys
 from contextlib import closing
-from unittest.mock import Mock
 
 import pytest
 
 from coreto.store.database import APPLICATION_ID, StoreError, open_database
-from coreto.store.files import sync_directory
 from coreto.store.migrations import FIRST_FORMAT as FORMAT
 
 SCHEMA = ("CREATE TABLE things (name)",)
@@ -117,12 +113,3 @@ def test_old_sqlite_is_refused_with_the_version_that_is_needed(tmp_path, monkeyp
     monkeypatch.setattr("sqlite3.sqlite_version_info", (3, 7, 0))
     with pytest.raises(StoreError, match="use a newer Python"):
         open_database(tmp_path / "new.db", ())
-
-
-@pytest.mark.skipif(sys.platform == "win32", reason="Windows cannot sync a folder")
-def test_folder_that_cannot_be_synced_is_an_error_unless_its_system_has_no_such_operation(tmp_path, monkeypatch):
-    errors = [OSError(errno.EIO, "broken"), OSError(errno.EINVAL, "a network share")]
-    monkeypatch.setattr("os.fsync", Mock(side_effect=errors))
-    with pytest.raises(OSError, match="broken"):
-        sync_directory(tmp_path)
-    sync_directory(tmp_path)

@@ -1,13 +1,16 @@
 """The teacher closes a class, slows it down, mutes people and hides messages."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from coreto.core.chat import moderation
+from coreto.core.server import teacher_decisions
 from coreto.wire.broker_messages import RegisterSession
 from coreto.wire.log import RequestKey
 from coreto.wire.services import TEACHER
 from tests.core.chat.classes import ANAS, BIAS, OI, Class
-from tests.support.machines import Server, request
+from tests.support.machines import Server, position, request
 
 
 @pytest.fixture
@@ -221,3 +224,12 @@ def test_copy_of_a_stored_message_gets_its_outcome_although_the_user_is_muted_si
     assert room.write("ana") == "muted"
     room.work(1, request("publish", user="ana", **OI), key)
     assert ([answer.code for answer in room.answers()], room.texts()) == (["ok", "ok"], ["oi"])
+
+
+def test_new_coordinator_applies_a_log_that_is_too_long_to_inspect_before_it_admits_a_write(monkeypatch):
+    monkeypatch.setattr(teacher_decisions, "INSPECTED_MAX", 1)
+    log, chat = SimpleNamespace(last=position(1, 9)), SimpleNamespace(applied=2)
+    decisions = teacher_decisions.TeacherDecisions(SimpleNamespace(noop_position=log.last), log, chat)
+    assert not decisions.are_applied()
+    chat.applied = 9
+    assert decisions.are_applied()
