@@ -124,3 +124,8 @@ def test_reply_that_is_no_message_is_a_protocol_error(context):
         echo.send(b"World")
         with pytest.raises(ProtocolError, match="does not use Coreto's protocol"):
             answer.result()
+
+
+def test_address_whose_port_for_the_key_cannot_exist_is_explained(context, key):
+    with pytest.raises(UnreachableError, match=r"port of tcp://127\.0\.0\.1:65535 is too high"):
+        ask_direct(context, "tcp://127.0.0.1:65535", "clock", key=key)

@@ -20,7 +20,7 @@ from coreto.client.refusals import error_text_of
 from coreto.core.client.round_trips import TRIPS_TO_CONNECT
 from coreto.net import cancellation
 from coreto.net.request_frames import DELIMITER
-from coreto.net.security import ClusterKey, inner_address, is_network_address
+from coreto.net.security import PEER_PORT_STEP, ClusterKey, inner_address, is_network_address
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket, wait_for_message
 from coreto.texts import _
 from coreto.wire.codec import UndecodableError
@@ -163,8 +163,14 @@ def _address_for_key(address: str, key: ClusterKey | None) -> str:
     """Return the address of the port for peers if there is a key, or else `address` itself."""
     try:
         return inner_address(address, key)
-    except ValueError as error:
-        raise UnreachableError(str(error), "refused") from None
+    except ValueError:
+        error_text = _(
+            "The port of {address} is too high, because the cluster key is used {step} ports above it: give that "
+            "server a lower port.",
+            address=address,
+            step=PEER_PORT_STEP,
+        )
+        raise UnreachableError(error_text, "refused") from None
 
 
 def _monitored_socket(
