@@ -12,6 +12,7 @@ from coreto.client import Client, RefusedError, TimedOutError, UnreachableError
 from coreto.client import connections as lines_module
 from coreto.client.connections import ConnectionConfig, Connections
 from coreto.client.directory import Directory
+from coreto.client.errors import ArgumentError
 from coreto.core.lamport import Lamport
 from coreto.core.settings import Settings
 from coreto.net.sockets import bind, bound_socket
@@ -255,3 +256,38 @@ def test_owner_takes_back_a_name_that_was_given_to_another_device_and_tries_agai
             broker.answer(route, **answer)
         assert result.result(SECONDS)["status"] == "sucesso"
     assert asked == [(service, "ana", "mine") for service in ("login", "protect", "login")]
+
+
+PATIENT = Settings(client_attempt=SECONDS, client_deadline=SECONDS)
+
+
+def test_unknown_outcome_without_a_sentence_is_a_timeout(context, broker):
+    with ThreadPoolExecutor(1) as executor, Client(INSIDE, context=context, settings=PATIENT) as client:
+        result = executor.submit(client.login, "ana")
+        broker.answer(broker.next()[0], status="erro", code="unknown", final=True)
+        with pytest.raises(TimedOutError, match=INSIDE) as caught:
+            result.result(SECONDS)
+    assert caught.value.code == "unknown"
+
+
+def test_user_is_warned_of_more_ignored_names_than_the_servers_read(context, broker, caplog):
+    with ThreadPoolExecutor(1) as executor, Client(INSIDE, context=context, settings=PATIENT) as client:
+        executor.submit(client.places, "ana", ignored=[f"bot{number}" for number in range(101)])
+        broker.next()
+    assert caplog.messages == ["Only the first 100 names in `ignored` are ignored."]
+
+
+def test_address_that_only_zeromq_refuses_is_a_bad_argument():
+    with Client("ipc://" + "long" * 100) as client, pytest.raises(ArgumentError, match="ipc://long"):
+        client.users()
+
+
+def test_malformed_address_of_a_moved_broker_gives_way_to_the_first_one(context):
+    directory = Directory()
+    directory.moved_roles = {"broker": "tcp://no port"}
+    config = ConnectionConfig(free_address(), "", "broker", "float", directory)
+    with closing(Connections(context, config, QUICK, Lamport())) as connections:
+        opened = []
+        connections.on_opened = opened.append
+        connections.open(0.0)
+        assert [connection.address for connection in opened] == [config.broker]

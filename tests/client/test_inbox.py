@@ -282,3 +282,30 @@ def test_publication_in_one_frame_is_received(world, encode):
     world.proxy.send(b"geral " + encode({"user": "bia", "message": "oi", "timestamp": 1.5, "clock": 7}))
     assert world.numbers(1) == [("geral", 0)]
     assert (world.got[0].message, world.got[0].confirmed) == ("oi", False)
+
+
+def test_reply_to_a_fetch_that_was_forgotten_is_ignored(world, monkeypatch):
+    def next_route():
+        wait_until(lambda: world.broker.poll(0), "a fetch")
+        return world.broker.recv_multipart()[:-1]
+
+    def answer(route, text):
+        page = {"messages": [row(1) | {"message": text}]}
+        world.broker.send_multipart([*route, msgpack.packb({"service": "history", "data": page})])
+
+    def has_message():
+        world.got += world.inbox.received()
+        if not world.got and world.broker.poll(0):
+            answer(next_route(), "in time")
+        return world.got
+
+    monkeypatch.setattr("coreto.client.inbox.PENDING_FETCHES_MAX", 1)
+    world.inbox.follow("geral", direct=False, after=0)
+    forgotten = next_route()
+    world.inbox.leave("geral")
+    world.inbox.follow("geral", direct=False, after=0)
+    newer = next_route()
+    answer(forgotten, "late")
+    answer(newer, "in time")
+    wait_until(has_message, "the message arrives")
+    assert world.got[0].message == "in time"

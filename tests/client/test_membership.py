@@ -188,3 +188,26 @@ def test_reference_that_lists_no_addresses_is_named_as_the_cause(context):
 @pytest.mark.parametrize(("voters", "failures"), [((3,), 0), ((2, 1), 0), ((1, 1, 1), 1), ((1, 1, 1, 1, 1), 2)])
 def test_computers_that_may_fail_are_counted_for_the_worst_case(voters, failures):
     assert membership.may_fail({f"pc{number}": ["s"] * count for number, count in enumerate(voters)}) == failures
+
+
+def test_change_is_requested_although_the_coordinator_does_not_say_who_is_silent(monkeypatch):
+    asked = []
+
+    def ask_direct(_context, _address, service, **_data):
+        asked.append(service)
+        if service == "status":
+            raise UnreachableError("gone", "silence")
+        return SimpleNamespace(data=MEMBERS)
+
+    monkeypatch.setattr(membership, "ask_direct", ask_direct)
+    monkeypatch.setattr(membership, "time", SimpleNamespace(monotonic=lambda: 0.0))
+    Membership(None, lambda: [listed("s2", 2, NOWHERE, coordinator=True)]).promote("s4")
+    assert asked == ["members", "status", "promote"]
+
+
+def test_running_server_is_not_called_unknown_while_nobody_coordinates(monkeypatch):
+    without_coordinator = SimpleNamespace(data=MEMBERS | {"coordinator": "", "learners": []})
+    monkeypatch.setattr(membership, "ask_direct", lambda *_arguments, **_data: without_coordinator)
+    with pytest.raises(RefusedError) as caught:
+        Membership(None, lambda: [listed("s4", 4, NOWHERE)]).find("s4")
+    assert caught.value.code == "no_coordinator"

@@ -1,16 +1,22 @@
 """Replies that another person's server may send, and refusals in the middle of a longer task."""
 
+from contextlib import nullcontext
 from types import SimpleNamespace
 
 import pytest
 
+from coreto.client import admin, clocks
 from coreto.client.bot import Bot
+from coreto.client.chat import NetworkChat
+from coreto.client.direct_requests import Answer
+from coreto.client.directory import Directory
 from coreto.client.errors import ClientError, ProtocolError, RefusedError, TimedOutError
 from coreto.client.name_codes import Codes
 from coreto.client.paging import Pager
-from coreto.client.reference_list import ListedServer, find, read_list
+from coreto.client.reference_list import ListedServer, ServerAnswer, find, read_list
 from coreto.client.refusals import read_page
 from coreto.wire.limits import LIST_BYTES_MAX
+from coreto.wire.server_list import ServerList
 
 
 def pager(reply):
@@ -70,3 +76,53 @@ def test_codes_accept_a_name_that_the_servers_will_refuse():
     codes = Codes()
     codes.keep("", "secret")
     assert (codes.of(""), "secret" in codes, "other" in codes) == ("secret", True, False)
+
+
+S1 = ListedServer("s1", 1, "inproc://s1", coordinator=False)
+
+
+def reply(**data):
+    return ServerAnswer(S1, Answer(data, sent_at=0.0, received_at=0.0))
+
+
+def test_reply_without_a_time_has_no_clock_offset():
+    assert reply(timestamp="noon").answer.clock_offset("timestamp") is None
+
+
+def test_servers_that_follow_different_coordinators_have_not_agreed(monkeypatch):
+    split = [reply(coordinator="s1", epoch=1), reply(coordinator="s2", epoch=2)]
+    rounds = iter([split, [], [reply(coordinator="s2", epoch=2)] * 2])
+    monkeypatch.setattr(admin, "ask_each", lambda *_arguments: next(rounds))
+    outcome = admin.request_election(None, [S1])
+    assert (outcome.before, outcome.after) == (None, ("s2", 2))
+
+
+def test_server_of_another_cluster_at_a_known_address_is_not_listed(monkeypatch):
+    theirs = {"cluster": "theirs", "coordinator": "s1", "servers": {"s1": S1.address}}
+    ours = ServerList("ours", "s1", {"s1": S1.address})
+    directory = Directory(ours)
+    monkeypatch.setattr(directory, "_ask_status", lambda *_arguments: [reply(name="s1", rank=1, entrances=theirs)])
+    assert (directory.ask_servers(None), directory.latest) == ([], ours)
+
+
+def test_refusal_for_another_reason_does_not_say_that_a_code_is_wrong():
+    def refuse(*_arguments, **_data):
+        raise RefusedError("slow down", "busy", "too_fast")
+
+    with pytest.raises(RefusedError, match="slow down"):
+        NetworkChat.has_code(SimpleNamespace(background=SimpleNamespace(ask=refuse)), "ana", "code")
+
+
+@pytest.mark.parametrize(
+    ("rule", "key", "is_set"),
+    [("clock_far", "key", True), ("class_closed", "key", True), ("clock_far", None, False), ("other", "key", False)],
+)
+def test_clock_that_only_the_teacher_may_set_is_set_with_the_key(monkeypatch, rule, key, is_set):
+    def ask_direct(*_arguments, time, key=None, **_options):
+        if key is None:
+            raise RefusedError("no", "refused", rule)
+        return reply(time=time).answer
+
+    monkeypatch.setattr(clocks, "ask_direct", ask_direct)
+    with nullcontext() if is_set else pytest.raises(RefusedError):
+        assert clocks.set_clock_of(None, [S1], "s1", 7.0, key) == (S1, 7.0)

@@ -71,5 +71,18 @@ def test_oldest_messages_arrive_after_the_pause_with_their_sender(context, launc
     assert worker.heard == [("127.0.0.1", number) for number in (*kept, 999)]
 
 
+def test_connection_with_a_whole_message_in_the_backlog_is_no_suspect(context):
+    with context.socket(zmq.PULL) as socket, context.socket(zmq.PUSH) as client:
+        client.connect(f"tcp://127.0.0.1:{socket.bind_to_random_port('tcp://127.0.0.1')}")
+        client.send(b"first")
+        client.send(b"second")
+        kept = backlog.Backlog(socket, None)
+        wait_until(lambda: socket.poll(0), "the first message arrives")
+        suspects = {backlog.connection_of(socket.recv(copy=False)), 9999}
+        wait_until(lambda: socket.poll(0), "the second message arrives")
+        kept.fill()
+        assert (kept.pop_messages(10, suspects), suspects) == ([[b"second"]], {9999})
+
+
 if __name__ == "__main__":
     flood_and_leave()

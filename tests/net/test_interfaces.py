@@ -96,3 +96,19 @@ def test_answers_of_windows(monkeypatch, kind, flags, status, expected):
     row = bytes(IfRow(type=kind, flags=flags, oper_status=status))
     monkeypatch.setattr(interfaces, "_get_if_entry", lambda _index: row)
     assert (len(row), interfaces._describe_on_windows("x", 1)[1:]) == (interfaces._IF_ROW2_BYTES, expected)
+
+
+def forbidden(*_arguments):
+    raise PermissionError
+
+
+def test_sandbox_that_hides_the_interfaces_leaves_none(monkeypatch):
+    monkeypatch.setattr("ifaddr.get_adapters", forbidden)
+    assert interfaces.list_interfaces() == {}
+
+
+def test_interface_that_cannot_be_described_is_still_listed(monkeypatch):
+    for system in ("linux", "macos", "windows"):
+        monkeypatch.setattr(interfaces, f"_describe_on_{system}", forbidden)
+    loopback = interfaces.list_interfaces()["127.0.0.1"]
+    assert loopback == Interface(loopback.name)

@@ -4,7 +4,15 @@ import pytest
 import zmq
 
 from coreto.net.owner_secret import OWNER_ID_PREFIX, OwnerSecret
-from coreto.net.security import PEER_PORT_STEP, ClusterKey, KeyCodeError, inner_address, is_network_address, read_code
+from coreto.net.security import (
+    PEER_PORT_STEP,
+    ClusterKey,
+    KeyCodeError,
+    inner_address,
+    is_network_address,
+    read_code,
+    trust_network,
+)
 from coreto.net.sockets import AddressError, connected_socket, inner_socket
 from tests.support.intruders import INTRUDERS, intruder, try_to_send
 
@@ -129,3 +137,14 @@ def test_owners_secret_is_not_printed_and_knows_only_its_own_routing_ids():
     mine = owner.new_routing_id("pc")
     assert repr(owner) == "OwnerSecret()"
     assert [owner.machine_of(one) for one in (mine, mine.removeprefix(OWNER_ID_PREFIX))] == ["pc", None]
+
+
+def test_internal_socket_needs_no_key_in_a_trusted_network(context, monkeypatch):
+    """Loopback stands for that network."""
+    monkeypatch.setattr("coreto.net.sockets.is_network_address", lambda _address: True)
+    monkeypatch.setattr("coreto.net.security._is_network_trusted", False)
+    with pytest.raises(AddressError, match="--join"):
+        inner_socket(context, zmq.ROUTER, [ANY_PORT], "--backend", None)
+    trust_network()
+    with inner_socket(context, zmq.ROUTER, [ANY_PORT], "--backend", None) as router:
+        assert router.last_endpoint.startswith(b"tcp://127.0.0.1:")

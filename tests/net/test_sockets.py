@@ -227,3 +227,8 @@ def test_unclosed_socket_does_not_prevent_the_program_from_exiting():
         end_context(context)
     forgotten.close()
     wait_until(lambda: context.closed, "the end of the context without the socket")
+
+
+def test_misuse_of_a_socket_is_not_taken_for_a_full_queue(context):
+    with context.socket(zmq.SUB) as subscriber, pytest.raises(zmq.ZMQError):
+        send(subscriber, [b"oi"])

@@ -61,3 +61,11 @@ def test_log_that_cannot_be_written_is_not_offered(log):
 def test_failure_that_the_system_caused_is_not_called_a_bug(log):
     failure = ThreadError("s1", PermissionError(13, "Permission denied", "notes"))
     assert "The system refused an operation (notes: Permission denied)" in str(failure)
+
+
+def test_log_that_cannot_be_renamed_prints_no_traceback(log, monkeypatch, capsys):
+    explain(ValueError())
+    monkeypatch.setattr(crash_log, "FILE_BYTES_MAX", 1)
+    log.with_name("crashes.log.1").mkdir()
+    assert "could not be saved" in str(explain(ValueError()))
+    assert capsys.readouterr().err == ""

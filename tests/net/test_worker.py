@@ -237,3 +237,17 @@ def test_command_to_a_busy_thread_is_carried_out_or_refused_aloud(context, monke
     assert [worker.next() for _ in range(11)][1:] == [("told", b"x")] * 10
     worker.stop()
     assert worker.join()
+
+
+def test_start_that_hangs_is_given_up(context, monkeypatch):
+    monkeypatch.setattr("coreto.net.worker.START_SECONDS", 0.0)
+    worker, released = Recorder(context), threading.Event()
+    monkeypatch.setattr(worker, "open", released.wait)
+    worker.begin()
+    try:
+        with pytest.raises(TimeoutError, match="recorder"):
+            worker.wait_ready()
+    finally:
+        released.set()
+        worker.stop()
+        wait_until(worker.join, "it ends")

@@ -1,5 +1,6 @@
 """The proxy on real sockets."""
 
+import sys
 from typing import Any
 
 import pytest
@@ -159,3 +160,14 @@ def test_publications_around_a_pause_are_each_reported_once(context, launch, mon
             heard(subscriber, count)
         wait_until(lambda: sum(event.count for event in events) >= sum(counts), "all publications are reported")
     assert sum(event.count for event in events) == sum(counts)
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows has no limit on open files")
+def test_subscriber_that_takes_one_of_the_last_files_is_reported(context, launch, monkeypatch):
+    monkeypatch.setattr("coreto.net.connection_limiter.is_reserved", lambda _descriptor, share: True)
+    address, reports = free_address(), []
+    role = make_proxy(context, ["inproc://xsub"], [address], None)
+    role.on_files_scarce = lambda: reports.append(True)
+    launch(role)
+    with connected_socket(context, zmq.SUB, address):
+        wait_until(lambda: reports, "the proxy reports it")

@@ -12,9 +12,13 @@ import zmq
 
 from coreto.core.chat.checksums import WrongTablesError
 from coreto.core.consensus.bootstrap import JOIN_TIMEOUT
+from coreto.core.interfaces import DamageError
 from coreto.journal.events import Halted, LogDamaged, TablesDiscarded
-from coreto.net.role_commands import HostChanged, encode_command
-from coreto.net.sockets import bound_socket, receive_all
+from coreto.journal.traffic_events import Received
+from coreto.net.owner_secret import OwnerSecret
+from coreto.net.role_commands import Follow, HostChanged, encode_command
+from coreto.net.sockets import bound_socket, connected_socket, receive_all
+from coreto.recording.traffic import CLIENTS, STREAM
 from coreto.roles.reference import ReferenceRole
 from coreto.roles.role import HaltError, Shared
 from coreto.roles.server import ServerAddresses, ServerRole
@@ -27,11 +31,14 @@ from coreto.views.event_descriptions import describe_event
 from coreto.wire.envelope import read_reply
 from coreto.wire.log import Epoch
 from coreto.wire.peer import Prepare, write_peer
+from tests.support.fake_nats import URLS, nats
 from tests.support.logs import batches, bootstrap_record, bootstrapped_store, logged
 from tests.support.plain import PlainClient
 from tests.support.raw import RawClient
 from tests.support.sockets import free_address
 from tests.support.waiting import wait_until
+
+__all__ = ["nats"]
 
 ANY_PORT = "tcp://127.0.0.1:*"
 PEERS = {"s1": "inproc://peer/s1"}
@@ -309,3 +316,70 @@ def test_server_whose_log_is_on_its_disk_does_not_start_on_a_stream(launch, make
     with pytest.raises(HaltError) as caught:
         launch(make(born=False, stream=("nats://127.0.0.1:1",)))
     assert caught.value.reason.code == "log_on_disk"
+
+
+def raise_in_next_turn(monkeypatch, error):
+    errors, turn = [error], Serving.turn
+
+    def fail_once(*arguments):
+        if errors:
+            raise errors.pop()
+        turn(*arguments)
+
+    monkeypatch.setattr(Serving, "turn", fail_once)
+
+
+def test_damage_that_no_repair_of_the_log_can_mend_halts_the_server(server, monkeypatch):
+    raise_in_next_turn(monkeypatch, DamageError(1, 1))
+    wait_until(lambda: server.failure, "it halts")
+    assert server.failure.reason.code == "file_damaged"
+
+
+def test_addresses_of_the_first_machine_outlast_a_rebuild_of_the_tables(peer, server, events, monkeypatch):
+    def roles():
+        return peer.ask("status", entrances=True).get("entrances", {}).get("roles")
+
+    server.send_command(b"no command")
+    server.send_command(encode_command(Follow("", {"proxy": "inproc://there"}, 0.0)))
+    wait_until(roles, "it follows")
+    raise_in_next_turn(monkeypatch, WrongTablesError("damaged", "messages"))
+    wait_until(lambda: has_reported(events, TablesDiscarded), "the tables are discarded")
+    wait_until(lambda: roles() == {"proxy": "inproc://there"}, "it names the same addresses")
+
+
+def has_received(events, peer, kind):
+    happened = [events.get() for _event in range(events.qsize())]
+    return any(isinstance(event, Received) and (event.peer, event.kind) == (peer, kind) for event in happened)
+
+
+def test_request_from_an_external_broker_is_in_a_detailed_journal(context, make, launch, events):
+    with bound_socket(context, zmq.DEALER, ["inproc://external"], "--backend") as broker:
+        role = make(broker_rep="inproc://external")
+        role.detailed = True
+        launch(role)
+        broker.send_multipart([b"", packed("users")])
+        wait_until(lambda: has_received(events, CLIENTS, "users"), "the request is recorded")
+
+
+def test_server_records_its_stream_and_keeps_one_connection_to_it(nats, make, launch, events, monkeypatch):
+    role = make(stream=URLS)
+    role.detailed = True
+    launch(role)
+    wait_until(lambda: has_received(events, STREAM, "append"), "a message of the stream is recorded")
+    raise_in_next_turn(monkeypatch, WrongTablesError("damaged", "messages"))
+    wait_until(lambda: [each.is_closed for each in nats.connections] == [True, False], "the connection is replaced")
+
+
+def test_peer_whose_proof_was_forgotten_is_still_accepted(context, make, launch, monkeypatch):
+    monkeypatch.setattr("coreto.roles.server_ports.PROVEN_MAX", 1)
+    owner, address = OwnerSecret(b"secret"), PEERS["s1"]
+    launch(make(owner=owner))
+    with (
+        connected_socket(context, zmq.DEALER, address, routing_id=owner.new_peer_id(address)) as first,
+        connected_socket(context, zmq.DEALER, address, routing_id=owner.new_peer_id(address)) as second,
+    ):
+        for socket in (first, second, first):
+            socket.send(write_peer(Prepare(cluster="other", sender="x", epoch=Epoch(1, "x"), commit=0)))
+            socket.send_multipart([b"", packed("status")])
+            wait_until(lambda socket=socket: socket.poll(0), "a reply")
+            assert read_reply(socket.recv_multipart()[-1])[0] == "status", "an unproven peer gets an error first"

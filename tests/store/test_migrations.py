@@ -121,3 +121,12 @@ def test_reader_sees_the_newest_format_and_leaves_the_file_as_it_is(path):
     with closing(open_database(path, NEW, MIGRATIONS, upgrade=False)) as connection:
         assert connection.execute("SELECT size FROM things").fetchall() == [(4,)]
     assert version(path) == 1
+
+
+def test_value_that_a_file_of_the_first_format_lacks_is_not_taken_for_damage(tmp_path):
+    bootstrapped_store(tmp_path).close()
+    make_old(tmp_path)
+    with closing(sqlite3.connect(tmp_path / FILE_NAME)) as connection, connection:
+        assert connection.execute("DELETE FROM meta WHERE key = 'commit'").rowcount == 1
+    with closing(ServerStore(tmp_path)) as store:
+        assert store.begin_incarnation().commit == 0

@@ -16,6 +16,8 @@ from coreto.wire.snapshot import TableRows
 from tests.support.logs import batches, bootstrap_record, bootstrapped_store, logged
 
 WAL_HEADER, FRAME_HEADER = 32, 24
+FREE_PAGES_OFFSET = 36
+"""Where the header of an SQLite file counts the unused pages."""
 EVERYTHING = Persist(
     1,
     log=tuple(batches(2, 1)),
@@ -219,3 +221,14 @@ def test_pages_of_an_abandoned_snapshot_do_not_reach_the_next_one(store):
         store.persist(Persist(2, snapshot=SnapshotWrite(rows=(TableRows("messages", [("geral", seq, 5)]),))))
     store.persist(Persist(3, snapshot=SnapshotWrite(install=(5, 99))))
     assert [store.tables.get("messages", ("geral", seq)) for seq in (1, 2)] == [None, (5,)]
+
+
+def test_damage_that_only_sqlite_can_see_is_found(tmp_path):
+    bootstrapped_store(tmp_path).close()
+    with (tmp_path / FILE_NAME).open("r+b") as file:
+        file.seek(FREE_PAGES_OFFSET)
+        file.write(struct.pack(">I", 3))
+    with reopened(tmp_path) as store:
+        with pytest.raises(sqlite3.Error, match=r"(?i)freelist") as caught:
+            store.verify()
+        assert store.explain(caught.value).code == "file_damaged"

@@ -191,3 +191,8 @@ def test_error_for_an_invalid_dialect_gives_the_file_and_the_reason(tmp_path, te
 def test_dialect_with_a_value_of_the_wrong_type_is_refused():
     with pytest.raises(DialectError, match="replies"):
         read_dialect([{"replies": 7}])
+
+
+def test_request_that_cannot_be_encoded_again_is_left_as_it_is():
+    raw = msgpack.packb({"service": "users", "data": {"timestamp": msgpack.Timestamp(1)}})
+    assert [name for name in dialect_names() if dialect(name).read_request(raw) != raw] == []

@@ -1,0 +1,210 @@
+"""Logins, lost messages and failed requests, with a NATS server in memory."""
+
+import asyncio
+import ssl
+import threading
+from contextlib import closing, contextmanager
+from types import SimpleNamespace
+
+import msgspec
+import pytest
+from nats.errors import ConnectionClosedError, Error, MaxPayloadError
+from nats.js.errors import APIError
+
+from coreto.core.consensus.stream import Bookmark
+from coreto.net.sockets import make_context, receive_all
+from coreto.roles import nats_api
+from coreto.roles.nats_offline import NoStreamError, RetryLimits, Stream
+from coreto.roles.nats_problems import ProblemReport
+from coreto.roles.nats_stream import StreamLink, StreamMessage
+from tests.support.fake_nats import URLS, nats
+from tests.support.logs import batches
+from tests.support.waiting import STATE_SECONDS, wait_until
+
+__all__ = ["nats"]
+
+LOG = batches(*[1] * 200)
+"""Longer than the queue between a server and its link."""
+ONLY_SILENCE_IS_RETRIED = RetryLimits({"stream_silent": STATE_SECONDS}, otherwise=0.0)
+
+
+def bodies(count):
+    return [msgspec.msgpack.encode((batch,)) for batch in LOG[:count]]
+
+
+def messages(count):
+    return [StreamMessage(batch.first, (batch,)) for batch in LOG[:count]]
+
+
+def bookmark_at(seq):
+    return Bookmark(seq, LOG[seq - 1].chain)
+
+
+def offline(urls=URLS, before_retry=lambda: None):
+    return Stream(urls, "c1", ONLY_SILENCE_IS_RETRIED, before_retry)
+
+
+def problem_of(call, *arguments, **options):
+    with pytest.raises(NoStreamError) as caught:
+        call(*arguments, **options)
+    return caught.value.reason.code, caught.value.reason.fields
+
+
+def read(stream):
+    found = []
+    stream.read(Bookmark(), lambda *message: found.append(StreamMessage(*message)))
+    return found
+
+
+# Logins.
+
+
+def test_different_logins_stay_with_their_servers(nats):
+    urls = ["nats://ana:one@127.0.0.1:1", "nats://bia:two@127.0.0.1:2"]
+    connection = asyncio.run(nats_api.connect(urls))
+    assert (connection.urls, connection.options) == (urls, {})
+
+
+def test_connection_with_an_encoded_password_reconnects_as_its_caller_wants(nats):
+    connection = asyncio.run(nats_api.connect(["nats://ana:p%40ss@127.0.0.1:1"], max_reconnect_attempts=-1))
+    assert connection.options == {"user": "ana", "password": "p@ss", "max_reconnect_attempts": -1}
+    assert [each.is_closed for each in nats.connections] == [True, False]
+
+
+def test_any_error_of_the_library_at_a_login_is_explained(nats):
+    nats.failures["connect"] = [ValueError("no seed in the file")]
+    assert "no seed in the file" in problem_of(offline().describe, [])[1]["reason"]
+
+
+def test_certificate_and_key_of_the_environment_are_presented(nats, monkeypatch):
+    loaded = []
+    tls = SimpleNamespace(load_cert_chain=lambda *files: loaded.append(files))
+    monkeypatch.setattr(ssl, "create_default_context", lambda cafile: tls)
+    monkeypatch.setenv("NATS_CERT", "ana.pem")
+    monkeypatch.setenv("NATS_KEY", "ana.key")
+    assert asyncio.run(nats_api.connect(["tls://127.0.0.1:1"])).options["tls"] is tls
+    assert loaded == [("ana.pem", "ana.key")]
+
+
+# While no server runs.
+
+
+def test_refusal_to_create_the_stream_is_explained(nats):
+    nats.has_stream = False
+    nats.failures["add_stream"] = [APIError(err_code=10027, description="too many streams")]
+    assert problem_of(offline().describe, [], may_create=True) == ("stream_refused", {"reason": "too many streams"})
+
+
+def test_stream_must_fit_at_least_one_server(nats):
+    nats.bodies = [*bodies(2), b"of another program"]
+    assert problem_of(offline().describe, [bookmark_at(3)]) == ("stream_differs", {"place": 3})
+    assert offline().describe([bookmark_at(3), bookmark_at(2)]).state.last_seq == 3
+
+
+def test_server_goes_on_after_a_deleted_message_that_it_has_read(nats):
+    nats.bodies = [None, bodies(2)[1]]
+    assert offline().describe([bookmark_at(1)]).state.last_seq == 2
+
+
+def test_log_is_not_moved_into_a_stream_with_other_messages(nats):
+    nats.bodies = [b"of another program"]
+    assert problem_of(offline().write, [(batch,) for batch in LOG[:2]]) == ("stream_altered", {"place": 1})
+
+
+def test_reading_stops_at_a_deleted_message_and_names_it(nats):
+    nats.bodies = bodies(3)
+    nats.bodies[1] = None
+    assert problem_of(read, offline()) == ("stream_gap", {"stream": "coreto-c1", "place": 2})
+
+
+def test_reading_goes_on_with_a_new_connection_after_a_lost_one(nats):
+    def lose_connection():
+        nats.connections[-1].is_connected = False
+
+    nats.bodies = bodies(3)
+    nats.failures["get_msg"] = [TimeoutError()]
+    assert read(offline(before_retry=lose_connection)) == messages(3)
+    assert [each.is_closed for each in nats.connections] == [True] * 3, "to describe, to read, and to read again"
+
+
+# The link of a running server. The test is the server's thread.
+
+
+@contextmanager
+def linked(context):
+    failures = []
+    server = SimpleNamespace(
+        listen=lambda socket, **_options: setattr(server, "socket", socket),
+        receive=receive_all,
+        drop=lambda socket: socket.close(),
+        fail=failures.append,
+    )
+    with closing(StreamLink(server, context, URLS, "c1", Bookmark())) as link:
+        yield link, server.socket
+    assert failures == []
+
+
+def received(link, kind, count=1):
+    found = []
+
+    def has_all():
+        found.extend(event for event in link.messages() if isinstance(event, kind))
+        return len(found) >= count
+
+    wait_until(has_all, f"{count} of {kind.__name__}")
+    return found
+
+
+@pytest.mark.parametrize("method", ["connect", "subscribe"])
+def test_link_connects_again_after_a_failure(nats, context, method):
+    nats.bodies = bodies(2)
+    nats.failures[method] = [ConnectionClosedError(), ConnectionClosedError()]
+    with linked(context) as (link, _socket):
+        assert received(link, StreamMessage, 2) == messages(2)
+    assert not nats.failures[method]
+
+
+def test_only_the_newest_append_waits_for_a_connection(nats, context):
+    nats.is_down = True
+    with linked(context) as (link, _socket):
+        link.append(0, (LOG[0],))
+        link.append(0, (LOG[0], LOG[1]))
+        nats.is_down = False
+        assert received(link, StreamMessage) == [StreamMessage(1, (LOG[0], LOG[1]))]
+
+
+def test_append_that_is_too_long_is_reported(nats, context):
+    nats.failures["publish"] = [MaxPayloadError()]
+    with linked(context) as (link, _socket):
+        link.append(0, (LOG[0],))
+        assert received(link, ProblemReport) == [ProblemReport(nats_api.explain_refusal("maximum payload exceeded"))]
+
+
+def test_request_that_nats_drops_as_forbidden_is_reported(nats, context):
+    with linked(context) as (link, _socket):
+        wait_until(lambda: nats.connections, "it connects")
+        report_error = nats.connections[0].report_error
+        asyncio.run_coroutine_threadsafe(report_error(Error("nats: permissions violation")), link._loop)
+        assert received(link, ProblemReport) == [ProblemReport(nats_api.explain_refusal("permissions violation"))]
+
+
+def wait_until_more_is_fetched_than_the_queue_holds(nats):
+    wait_until(lambda: nats.highest_fetched > 2 * nats_api.FETCHED_MAX, "the link has to wait")
+
+
+def test_slow_server_gets_every_message(nats, context):
+    nats.bodies = bodies(len(LOG))
+    with linked(context) as (link, _socket):
+        wait_until_more_is_fetched_than_the_queue_holds(nats)
+        assert received(link, StreamMessage, len(LOG)) == messages(len(LOG))
+
+
+def test_waiting_link_does_not_keep_the_process_from_ending(nats):
+    nats.bodies = bodies(len(LOG))
+    context = make_context()
+    with linked(context) as (_link, socket):
+        wait_until_more_is_fetched_than_the_queue_holds(nats)
+        socket.close()
+        ending = threading.Thread(target=context.term, daemon=True)
+        ending.start()
+        wait_until(lambda: not ending.is_alive(), "the context ends")
