@@ -17,7 +17,7 @@ class ClientError(ExplainedError):
         self.code = code
         self.rule = rule
         self.name = ""
-        """The user or channel that a refusal by the servers is about, if it says so."""
+        """The user, channel or role that a refusal is about, if it says so."""
         self.id = ""
         """The id with which `publish` or `message` has sent the request. With it, the call can be repeated safely."""
 

@@ -255,7 +255,7 @@ def lose_majority(lab):
             _forget_machine(lab, machine)
     for name in sorted(lab.voters & lab.machines.keys()):
         lab.join(lab.machines[name])
-    advice_pattern = "came back without their data.*coreto recover"
+    advice_pattern = "came back without (?:its|their) data.*coreto recover"
     is_advised = eventually(lambda: re.search(advice_pattern, str(first.type("/status"))), SECONDS / 3)
     require(is_advised, "a machine that knows why nobody can write says so", "/status names no lost disks")
     require(lab.recover(first), "an advised command works", "recover")

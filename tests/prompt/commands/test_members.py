@@ -1,12 +1,17 @@
 """The commands about who votes and who learns, and what other commands show of that."""
 
+from pathlib import Path
+
 import pytest
 
 from coreto.client.cluster_state import ClusterStatus, SurveyedServer
 from coreto.client.errors import RefusedError
 from coreto.client.membership import Members
 from coreto.client.reference_list import ListedServer
+from coreto.faults.active import FaultsInForce, RoleState
+from coreto.launcher.admin.control_client import ControlClient
 from coreto.output.json_data import data_of
+from coreto.prompt.cluster.health import check_health
 from coreto.prompt.cluster.state import view_of
 from coreto.prompt.cluster.tables import member_rows, removal_result, risk_of, server_rows, status_facts
 from coreto.prompt.interpreter.execute import execute
@@ -81,7 +86,7 @@ def test_promotion_of_a_server_on_another_machine_requires_confirmation(session,
     execute(session, "/members")
     assert not session.pending_command, "another command is no answer"
     (notice,) = session.notices.take_news()
-    assert notice.startswith("/promote was not carried out")
+    assert notice.startswith('/promote "s4" was not carried out')
     execute(session, "/promote s4")
     assert "s4 is a voter now" in data_of(execute(session, "/promote s4 now"))["done"]
     assert not session.notices.take_news()
@@ -99,6 +104,60 @@ def test_servers_that_are_all_blank_are_named_as_the_cause():
     status = {"voters": names, "lost_disks": names, "last": 0, "quorum": False, "no_quorum": True}
     view = view_of(ClusterStatus(status, [{"name": name} for name in names], None))
     assert "s1, s2, s3 came back without their data" in view.problem
+
+
+@pytest.mark.parametrize("has_lost_majority", [True, False])
+def test_one_lost_disk_is_named_in_the_singular(has_lost_majority):
+    status = {"voters": ["s1", "s2"], "lost_disks": ["s1"], "last": 0, "quorum": False}
+    view = view_of(ClusterStatus(status | {"has_lost_majority": has_lost_majority}, [], None))
+    assert "s1 came back without its data" in view.problem
+
+
+@pytest.mark.parametrize("is_listed", [True, False])
+@pytest.mark.parametrize("name", ["s2", "s3"], ids=["voter", "coordinator"])
+def test_server_that_does_not_answer_the_survey_is_down(session, chat, monkeypatch, name, is_listed):
+    reports = [report for report in chat.survey() if report.name != name]
+    if is_listed:
+        reports.append(SurveyedServer(name, 2, error="It does not answer."))
+    monkeypatch.setattr(chat, "survey", lambda: reports)
+    health = check_health(session)
+    assert health.problems == (f"{name}: down",)
+    assert health.coordinator != name
+    assert {row["name"]: row["state"] for row in data_of(execute(session, "/servers"))["rows"]}[name] == "down"
+
+
+def test_status_takes_the_voters_from_the_coordinator(session, chat, monkeypatch):
+    reports = [report("s2", "follower", voters=["s1", "s2", "s3"]), report("s3", "coordinator", voters=["s2", "s3"])]
+    monkeypatch.setattr(chat, "survey", lambda: reports)
+    health = check_health(session)
+    assert ([server.name for server in health.servers], health.problems) == (["s2", "s3"], ())
+
+
+def test_status_says_that_a_wiped_voter_usually_needs_no_help(session, chat, monkeypatch):
+    reports = [report("s1", "learner"), report("s2", "follower"), report("s3", "coordinator", learners=["s1"])]
+    monkeypatch.setattr(chat, "survey", lambda: reports)
+    (problem,) = check_health(session).problems
+    assert problem.endswith("by itself within seconds; if it lasts, type /promote s1")
+
+
+def test_voter_whose_machine_is_down_is_not_called_unknown(session, chat, control, monkeypatch):
+    chat.alive = ("s1", "s3")
+    control.telling = FaultsInForce((RoleState("s1"), RoleState("s3")), ())
+    advice = "s2 is a voter, but its machine does not answer: start `coreto server` there."
+    assert execute(session, "/why down s2").title.startswith(advice)
+    client = ControlClient(Path())
+    reply = {"error": "role_unknown", "fields": {"name": "s2", "names": "s1, s3"}}
+    monkeypatch.setattr(client, "_exchange", lambda *_arguments: reply)
+    monkeypatch.setattr(control, "ask", client.ask)
+    for line in ("/restart s2", "/kill s2", "/partition s1 | s2"):
+        with pytest.raises(RefusedError, match=advice):
+            execute(session, line)
+
+
+def test_false_announcement_says_how_to_clear_it():
+    status = {"voters": ["s3"], "coordinator": "s3", "announced": "s1", "conflict": "yes"}
+    view = view_of(ClusterStatus(status, [{"name": "s3"}], None), FaultsInForce((RoleState("s3"),), ()))
+    assert view.problem.endswith("To clear this, type /announce s3.")
 
 
 def test_error_for_a_refused_promotion_names_the_server(session, chat):

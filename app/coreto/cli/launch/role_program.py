@@ -353,7 +353,7 @@ class _JoinedServer(_StandaloneRole):
                 _(
                     "The first machine ({first}) does not answer. While a majority of the voters runs, people can "
                     "chat with `coreto chat --host {host}`. If that machine is lost, the teacher replaces it with "
-                    "`coreto up --take-over {host}`.",
+                    "`coreto up --take-over {host}`, adding the --join and --teacher codes from /invite teacher.",
                     first=self._first_machine_host,
                     host=own_host(self._first_machine_host),
                 )

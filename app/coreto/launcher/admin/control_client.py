@@ -132,7 +132,10 @@ class JournalClient(ABC):
         if code == "no_link" and CLIENTS in (fields["source"], fields["target"]):
             name = fields["target"] if fields["source"] == CLIENTS else fields["source"]
             raise RefusedError(_(_NO_CLIENT_LINK, name=name), code)
-        raise RefusedError(_(_REFUSAL_MESSAGES[code], **fields), str(code))
+        refusal = RefusedError(_(_REFUSAL_MESSAGES[code], **fields), str(code))
+        if code == "role_unknown":
+            refusal.name = str(fields["name"])
+        raise refusal
 
 
 class RemoteJournalClient(JournalClient):

@@ -102,8 +102,9 @@ class ServerMessages:
             return [
                 _(
                     "{name} has had no coordinator for {time}, because too many voters came back without their data: "
-                    "{names}. Wipe no other server. Put their old folders back, or stop all servers and go on with the "
-                    "messages of this one: `coreto recover --new-cluster --data FOLDER`.",
+                    "{names}. Wipe no other server. If a server was started on the wrong folder, start it again with "
+                    "the right --data. Otherwise stop all servers and go on with the messages of this one: "
+                    "`coreto recover --new-cluster --data FOLDER`.",
                     names=", ".join(status["lost_disks"]),
                     **fields,
                 )

@@ -11,7 +11,7 @@ import msgspec
 from coreto.client.cluster_state import SurveyedServer
 from coreto.journal.event_sentences import write_span
 from coreto.output.results import Column, Rows
-from coreto.prompt.cluster.state import ROLE_LABELS, STATE_LABELS, ClusterView, VoterState
+from coreto.prompt.cluster.state import ROLE_LABELS, STATE_LABELS, ClusterView, VoterState, view_after_survey
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _, plural
 
@@ -48,7 +48,7 @@ def check_health(session: ChatSession) -> Health:
     """Check the cluster; raise a `ClientError` if no server answers."""
     view = session.latest_cluster_view()
     reports = session.chat.survey()
-    health = health_of(view, reports)
+    health = health_of(view_after_survey(view, reports), reports)
     if view.has_lost_data and (advice := _fuller_copy_advice(session, view.cluster, reports)):
         return msgspec.structs.replace(health, problems=(*health.problems, advice))
     return health
@@ -122,7 +122,8 @@ def _server_health(view: ClusterView, name: str, progress: dict[str, tuple[int, 
 def _problem_of(server: ServerHealth, learners: Collection[str]) -> str:
     if server.name in learners:
         template = N_(
-            "{name} came back with another data folder, or an empty one, and does not vote yet: type /promote {name}"
+            "{name} came back with another data folder, or an empty one, and does not vote yet. That usually ends by "
+            "itself within seconds; if it lasts, type /promote {name}"
         )
         return _(template, name=server.name)
     state = _(STATE_LABELS[server.state])

@@ -11,12 +11,12 @@ sentence about the worst problem. In a server's status, `quorum` means that it i
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Literal
 
 import msgspec
 
-from coreto.client.cluster_state import ClusterStatus
+from coreto.client.cluster_state import ClusterStatus, SurveyedServer
 from coreto.client.reference_list import read_list
 from coreto.client.refusals import conflict_of
 from coreto.faults.active import FaultsInForce, RunState
@@ -24,7 +24,7 @@ from coreto.faults.links import Drop, Partition
 from coreto.journal.events import Event, StreamTrouble
 from coreto.launcher.monitoring.notices import notice
 from coreto.net.security import is_network_address
-from coreto.texts import N_, _
+from coreto.texts import N_, _, plural
 
 VoterState = Literal["alive", "killed", "down", "paused", "cut_off"]
 """`down`: stopped by itself, or unreachable; `cut_off`: running, but without heartbeats from the coordinator."""
@@ -155,6 +155,24 @@ def unreachable_view(former_view: ClusterView, faults: FaultsInForce | None, pro
     return msgspec.structs.replace(former_view, coordinator="", voters=voters, problem=problem, is_unreachable=True)
 
 
+def view_after_survey(view: ClusterView, reports: Iterable[SurveyedServer]) -> ClusterView:
+    """Correct a view with a later survey: the coordinator knows best who votes, and a silent voter is not alive.
+
+    The reference lists a dead server for some seconds, and the view may come from a server that lags.
+    """
+    if not view.voters:
+        return view
+    statuses = {report.name: report.status for report in reports if not report.error}
+    coordinator_statuses = [status for status in statuses.values() if status.get("role") == "coordinator"]
+    latest_status = max(coordinator_statuses, key=lambda status: status.get("epoch", 0), default={})
+    voters: dict[str, VoterState] = {}
+    for name in _voter_names(latest_status.get("voters")) or view.voters:
+        state = view.state_of(name)
+        voters[name] = "down" if state == "alive" and name not in statuses else state
+    coordinator = view.coordinator if view.coordinator in statuses else ""
+    return msgspec.structs.replace(view, coordinator=coordinator, voters=voters)
+
+
 def _cut_link_warnings(faults: FaultsInForce, voters: Mapping[str, VoterState]) -> Iterator[str]:
     """Yield a warning for the proxy and for the reference, if a fault keeps the messages of live voters from them."""
     cut_links = {
@@ -249,10 +267,7 @@ def _describe_problem(
     if cluster_status.status.get("has_lost_majority") is True:
         return _lost_majority_text(cluster_status.status)
     if view.has_lost_data:
-        return _(
-            "no quorum: {names} came back without their data, and find no coordinator to copy it from",
-            names=", ".join(_voter_names(cluster_status.status.get("lost_disks"))),
-        )
+        return _("{cause}, and there is no coordinator to copy it from", cause=_lost_data_text(cluster_status.status))
     total = len(_voter_names(cluster_status.status.get("voters")))
     if view.voters and view.alive * 2 <= total and (has_supervisor or cluster_status.status.get("quorum") is False):
         return _no_quorum_text(view.alive, total)
@@ -274,16 +289,34 @@ def _describe_problem(
         return _("the reference does not answer: the chat works, but no server can join")
     if total and not cluster_status.servers and not has_supervisor:
         return _("the reference hears no server: the chat works, but the list of servers is empty")
-    return conflict_of(cluster_status.status)
+    conflict = conflict_of(cluster_status.status)
+    if conflict and has_supervisor:
+        return " ".join([conflict, _("To clear this, type /announce {name}.", name=view.coordinator)])
+    return conflict
+
+
+def _lost_data_text(status: Mapping[str, object]) -> str:
+    names = _voter_names(status.get("lost_disks"))
+    return plural(
+        len(names),
+        N_("no quorum: {names} came back without its data"),
+        N_("no quorum: {names} came back without their data"),
+        names=", ".join(names),
+    )
 
 
 def _lost_majority_text(status: Mapping[str, object]) -> str:
     return _(
-        "no quorum: {names} came back without their data. Put their old folders back, or stop all servers and run "
-        "`coreto recover --new-cluster --data FOLDER` on the machine of {survivor}",
-        names=", ".join(_voter_names(status.get("lost_disks"))),
+        "{cause}. If a server was started on the wrong folder, start it again with the right --data. Otherwise stop "
+        "all servers and run `coreto recover --new-cluster --data FOLDER` on the machine of {survivor}",
+        cause=_lost_data_text(status),
         survivor=status.get("name"),
     )
+
+
+def absent_machine_text(name: str) -> str:
+    """Return the advice for a voter that is down, and that the supervisor cannot reach."""
+    return _("{name} is a voter, but its machine does not answer: start `coreto server` there.", name=name)
 
 
 def _no_quorum_text(alive: int, total: int) -> str:

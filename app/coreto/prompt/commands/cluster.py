@@ -32,6 +32,7 @@ from coreto.prompt.cluster.admin_results import announcement_result, election_ta
 from coreto.prompt.cluster.diagram_events import events_around, events_of_entry, last_events
 from coreto.prompt.cluster.health import check_health, health_of, health_table
 from coreto.prompt.cluster.journal_notices import notices_from_journal
+from coreto.prompt.cluster.state import absent_machine_text, view_after_survey
 from coreto.prompt.cluster.tables import (
     STATUS_LABELS,
     clock_table,
@@ -100,7 +101,7 @@ MESSAGE = "message"
 def _servers(session: ChatSession) -> Rows:
     view = session.latest_cluster_view()
     reports = session.chat.survey() if view.voters else []  # servers that others wrote have no such status
-    return servers_table(session.chat.servers(), reports, view)
+    return servers_table(session.chat.servers(), reports, view_after_survey(view, reports))
 
 
 @command("/top", N_("compare the servers: log, entries per second, lag, clock"), "/top", also="comparar")
@@ -327,7 +328,7 @@ def _why(session: ChatSession, topic: str = "coordinator") -> Rows:
         title, chain = why_clock(journal.events())
         return _event_table(title, ((event, describe_event(event)) for event in chain))
     if topic == "down" and rest:
-        return _why_down(journal, rest)
+        return _why_down(session, rest)
     if topic == "order" and rest.isascii() and rest.isdigit() and int(rest):
         return _why_order(journal, int(rest))
     if topic == "last" and not rest:
@@ -336,13 +337,18 @@ def _why(session: ChatSession, topic: str = "coordinator") -> Rows:
     raise UsageError(_("You can ask about {topics}. For example: /why coordinator", topics=topics))
 
 
-def _why_down(journal: JournalClient, name: str) -> Rows:
+def _why_down(session: ChatSession, name: str) -> Rows:
+    journal = session.need_journal()
     states = {role.name: role.state for role in journal.in_force().roles}
-    if name not in states:
+    if name in states:
+        title, chain = why_down(journal.events(), name, states[name])
+    elif session.latest_cluster_view().state_of(name) == "down":
+        introduction, chain = why_down(journal.events(), name, "down")
+        title = f"{absent_machine_text(name)} {introduction}"
+    else:
         raise ChatError(
             _("There is no {name} in this cluster: choose from {names}.", name=name, names=", ".join(states))
         )
-    title, chain = why_down(journal.events(), name, states[name])
     return _event_table(title, ((event, describe_event(event)) for event in chain))
 
 

@@ -19,6 +19,7 @@ from coreto.client.chat import NO_REFERENCE
 from coreto.client.errors import ClientError, GivenUpError, RefusedError, UnreachableError
 from coreto.client.refusals import translated_refusal
 from coreto.output.results import Done, Messages, Result
+from coreto.prompt.cluster.state import absent_machine_text
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.name_suggestions import nearest
 from coreto.prompt.interpreter.parse import Parsed, is_command, parse
@@ -87,8 +88,10 @@ def _report_dropped_command(session: ChatSession, pending_command: str, line: st
     """Say that a command which waited for a yes was not carried out, unless `line` repeats it."""
     words = pending_command.replace('"', "").split()
     if pending_command.startswith("/") and words != line.replace('"', "").split():
+        # The `now` of /promote stands for the yes, and the user has not typed it.
+        command = pending_command.removesuffix(" now") if words[0] == "/promote" else pending_command
         session.notices.add(
-            _("{command} was not carried out, because you did not answer yes. You can type it again.", command=words[0])
+            _("{command} was not carried out, because you did not answer yes. You can type it again.", command=command)
         )
 
 
@@ -178,6 +181,8 @@ def _guess_intent(session: ChatSession, parsed: Parsed) -> Parsed:
 
 def _explain_refusal(error: RefusedError, session: ChatSession, arguments: dict[str, str]) -> RefusedError:
     """Return a server's error in the user's language. If a name was mistyped, suggest the right one."""
+    if error.code == "role_unknown" and session.latest_cluster_view().state_of(error.name) == "down":
+        return RefusedError(absent_machine_text(error.name), error.code, error.rule)
     conversation = arguments.get("channel") or arguments.get("place") or session.open_conversation
     typed_name = error.name or arguments.get("user") or arguments.get("server") or conversation.removeprefix("@")
     name = session.user if error.rule == "sender_unknown" else typed_name

@@ -131,6 +131,7 @@ def test_lost_first_machine_is_bypassed_and_replaced_as_the_servers_say(lab, sta
     first.kill()
     servers["lab2"].wait_said("If that machine is lost")
     chat, take_over = advised(servers["lab2"].errors(), "If that machine is lost")
+    assert "--join and --teacher codes" in servers["lab2"].errors()
     wait_for_messages(lab.address("lab2"))
     shown = run(*chat, "--base-port", str(lab.base_port), "--user", "bia", commands="/join geral\n/history\n")
     assert "three" in shown.stdout, shown.stderr
@@ -165,7 +166,7 @@ def test_status_names_two_reimaged_voters_and_the_recovery_that_helps(lab, start
         return "lab2, lab3 came back without their data" in shown and " ".join(shown.split())
 
     wait_until(status_with_the_cause, "the status names the lost disks", SECONDS)
-    (recover,) = advised(status_with_the_cause(), "no quorum: {names} came back", FOLDER=lab.first)
+    (recover,) = advised(status_with_the_cause(), "{cause}. If a server was started", FOLDER=lab.first)
     assert [role.end() for role in (*servers, first)] == [0, 0, 0]
     wait_for_messages(up(*advised(follow(call, recover).stdout, "Start it with")).broker)
 
