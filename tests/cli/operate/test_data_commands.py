@@ -7,9 +7,12 @@ from contextlib import closing, contextmanager
 
 import pytest
 
+from coreto.cli.launch.role_options import server_folder
+from coreto.cli.operate.backup_and_recovery import run_data
+from coreto.cli.operate.erase import run_erase
 from coreto.cli.parser import parse
 from coreto.core.effects import Persist, TableWrite
-from coreto.launcher.data.folder import DataFolder, FolderLock
+from coreto.launcher.data.folder import DataFolder, FolderError, FolderLock
 from coreto.launcher.offline.locked_folder import REFERENCE_LOCK
 from coreto.store.copies import summarize_file
 from coreto.store.reference import ReferenceStore
@@ -509,6 +512,17 @@ def test_reset_with_a_wrong_name_does_not_wipe_a_single_server(alone):
 def test_error_suggests_the_server_folder_if_its_parent_folder_is_given(alone, command):
     words = [str(alone.parent / word) if word == "TARGET" else word for word in command]
     assert f"--data {alone}" in refused(*words, "--data", alone.parent)
+
+
+@pytest.mark.parametrize("command", [["backup", "copy"], ["reset", "--yes"], ["erase", "word"]])
+def test_error_names_the_default_folder_of_a_single_server(tmp_path, monkeypatch, command):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("platformdirs.user_data_dir", lambda *_names, **_options: str(tmp_path / "coreto"))
+    folder = server_folder("lab-02")
+    folder.mkdir(parents=True)
+    options = parse(command)
+    with pytest.raises(FolderError, match=folder.name):
+        (run_erase if command[0] == "erase" else run_data)(options)
 
 
 def test_data_commands_refuse_a_running_single_server(alone):

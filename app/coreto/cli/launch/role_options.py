@@ -192,6 +192,11 @@ def server_folder(name: str) -> Path:
     return default_folder(f"server-{hashlib.sha256(name.encode()).hexdigest()[:FOLDER_HASH_DIGITS]}")
 
 
+def default_server_folders() -> list[Path]:
+    """Return the default data folders that exist, of servers that were started separately."""
+    return sorted(server_folder("any").parent.glob("server-*"))
+
+
 def secret_file() -> Path:
     """Return the file with the secret that all programs of one user share."""
     return default_folder("owner.secret")

@@ -16,11 +16,11 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from coreto.cli.launch.role_options import cluster_folder, server_folder
+from coreto.cli.launch.role_options import cluster_folder, default_server_folders, server_folder
 from coreto.cli.printing import say, show_data
 from coreto.cli.statuses import DONE, CommandError
 from coreto.launcher.data.deletion import has_other_files
-from coreto.launcher.data.folder import SERVERS, DataFolder, cluster_around
+from coreto.launcher.data.folder import SERVERS, DataFolder, FolderError, cluster_around
 from coreto.launcher.data.folder_contents import read_contents
 from coreto.launcher.data.start_decision import lab_without_servers
 from coreto.launcher.offline.backup import absent_voters, back_up, read_manifest, restore
@@ -49,12 +49,26 @@ def run_data(options: argparse.Namespace) -> int:
         joined_server_folder = server_folder(names[0])  # a server that joined with `coreto server`
         if joined_server_folder.exists():
             data = joined_server_folder
+    if options.data is None and options.command != "restore":
+        require_default_folder(data)
     if cluster_and_role := cluster_around(data):  # `--data D/servers/s1` means the server s1 of the cluster in D
         data, name = cluster_and_role
         options.names = names or [name]
         options.survivor = getattr(options, "survivor", None) or name
     with reporting_moved_files(data):
         return commands[options.command](options, data)
+
+
+def require_default_folder(data: Path) -> None:
+    """If the default folder is missing, but this machine has folders of `coreto server`, name those in an error."""
+    if not data.exists() and (server_folders := default_server_folders()):
+        raise FolderError(
+            _(
+                "This machine has only data of servers that were started on their own. Choose the folder with --data: "
+                "{folders}",
+                folders=", ".join(f'"{folder}"' for folder in server_folders),
+            )
+        )
 
 
 @contextmanager

@@ -18,7 +18,7 @@ from typing import Any
 
 import msgspec
 
-from coreto.cli.launch.role_options import cluster_folder, role_address, server_folder
+from coreto.cli.launch.role_options import cluster_folder, default_server_folders, role_address
 from coreto.cli.operate.find_cluster import follow_host, teacher_chat
 from coreto.cli.printing import CountingLine, show, show_failure
 from coreto.cli.statuses import DONE, FAILED
@@ -151,8 +151,7 @@ def _local_session(options: argparse.Namespace) -> Iterator[ChatSession]:
 
 def _runs_single_server(options: argparse.Namespace) -> bool:
     """Whether `coreto server` runs on the chosen folder or, if none is chosen, on a default one."""
-    default_folders = server_folder("any").parent.glob("server-*")
-    folders = [cluster_folder(options.data)] if options.data else default_folders
+    folders = [cluster_folder(options.data)] if options.data else default_server_folders()
     return any(FolderLock(folder / SERVER_LOCK).is_held() for folder in folders)
 
 

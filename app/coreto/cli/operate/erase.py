@@ -10,7 +10,13 @@ import argparse
 from pathlib import Path
 
 from coreto.cli.launch.role_options import cluster_folder, default_folder
-from coreto.cli.operate.backup_and_recovery import ProgressPrinter, confirm, print_report, reporting_moved_files
+from coreto.cli.operate.backup_and_recovery import (
+    ProgressPrinter,
+    confirm,
+    print_report,
+    reporting_moved_files,
+    require_default_folder,
+)
 from coreto.cli.printing import say
 from coreto.cli.statuses import CommandError
 from coreto.launcher.data.deletion import delete_file, has_other_files, has_own_files
@@ -35,6 +41,8 @@ def run_erase(options: argparse.Namespace) -> int:
             _("Say what to erase, in one way: some words of the text in quotes, --entry NUMBER, or --user NAME.")
         )
     data = cluster_folder(options.data)
+    if options.data is None:
+        require_default_folder(data)
     if cluster_and_role := cluster_around(data):
         data, _role_name = cluster_and_role
     with OfflineFolder(data) as offline, reporting_moved_files(data):
