@@ -126,6 +126,12 @@ def test_server_that_does_not_answer_the_survey_is_down(session, chat, monkeypat
     assert {row["name"]: row["state"] for row in data_of(execute(session, "/servers"))["rows"]}[name] == "down"
 
 
+def test_client_that_reaches_only_the_broker_calls_no_server_down(session, chat, monkeypatch):
+    reports = [SurveyedServer(report.name, 1, error="It does not answer.") for report in chat.survey()]
+    monkeypatch.setattr(chat, "survey", lambda: reports)
+    assert check_health(session).problems == ()
+
+
 def test_status_takes_the_voters_from_the_coordinator(session, chat, monkeypatch):
     reports = [report("s2", "follower", voters=["s1", "s2", "s3"]), report("s3", "coordinator", voters=["s2", "s3"])]
     monkeypatch.setattr(chat, "survey", lambda: reports)

@@ -160,9 +160,9 @@ def view_after_survey(view: ClusterView, reports: Iterable[SurveyedServer]) -> C
 
     The reference lists a dead server for some seconds, and the view may come from a server that lags.
     """
-    if not view.voters:
-        return view
     statuses = {report.name: report.status for report in reports if not report.error}
+    if not view.voters or not statuses:  # some clients reach only the broker, and no server's own port
+        return view
     coordinator_statuses = [status for status in statuses.values() if status.get("role") == "coordinator"]
     latest_status = max(coordinator_statuses, key=lambda status: status.get("epoch", 0), default={})
     voters: dict[str, VoterState] = {}
