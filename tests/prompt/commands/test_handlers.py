@@ -391,6 +391,25 @@ def test_creator_of_a_channel_can_set_its_topic(run, chat):
         run("/topic outro")
 
 
+@pytest.mark.parametrize(("answer", "is_kept"), [("yes", False), ("no", True), ("/users", True)])
+def test_person_is_asked_before_a_channel_with_messages_is_deleted(run, session, chat, answer, is_kept):
+    for line in ("/login ana", "/channel prova", "/join prova", "na sexta"):
+        run(line)
+    session.name_dialogue.is_with_person = True
+    assert "Type yes to delete it" in execute(session, "/delete prova").text
+    assert "prova" in chat.rooms
+    execute(session, answer)
+    assert ("prova" in chat.rooms) is is_kept
+
+
+def test_command_that_waits_for_the_offer_of_protection_is_not_dropped_in_silence(run, session):
+    run("/login ana")
+    session.name_dialogue.is_offering = True
+    session.name_dialogue.postponed_command = "/invite terminal"
+    execute(session, "/users")
+    assert "/invite terminal was not carried out. You can type it again." in session.notices.take_news()
+
+
 def test_default_channel_cannot_be_renamed_or_deleted(run, chat):
     run("/login ana")
     run("/join geral")

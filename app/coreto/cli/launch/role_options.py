@@ -219,6 +219,7 @@ def run_key(options: argparse.Namespace) -> int:
     folder = cluster_folder(options.data)
     try:
         make_folder(folder)
+        is_new = read_key(folder) is None
         code = own_key(folder).code
     except OSError as error:
         message = _(
@@ -231,6 +232,13 @@ def run_key(options: argparse.Namespace) -> int:
         print(json.dumps({"join": code, "data": str(folder)}))
     else:
         print(code)
+        if is_new:
+            say(
+                _(
+                    "This code is new, because {folder} had none. For a cluster with another folder, add its --data.",
+                    folder=folder,
+                )
+            )
         flags = ("--host", room_host(), "--join", code, "--name", "NAME")
         say(_("On the other machine: {command}", command=" ".join(["coreto", "server", *flags])))
         say(_("Anybody with this code can also disrupt the cluster: share it only with people you trust."))

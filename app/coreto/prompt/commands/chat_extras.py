@@ -98,13 +98,24 @@ def _rename(session: ChatSession, name: str) -> Done | Messages:
 
 @command(
     "/delete CHANNEL",
-    N_("remove a channel that you created"),
+    N_("delete your channel and its messages"),
     "/delete turma-b",
     "/delete estudo",
     also="apagar excluir",
 )
 def _delete(session: ChatSession, channel: str) -> Done:
-    session.chat.change_channel(session.require_user(), channel, remove=True)
+    """Delete a channel. If it has messages, first ask a person at a terminal."""
+    user = session.require_user()
+    dialogue = session.name_dialogue
+    line = f'/delete "{channel}"'
+    is_confirmed = dialogue.command_to_confirm == line
+    dialogue.command_to_confirm = ""
+    if dialogue.is_with_person and not is_confirmed and session.chat.history(channel=channel, limit=1):
+        session.pending_command = dialogue.command_to_confirm = line
+        return Done(
+            _("Nobody will be able to read the messages of {channel} again. Type yes to delete it.", channel=channel)
+        )
+    session.chat.change_channel(user, channel, remove=True)
     session.chat.unfollow(channel)
     session.arrivals.drop(channel)
     return Done(_("The channel {channel} was removed.", channel=channel))

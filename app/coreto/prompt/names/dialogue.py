@@ -60,7 +60,7 @@ class NameDialogue:
         self.offered_users: set[str] = set()
         """The users who have been asked whether to protect their name."""
         self.command_to_confirm = ""
-        """The command that shows a code if it is the next line too."""
+        """The command that has asked for a confirmation, and is carried out if it is the next line."""
 
     def ask_code(self, user: str) -> None:
         if self.is_with_person:

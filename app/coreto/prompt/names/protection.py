@@ -56,6 +56,9 @@ def answer_banner(session: ChatSession, line: str) -> str | Done:
         return _answer_offer(session, is_accepted=comparable(answer) not in NO, postponed_command=postponed_command)
     if is_offering:
         session.notices.add(_unprotected_notice())
+        if postponed_command and postponed_command.strip() != answer:
+            notice = _("{command} was not carried out. You can type it again.", command=postponed_command)
+            session.notices.add(notice)
     if banner and not answer:
         return Done(
             _("You can choose another name with /login.") if awaits_code_of else _("The code is no longer shown.")
