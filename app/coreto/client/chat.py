@@ -204,7 +204,8 @@ class NetworkChat(Client):
                 raise
             self._skips_reference_until = time.monotonic() + REFERENCE_RETRY_SECONDS
             return _as_rows(live_servers)
-        if not rows:  # the reference may be cut off from all servers
+        is_coreto_cluster = bool(self.directory.servers)  # a group's own system must get no further request
+        if not rows and is_coreto_cluster:  # the reference may be cut off from all servers
             return _as_rows(self.directory.ask_servers(self._context, [self._current_broker]))
         listed_servers = read_list(rows)
         if unlisted_servers := self.directory.ask_unlisted(self._context, listed_servers):
