@@ -24,7 +24,7 @@ from coreto.net.security import PEER_PORT_STEP
 from coreto.net.sockets import connected_socket
 from tests.support.cluster import Cluster
 from tests.support.plain import NoAnswerError, PlainClient
-from tests.support.ports import free_base_port
+from tests.support.ports import accepts, free_base_port
 from tests.support.program import END_SECONDS
 from tests.support.waiting import wait_until
 from tests.support.windowed import Windowed
@@ -119,6 +119,8 @@ class Up(Program):
             self.control.ask(Skew("s1", 0.1))  # an event to pass on, and to print
         if name == "coreto-keys":
             show_key(self.context, self.data, f"tcp://127.0.0.1:{self.port + ports.BACKEND}")
+        if name == "coreto-page":  # it sleeps until a browser connects
+            accepts(self.port + ports.PAGE)
         if name.startswith("coreto-stall-guard"):
             reference = f"tcp://127.0.0.1:{self.port + ports.REFERENCE}"
             cause_write(self.context, name, f"tcp://127.0.0.1:{self.port}", reference)
