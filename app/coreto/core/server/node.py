@@ -11,7 +11,7 @@ before it calls `tick`, and `wake` extends the timers after a long gap.
 
 Under load, most input is *routine*: it only passes entries on. A *busy* server, one that gets much of it, runs its
 timers less often (`TimerPause`). Routine input calls `_pause.on_routine`, and other input `_pause.end`. An idle
-server *rests*: while nothing but the same heartbeats arrive, it skips the components that have no work.
+server is *quiescent*: while nothing but the same heartbeats arrive, it skips the components that have no work.
 
 The other programs are the *broker* (also "backend"), which passes on the requests of clients, and the *reference*, the
 name server, which gives each server a *rank*: its priority in elections. The *course protocol* is what clients speak,
@@ -360,7 +360,7 @@ class Node:
 
     def tick(self, now: float) -> None:
         """Run the timers. Call this once in each iteration, after handling the input."""
-        if self._pause.is_resting and self._continue_rest(now):
+        if self._pause.is_quiescent and self._stay_quiescent(now):
             return
         if self._pause.skips(now):
             return
@@ -382,12 +382,12 @@ class Node:
         if self._joiner.refusal:
             self._halt(Sentence(self._joiner.refusal, {"name": self.identity.name}))
 
-    def _continue_rest(self, now: float) -> bool:
-        """Run the only timers of a resting server. Return False if the rest is over, so that all timers must run."""
-        self._pause.end_rest_if_due(now)
+    def _stay_quiescent(self, now: float) -> bool:
+        """Run the only timers of a quiescent server. Return False if that state is over, so that all must run."""
+        self._pause.end_quiescence_if_due(now)
         if self.replica.lacks_quorum(now):
             self._pause.end()
-        if not self._pause.is_resting:
+        if not self._pause.is_quiescent:
             return False
         self._scrub.tick(now)
         self.berkeley.tick(now)
@@ -395,8 +395,8 @@ class Node:
         self._heartbeats.tick(now)
         return True
 
-    def _begin_rest_if_idle(self, now: float) -> None:
-        """Rest, unless something is under way that needs attention in every iteration."""
+    def _quiesce_if_idle(self, now: float) -> None:
+        """Become quiescent, unless something is under way that needs attention in every iteration."""
         replica = self.replica
         has_applied_whole_log = self.chat.applied == self.log.last.index
         if self._pause.is_on or not has_applied_whole_log or self.requests.has_pending or self.snapshot.is_active:
@@ -409,14 +409,14 @@ class Node:
             is_settled = replica.has_live_coordinator(now)
             deadline = min(self._earliest_timer(), replica.deadline())
         if is_settled:
-            self._pause.begin_rest(now, deadline)
+            self._pause.quiesce(now, deadline)
 
     def flush(self, now: float) -> None:
         """End the iteration: apply committed entries, write new entries, and send messages.
 
         If the attribute `unfinished` is true afterwards, call this again immediately.
 
-        A resting server only sends its heartbeats. Any other first proposes the new writes. Then there are three cases:
+        A quiescent server only sends heartbeats. Any other first proposes the new writes. Then there are three cases:
 
         1. A busy follower whose state nobody waits for only writes to disk, and applies entries later.
         2. If there are new entries as well as committed ones, the new ones leave first, and the next call applies.
@@ -425,7 +425,7 @@ class Node:
         self.unfinished = False
         if self._is_halted:
             return
-        if self._pause.is_resting:
+        if self._pause.is_quiescent:
             self.replica.flush(now)
             self._outbox.end_iteration(has_unwritten_changes=self._write_to_disk(now))
             return
@@ -457,7 +457,7 @@ class Node:
         self._outbox.flush_answers()
         self._outbox.end_iteration(has_unwritten_changes=self._write_to_disk(now))
         if self._heartbeats.is_idle:
-            self._begin_rest_if_idle(now)
+            self._quiesce_if_idle(now)
 
     def _replicate_before_applying(self, now: float) -> None:
         """Pass new entries on, and leave the committed ones to the next `flush`, so that both jobs overlap.
@@ -474,7 +474,7 @@ class Node:
 
     def persisted(self, number: int, now: float) -> None:
         """Continue, now that the `Persist` with this number is on disk."""
-        self._pause.is_resting = False
+        self._pause.is_quiescent = False
         self._writer.persisted(number)
         is_snapshot_installed = self.snapshot.persisted(number)
         if is_snapshot_installed:
@@ -506,11 +506,11 @@ class Node:
             if coordinator_state is None:
                 return self._pause.until
             return min(self._pause.until, coordinator_state.next_send_at())
-        earliest_timer = self._pause.rest_deadline if self._pause.is_resting else self._earliest_timer()
+        earliest_timer = self._pause.skipped_deadline if self._pause.is_quiescent else self._earliest_timer()
         return min(self.replica.deadline(), self._heartbeats.deadline(), self.berkeley.deadline(), earliest_timer)
 
     def _earliest_timer(self) -> float:
-        """Return the earliest deadline of the components that a resting server skips."""
+        """Return the earliest deadline of the components that a quiescent server skips."""
         return min(
             self.election.deadline(),
             self.requests.deadline(),

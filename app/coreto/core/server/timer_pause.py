@@ -6,8 +6,8 @@ only once in `PAUSE_SECONDS`. Any other input ends the pause at once. So a timer
 only on a busy server.
 
 An idle server has the opposite problem. Ten heartbeats a second wake it, and each time it would ask a dozen components
-for their timers and their work. So it *rests*: it asks them once for their earliest deadline. Until then, or until any
-other input than a repeated heartbeat arrives, it only sends and answers heartbeats. No deadline is missed.
+for their timers and their work. So it becomes *quiescent*: it asks them once for their earliest deadline. Until then,
+or until any other input than a repeated heartbeat arrives, it only sends and answers heartbeats. No deadline is missed.
 """
 
 from __future__ import annotations
@@ -16,8 +16,8 @@ from math import inf
 
 PAUSE_SECONDS = 0.01
 """Seconds; a tenth of the time between two heartbeats."""
-REST_SECONDS_MAX = 1.0
-"""Maximum length of a rest, for the chores that have no deadline."""
+QUIESCENT_SECONDS_MAX = 1.0
+"""Maximum time of quiescence, for the chores that have no deadline."""
 
 
 class TimerPause:
@@ -33,14 +33,14 @@ class TimerPause:
         self._routine_count = 0
         """Number of routine messages in a row."""
         self._last_routine_at = -inf
-        self.is_resting = False
-        self.rest_deadline = inf
-        """The earliest deadline of the timers that a resting server skips."""
-        self._rest_ends_at = -inf
+        self.is_quiescent = False
+        self.skipped_deadline = inf
+        """The earliest deadline of the timers that a quiescent server skips."""
+        self._quiescent_until = -inf
 
     def on_routine(self, now: float) -> None:
         """Note a message that only passes entries on."""
-        self.is_resting = False
+        self.is_quiescent = False
         continues_series = now < self._last_routine_at + PAUSE_SECONDS
         self._routine_count = self._routine_count + 1 if continues_series else 1
         self._last_routine_at = now
@@ -49,19 +49,19 @@ class TimerPause:
     def end(self) -> None:
         """Let the timers run in this iteration."""
         self.is_on = False
-        self.is_resting = False
+        self.is_quiescent = False
         self.until = -inf
         self._routine_count = 0
 
-    def begin_rest(self, now: float, deadline: float) -> None:
+    def quiesce(self, now: float, deadline: float) -> None:
         """Skip the timers until `deadline`, the earliest of them."""
-        self.is_resting = True
-        self.rest_deadline = deadline
-        self._rest_ends_at = min(deadline, now + REST_SECONDS_MAX)
+        self.is_quiescent = True
+        self.skipped_deadline = deadline
+        self._quiescent_until = min(deadline, now + QUIESCENT_SECONDS_MAX)
 
-    def end_rest_if_due(self, now: float) -> None:
-        if now >= self._rest_ends_at:
-            self.is_resting = False
+    def end_quiescence_if_due(self, now: float) -> None:
+        if now >= self._quiescent_until:
+            self.is_quiescent = False
 
     def skips(self, now: float) -> bool:
         """Whether this iteration skips the timers. Call this once in each iteration, after handling the input."""
