@@ -25,11 +25,13 @@ SCRIPT = Path(__file__).with_name("fold.js")
 SECONDS = 60
 
 
-def folded(events, measured=None):
-    """What the page shows when all of these events have come, and then the result of a check."""
+def folded(events, measured=None, later=()):
+    """What the page shows when all of these events have come, then the result of a check, and then later events."""
     node = require("node")
     *frames, last_frame = frames_of_journal(with_own_times(events))
     frames.append(msgspec.structs.replace(last_frame, measured=measured))
+    for frame in frames_of_journal(with_own_times(later)) if later else ():
+        frames.append(msgspec.structs.replace(frame, number=frames[-1].number + 1))
     lines = b"\n".join(map(msgspec.json.encode, frames))
     done = subprocess.run([node, SCRIPT], input=lines, capture_output=True, timeout=SECONDS, check=False)
     assert done.returncode == 0, done.stderr.decode()
@@ -165,6 +167,25 @@ def test_check_replaces_what_events_have_implied():
     shown = folded(events, measurement_of(assess(observed()), 5.0, FaultsInForce((), ())))
     assert (shown["health"], shown["coordinator"], shown["faults"], shown["lasting"]) == ("healthy", "s3", [], [])
     assert set(shown["lives"].values()) == {"up"}
+
+
+@pytest.mark.parametrize(
+    ("condition", "seen", "later", "headline"),
+    [
+        ({"cut_off": ["s2"]}, {}, [fault("pause", "s3", 6.0)], "The chat waits"),
+        ({"cut_off": ["s2"]}, {}, [fault("kill", "s1", 6.0)], "The chat has stopped"),
+        ({"cut_off": ["s2"]}, {}, [fault("skew", "s1", 6.0)], "The chat works: 2 of 3"),
+        ({}, {}, [fault("cut", "s2", 6.0, "s3")], "The chat works: 2 of 3"),
+        ({}, {}, [fault("kill", "broker", 6.0), fault("kill", "s3", 6.0)], "The chat waits"),
+        ({}, {"confirmation": None}, [fault("skew", "s1", 6.0)], "It is not known"),
+        ({}, {"broker": "stranded"}, [fault("skew", "s1", 6.0)], "The chat works only for"),
+        ({}, {"broker": "refuses"}, [fault("skew", "s1", 6.0)], "The chat fails here"),
+    ],
+)
+def test_headline_between_an_event_and_its_check_follows_from_the_last_check(condition, seen, later, headline):
+    state = assess(msgspec.structs.replace(observed(**condition), **seen))
+    shown = folded(reign("s3", 1, 1.0), measurement_of(state, time=5.0), later)
+    assert shown["headline"]["en"].startswith(headline)
 
 
 def test_pause_in_a_recording_ends_with_a_restart():

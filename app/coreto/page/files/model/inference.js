@@ -6,40 +6,76 @@ import { inOrder, isCut, majorityOf, servers, votersOf } from "./cluster.js";
 /** @typedef {import("./types.js").State} State */
 /** @typedef {import("./types.js").Summary} Summary */
 
-/** The groups of running servers that reach each other, the one with most voters first. A learner relays nothing, so it connects no groups. @param {State} state */
-function sidesOf(state) {
+/** Whether the last check has found two servers without contact. @param {State} state @param {string[]} ends */
+function wereApart({ measured, roles }, ends) {
+  if (!measured || ends.every((end) => roles[end].contact !== "cut_off")) return false;
+  if (measured.coordinator) return ends.includes(measured.coordinator); // a cut-off server may reach any other
+  return measured.reachable === null || !measured.sides.some((side) => ends.every((end) => side.includes(end)));
+}
+
+/** @param {State} state @param {string} name @param {string} other */
+const reaches = (state, name, other) =>
+  name === other || (!isCut(state, name, other) && !wereApart(state, [name, other]));
+
+/**
+ * The groups of servers that are linked among themselves, the one with most voters first. A learner joins no two groups.
+ * @param {State} state
+ * @param {string[]} names
+ */
+function sidesOf(state, names) {
   /** @type {string[][]} */
   let sides = [];
   const voters = votersOf(state);
-  const running = servers(state).filter(({ life, contact }) => life === "up" && contact !== "silent");
-  const names = running.map(({ name }) => name);
-  const knownSides = state.measured?.reachable === null ? [] : (state.measured?.sides ?? []);
-  /** A server that the last check has found cut off reaches at most its side. @param {string[]} ends */
-  const reaches = (...ends) =>
-    !isCut(state, ends[0], ends[1]) &&
-    (ends.every((end) => state.roles[end].contact !== "cut_off") ||
-      knownSides.some((side) => ends.every((end) => side.includes(end))));
   for (const name of names.filter((server) => voters.includes(server))) {
-    const linked = sides.filter((side) => side.some((other) => reaches(name, other)));
+    const linked = sides.filter((side) => side.some((other) => reaches(state, name, other)));
     sides = [...sides.filter((side) => !linked.includes(side)), [...linked.flat(), name].sort(inOrder)];
   }
   sides.sort((first, second) => second.length - first.length);
   for (const name of names.filter((server) => !voters.includes(server))) {
-    const own = sides.find((side) => side.some((other) => voters.includes(other) && reaches(name, other)));
+    const own = sides.find((side) => side.some((other) => voters.includes(other) && reaches(state, name, other)));
     if (own) own.push(name);
     else sides.push([name]);
   }
   return sides;
 }
 
-/** @param {State} state @param {string[]} group @returns {Summary["writes"]} */
-function writesOf(state, group) {
+/**
+ * Servers relay no votes, so the group has the voters that one server reaches: the coordinator, if that still leads a
+ * majority.
+ * @param {State} state
+ */
+function contactsOf(state) {
+  const voters = votersOf(state);
+  const running = servers(state).filter(({ life, contact }) => life === "up" && contact !== "silent");
+  const names = running.map(({ name }) => name);
+  const counting = names.filter((name) => voters.includes(name) && !state.roles[name].hasLostDisk);
+  const groupOf = (/** @type {string} */ name) => counting.filter((other) => reaches(state, name, other));
+  const { coordinator } = state;
+  if (counting.includes(coordinator) && groupOf(coordinator).length >= majorityOf(voters.length)) {
+    const workingSide = names.filter((name) => reaches(state, coordinator, name));
+    const others = names.filter((name) => !workingSide.includes(name));
+    return { isLed: true, group: groupOf(coordinator), sides: [workingSide, ...sidesOf(state, others)] };
+  }
+  const [largest = []] = counting.map(groupOf).sort((first, second) => second.length - first.length);
+  return { isLed: false, group: largest, sides: sidesOf(state, names) };
+}
+
+/**
+ * A trouble that only a check can find lasts until the next check.
+ * @param {State} state
+ * @param {string[]} group
+ * @param {boolean} isLed
+ * @returns {Summary["writes"]}
+ */
+function writesOf(state, group, isLed) {
   if (group.length < majorityOf(votersOf(state).length)) return "refused";
+  const { writes: checked = "stored", silent_roles: silentRoles = [] } = state.measured ?? {};
+  if (checked === "slow") return checked;
+  if (!isLed) return checked === "unknown" ? checked : "waiting";
   const { life = "up", contact = "" } = state.roles.broker ?? {};
   if (life !== "up" || contact || isCut(state, "clients", "broker")) return "unsent";
   if (group.every((name) => isCut(state, "broker", name))) return "unsent";
-  if (!group.includes(state.coordinator)) return "waiting";
-  return state.measured?.writes === "slow" ? "slow" : "stored";
+  return ["unsent", "misrouted"].includes(checked) && !silentRoles.includes("broker") ? checked : "stored";
 }
 
 /** Without checks, any fault may be the cause of trouble. @param {State} state */
@@ -53,14 +89,12 @@ const hasFault = ({ measured, faults, roles }) =>
 export function inferSummary(state) {
   const voters = votersOf(state);
   const majority = majorityOf(voters.length);
-  const sides = sidesOf(state);
-  const counts = (/** @type {string} */ name) => voters.includes(name) && !state.roles[name].hasLostDisk;
-  const group = sides.map((side) => side.filter(counts)).sort((first, second) => second.length - first.length)[0] ?? [];
+  const { isLed, group, sides } = contactsOf(state);
   const isParted = (/** @type {string} */ name) =>
     state.roles[name].contact === "cut_off" || voters.some((voter) => isCut(state, name, voter));
   const minorities = sides.filter((side) => side.filter((name) => voters.includes(name)).length < majority);
   const hasCut = voters.some((name) => state.roles[name] && isParted(name));
-  const writes = writesOf(state, group);
+  const writes = writesOf(state, group, isLed);
   const isHealthy = !hasFault(state) && group.length === voters.length;
   /** @type {Record<string, Summary["condition"]>} */
   const conditions = { stored: isHealthy ? "healthy" : "degraded", slow: "degraded", waiting: "electing" };
