@@ -7,7 +7,7 @@ from coreto.core.health.assess import assess
 from coreto.core.health.links import Links
 from coreto.core.health.observations import Processes
 from coreto.journal.events import DiskRoom, Halted
-from coreto.prompt.cluster.health import health_of
+from coreto.prompt.cluster.health import health_of, remarks_on
 from coreto.prompt.cluster.state import view_of
 from tests.support.observations import VOTERS, observed
 
@@ -80,6 +80,11 @@ def test_silent_voter_is_down_if_it_has_reported_why_but_not_once_it_answers_aga
         in status_of(state_of(observed(["s2", "s3"]), stops=stops)).verdict
     )
     assert state_of(observed(), stops=stops).stops == {}
+
+
+def test_stopped_learner_keeps_the_spelling_of_its_name():
+    stops = {"lab-04": Halted(role="server", name="lab-04", reason="the disk is full")}
+    assert remarks_on(state_of(observed(), stops=stops)) == "lab-04 has stopped by itself: the disk is full."
 
 
 def test_report_of_the_same_moment_replaces_a_check_only_from_a_later_position():

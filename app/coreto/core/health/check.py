@@ -111,6 +111,8 @@ class ClusterCheck:
         self._listed: tuple[str, ...] | None = None
         self._is_external = False
         self._ticked_at = now
+        self._rejoining = _rejoining_names(memory.state)
+        """The voters that this check or the previous one has seen with another disk."""
         self.has_proxy: bool | None = None
         """Set by the driver."""
         self.server_list: ServerList | None = None
@@ -190,6 +192,7 @@ class ClusterCheck:
         """Return the questions to send now, and set `state` and `is_done`."""
         self._ticked_at = now
         self.state = assess(self.observations(), self._processes)
+        self._rejoining |= _rejoining_names(self.state)
         questions = self._questions(now)
         is_all_asked = all(question in self._asked_at for question in questions)
         elapsed = now - self._began_at
@@ -321,13 +324,15 @@ class ClusterCheck:
         is_same = _outline(state) == _outline(self._former.state)
         if state.service == "unknown" or (state.service == "working" and state.broker == "unconfirmed"):
             return inf
+        if not self._rejoining <= state.voters.keys():  # the former disk has lost its vote, and the new one is next
+            return inf
         if "unknown" in voter_states and state.service == "working":
             return SETTLE_SECONDS + self._allowance if is_same else inf
         is_clean = (
             state.service == "working"
             and state.broker != "refuses"
             and all(voter.state == "alive" or name in self._skipped for name, voter in state.voters.items())
-            and not any(voter.is_rejoining for voter in state.voters.values())
+            and not _rejoining_names(state)
             and not state.cut_from_proxy
             and not state.cut_from_reference
             and (state.has_proxy is not False or "proxy" in self._skipped)
@@ -335,6 +340,10 @@ class ClusterCheck:
         if state.has_proxy is None:  # the driver is still connecting
             return inf
         return 0.0 if (is_clean or is_same) and not self._awaits_figures() else SETTLE_SECONDS
+
+
+def _rejoining_names(state: ClusterState) -> set[str]:
+    return {name for name, voter in state.voters.items() if voter.is_rejoining}
 
 
 def _outline(state: ClusterState) -> ClusterState:

@@ -114,7 +114,8 @@ def remarks_on(state: ClusterState) -> str:
         *(_detail_of(name, voter) for name, voter in unusual_voters.items()),
         *view.machine_warnings,
     ]
-    return " ".join(_as_sentence(text, view.servers) for text in sentences if text)
+    names = (*view.servers, *state.stops)  # a learner that has stopped is no longer among the servers
+    return " ".join(_as_sentence(text, names) for text in sentences if text)
 
 
 def _introduction(view: ClusterView) -> tuple[str, ...]:

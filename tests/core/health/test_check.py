@@ -1,0 +1,35 @@
+"""When a check ends. `tests/simulator/screens` runs whole checks against simulated clusters."""
+
+from coreto.core.health.check import CHECK_SECONDS_MAX, REFERENCE, ClusterCheck, Memory
+from tests.support.observations import VOTERS
+
+REJOINING, REMOVED, PROMOTED = (VOTERS, ["s1"]), (VOTERS[1:], ["s1"]), (VOTERS, [])
+"""The voters and the learners while s1 gets its vote back with another disk."""
+STEP_SECONDS = 0.05
+
+
+def run_check(members_at):
+    """Return the resulting state, and the duration."""
+    check, now = ClusterCheck(0.0, None, Memory()), 0.0
+    check.has_proxy = True
+    while not check.is_done:
+        now += STEP_SECONDS
+        voters, learners = members_at(now)
+        copies = [[name, 0, 0.0] for name in voters if name != "s3"]
+        status = {"name": "s3", "role": "coordinator", "coordinator": "s3", "epoch": 1, "last": 9, "quorum": True}
+        status |= {"voters": voters, "learners": learners, "copies": copies}
+        listing = {"list": [{"name": name} for name in VOTERS]}
+        for question in check.tick(now):
+            check.on_reply(question, listing if question.target == REFERENCE else status, now)
+    return check.state, now
+
+
+def test_check_does_not_end_between_the_two_changes_that_replace_a_disk():
+    state, _seconds = run_check(lambda now: REJOINING if now < 0.3 else REMOVED if now < 1.5 else PROMOTED)
+    assert (tuple(state.voters), state.condition) == (VOTERS, "healthy")
+
+
+def test_check_ends_in_time_if_the_new_disk_gets_no_vote():
+    state, seconds = run_check(lambda now: REJOINING if now < 0.3 else REMOVED)
+    assert (tuple(state.voters), state.learners) == (VOTERS[1:], {"s1": "alive"})
+    assert seconds <= CHECK_SECONDS_MAX + STEP_SECONDS
