@@ -304,6 +304,12 @@ claim("epoch COUNT · NAME", views="spans")(
 claim("Nobody coordinates", "There is no coordinator now", "The servers have no coordinator at the moment")(
     lambda truth, _subject: not truth.coordinator
 )
+claim("The servers do not agree on a coordinator: is a majority of them running\\?")(
+    lambda truth, _subject: not truth.coordinator
+)
+claim("Without it, the other voters might elect nobody\\. See /status")(
+    lambda truth, _subject: not survives(truth, 1) or truth.close != truth.voters
+)
 claim("No server (?:in reach coordinates|that this machine reaches is the coordinator now)")(
     lambda truth, _subject: truth.coordinator not in truth.reachable
 )
@@ -610,6 +616,9 @@ claim("The (?:disk|clock) of NAME (?:is back to normal speed|no longer drifts)")
 claim("No live server has the name or rank NAME\\. Live servers: .*")(
     lambda truth, _subject, name: name not in truth.reachable or not truth.can_know
 )
+claim("No server in this cluster has the name or rank NAME, unless [^.]*\\. Its servers are: NAMES")(
+    lambda truth, _subject, name, names: name not in truth.statuses and names_in(names) >= truth.voters
+)
 claim("Not confirmed: .*", "[\\w-]+ has not confirmed the latest command yet")(is_unknown)
 claim("Still not running: NAMES")(lambda truth, _subject, names: all(map(truth.is_stopped, names_in(names))))
 claim("Other faults are still active on NAMES")(
@@ -625,7 +634,8 @@ claim(
 
 no_claim(
     "What (?:led to this|has happened since then|happened to it(?: before)?)",
-    "The last one was [\\w-]+, in epoch \\S+",
+    "The (?:last one|previous coordinator) was [\\w-]+, in epoch \\S+",
+    "there was none before",
     "The journal (?:has no events about this program|of this machine does not have its election|contains no election: "
     "[^.]*)",
     "An epoch is a number and the server that proposed it: .*? (?:comes after it|after epoch \\S+)",
@@ -652,7 +662,7 @@ no_claim("TIME (?:✓ )?<\\w+> .*", "─+ .*", "This works only with a server .*
 no_claim("The cluster is stopping, also for .*", views="terminal")  # `Machine.quit` waits for that
 no_claim("(?:probe|bot\\d+) \\d+|text-\\d+|probe", views="disk")
 no_claim(
-    "[\\w-]+ (?:suspects|asks|steps back|does not run|reaches only|promises|refuses|has the "
+    "[\\w-]+ (?:suspects|asks|steps back|is no candidate:|reaches only|promises|refuses|has the "
     "promises|announces|withdraws|stops|follows|was|is down:) .*",
     "\\d+ of \\d+ answer.*",
     "(?:Somebody|Messages from) .*",

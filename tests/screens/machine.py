@@ -19,7 +19,7 @@ import pyte
 import zmq
 
 from coreto.client.errors import ClientError
-from coreto.journal.events import FaultChanged
+from coreto.journal.events import FaultChanged, MembersChanged
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.data.folder import DataFolder
 from tests.screens.oracle import answer_statements, statement
@@ -206,15 +206,18 @@ class Machine:
                 truth = Truth(is_running=False)
             self._truths.append(replace(truth, time=began_at))
 
-    def _take_restarts(self):
-        """Return the programs that were restarted since the last call."""
+    def _take_changes(self):
+        """Return the fields of `Truth` that say what has happened since the last call."""
         events = [event for event in self._control.events(since=self._read_until) if event.time > self._read_until]
         self._read_until = max((event.time for event in events), default=self._read_until)
         faults = [event for event in events if isinstance(event, FaultChanged)]
-        return frozenset(event.target for event in faults if event.fault == "restart")
+        return {
+            "restarted": frozenset(event.target for event in faults if event.fault == "restart"),
+            "proposed_voters": tuple(frozenset(event.voters) for event in events if isinstance(event, MembersChanged)),
+        }
 
     def _present_truth(self):
-        report, restarted = self._control.in_force(), self._take_restarts()
+        report, changes = self._control.in_force(), self._take_changes()
         programs = {role.name: role.state for role in report.roles}
         running = {name for name, state in programs.items() if state == "running"}
         servers = [name for name in running if re.fullmatch(r"s\d", name)]
@@ -224,7 +227,7 @@ class Machine:
         statuses = {name: status | {"probe_time": asked_at} for name, status in replies.items() if "epoch" in status}
         self._voters = voters_of(statuses, self._voters)
         reachable = frozenset(statuses.keys() | (running - set(servers)))
-        return Truth(statuses, self._voters, reachable, programs, injected_faults(report), restarted=restarted)
+        return Truth(statuses, self._voters, reachable, programs, injected_faults(report), **changes)
 
     def _write(self):
         requests = [("login", {"user": "probe"}), ("channel", {"channel": "probes"})]

@@ -6,7 +6,7 @@ Each story has a network namespace of its own, so this needs root on Linux. PROG
 """
 
 import argparse
-import json
+import pickle
 import random
 import re
 import subprocess
@@ -17,6 +17,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
+from typing import NamedTuple
 
 from coreto.prompt.commands import COMMANDS
 from tests.screens.advice import HARMLESS, advised_commands, promised_effect
@@ -43,6 +44,25 @@ def changing_commands():
     return [command for command in names_program if command.name not in ("status", "poll-clock")]
 
 
+class Record(NamedTuple):
+    """What was seen in a story. It can be judged again after a predicate has changed."""
+
+    steps: list
+    readings: list
+    """Each has the number of steps before it, its statements, and the truths of its time."""
+    broken_promises: list
+    counts: Counter
+
+    def findings(self):
+        false_statements = [
+            f"after step {step_count}: {text}"
+            for step_count, statements, truths in self.readings
+            for text in judge(statements, truths)
+        ]
+        epochs = shared_epochs(said for _step_count, statements, _truths in self.readings for said in statements)
+        return list(dict.fromkeys([*self.broken_promises, *false_statements, *epochs]))
+
+
 class Story:
     def __init__(self, machine, seed, *, only_at_rest=False):
         """`only_at_rest`: judge no screen while the cluster changes, so that the verdict does not depend on timing."""
@@ -56,7 +76,7 @@ class Story:
         self._target = ""
 
     def play(self, steps=()):
-        """Draw the steps, unless they are given."""
+        """Draw the steps, unless they are given. Return the `Record`."""
         self._start(steps[0] if steps else self._draw_start())
         for number in range(1, len(steps) or STEPS + 1):
             if not self._perform(steps[number] if steps else self._draw()):
@@ -64,11 +84,12 @@ class Story:
         else:
             self._follow_all_advice()
         self.machine.next_truth()  # so that the truths cover the last reading
-        for began_at, ended_at, step_count, statements in self.readings:
-            truths = self.machine.truths(began_at - WINDOW_SECONDS, ended_at)
-            self.findings += [f"after step {step_count}: {text}" for text in judge(statements, truths)]
-            self.counts["statements"] += len(set(statements))
-        self.findings += shared_epochs(said for *_times, statements in self.readings for said in statements)
+        readings = [
+            (step_count, statements, self.machine.truths(began_at - WINDOW_SECONDS, ended_at))
+            for began_at, ended_at, step_count, statements in self.readings
+        ]
+        self.counts["statements"] = sum(len(set(statements)) for *_times, statements in self.readings)
+        return Record(self.steps, readings, self.findings, self.counts)
 
     # Drawing.
 
@@ -101,7 +122,8 @@ class Story:
         return line
 
     def _sides(self, names):
-        ends = sorted({1, self.random.randint(1, len(names)), len(names)} - {self.random.choice([0, 1])})
+        borders = {self.random.randint(1, max(1, len(names) - 1)) for _ in range(self.random.choice([1, 1, 2]))}
+        ends = sorted({*borders, len(names)})
         return [",".join(names[start:end]) for start, end in zip([0, *ends], ends, strict=False)]
 
     # Playing.
@@ -186,15 +208,14 @@ class Story:
 
 
 def play(seed, steps=(), browser=None, *, only_at_rest=False):
-    """Return the steps of a story, its findings, and its counts. The caller must have a network of its own."""
+    """Return the record of a story. The caller must have a network of its own."""
     open_viewer = NodeViewer if browser is None else lambda address: BrowserViewer(address, browser)
     with tempfile.TemporaryDirectory() as folder:
         story = Story(Machine(Path(folder), open_viewer), seed, only_at_rest=only_at_rest)
         try:
-            story.play(steps)
+            return story.play(steps)
         finally:
             story.machine.close()
-    return story.steps, list(dict.fromkeys(story.findings)), story.counts
 
 
 def _play_alone(options):
@@ -203,13 +224,19 @@ def _play_alone(options):
     with ExitStack() as stack:
         browser = stack.enter_context(chromium()) if options.chromium else None
         steps = options.replay.split("; ") if options.replay else ()
-        print(json.dumps(play(options.first, steps, browser, only_at_rest=options.at_rest)))
+        record = play(options.first, steps, browser, only_at_rest=options.at_rest)
+    options.alone.write_bytes(pickle.dumps(tuple(record)))
 
 
-def _play_in_child(seed):
-    command = [sys.executable, "-m", __spec__.name, str(seed), str(seed), "--alone", *sys.argv[3:]]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=STORY_SECONDS, check=False)
-    return ([], [f"the story has failed: {done.stderr}"], {}) if done.returncode else json.loads(done.stdout)
+def _record_of(seed, folder):
+    """Play a story in a child process, unless the folder has its record."""
+    path = folder / f"{seed}.pickle"
+    if not path.exists():
+        command = [sys.executable, "-m", __spec__.name, str(seed), str(seed), "--alone", path, *sys.argv[3:]]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=STORY_SECONDS, check=False)
+        if done.returncode:
+            return Record([], [], [f"the story has failed: {done.stderr}"], Counter())
+    return Record(*pickle.loads(path.read_bytes()))
 
 
 def main():
@@ -220,20 +247,24 @@ def main():
     parser.add_argument("--chromium", action="store_true", help="read the page in a real browser")
     parser.add_argument("--replay", metavar="STEPS", help="such as 'up; /pause s2; /restart s2'")
     parser.add_argument("--at-rest", action="store_true", help="judge no screen while the cluster changes")
-    parser.add_argument("--alone", action="store_true", help=argparse.SUPPRESS)
+    parser.add_argument("--records", type=Path, metavar="FOLDER", help="keep the stories; judge the kept ones again")
+    parser.add_argument("--alone", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.alone:
         return _play_alone(options)
     seeds, totals = range(options.first, options.last + 1), Counter()
-    with ThreadPoolExecutor(options.jobs) as pool:
-        for seed, (steps, findings, counts) in zip(seeds, pool.map(_play_in_child, seeds), strict=True):
+    with tempfile.TemporaryDirectory() as temporary, ThreadPoolExecutor(options.jobs) as pool:
+        folder = options.records or Path(temporary)
+        folder.mkdir(parents=True, exist_ok=True)
+        for seed, record in zip(seeds, pool.map(lambda seed: _record_of(seed, folder), seeds), strict=True):
+            findings = record.findings()
             print(
-                f"seed {seed}: {'FAILED' if findings else 'ok'}: {'; '.join(steps)}",
+                f"seed {seed}: {'FAILED' if findings else 'ok'}: {'; '.join(record.steps)}",
                 *findings,
                 sep="\n    ",
                 flush=True,
             )
-            totals.update(counts, stories=1, failed=bool(findings))
+            totals.update(record.counts, stories=1, failed=bool(findings))
     print(*(f"{count:7} {name}" for name, count in sorted(totals.items())), sep="\n")
     return bool(totals["failed"])
 

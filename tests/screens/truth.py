@@ -38,6 +38,8 @@ class Truth:
     """The servers that have stopped by themselves and reported why, each with a word of the reason."""
     restarted: frozenset = frozenset()
     """The programs that were restarted since the previous probe, which may have missed their stop."""
+    proposed_voters: tuple = ()
+    """The sets of voters that the journal has recorded since the previous probe."""
     time: float = 0.0
 
     @cached_property
@@ -108,7 +110,7 @@ class Truth:
             return frozenset()
         heard = {other for other, _behind, silent in status["copies"] if silent < seconds}
         lost = {other for other in heard if self.is_stopped(other) or self.is_cut(name, other)}
-        return frozenset(({name} | heard) - self.blank_voters - lost)
+        return frozenset(({name} | heard & self.voters) - self.blank_voters - lost)
 
 
 def passed_through(earlier, later):
@@ -119,8 +121,8 @@ def passed_through(earlier, later):
             yield replace(later, statuses={**later.statuses, **winner})
     if later.restarted or later.statuses.keys() - earlier.statuses.keys():  # a start connects the programs one by one
         yield replace(later, is_disturbed=True)
-    if replaced := earlier.blank_voters - later.blank_voters:  # the old disk loses its vote before the new one gets it
-        yield replace(later, voters=later.voters - replaced)
+    for voters in later.proposed_voters:
+        yield replace(later, voters=voters)
     for state in ("killed", "running") if later.restarted else ():  # it was stopped, and then did not answer yet
         statuses = {name: status for name, status in earlier.statuses.items() if name not in later.restarted}
         programs = {**earlier.programs, **dict.fromkeys(later.restarted, state)}

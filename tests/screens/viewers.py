@@ -7,13 +7,15 @@ from pathlib import Path
 from tests.screens.oracle import statement
 
 FOLDER = Path(__file__).parent
+NODE_FLAGS = ("--no-opt", "--liftoff-only", "--single-threaded-gc", "--min-semi-space-size=16")
+"""A viewer ends before the optimizing compilers have repaid their work."""
 
 
 class NodeViewer:
     """The page's own scripts in Node, at a fraction of a browser's cost."""
 
     def __init__(self, address, prefix=()):
-        command = [*prefix, "node", FOLDER / "page-viewer.js", address]
+        command = [*prefix, "node", *NODE_FLAGS, FOLDER / "page-viewer.js", address]
         self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8")
 
     def read(self):
