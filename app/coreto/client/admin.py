@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from coreto.client.direct_requests import publish_direct
 from coreto.client.reference_list import ListedServer, ServerAnswer, ask_each
+from coreto.core.health.observations import read_status
 from coreto.net import cancellation
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context
@@ -36,12 +37,23 @@ class ElectionOutcome(NamedTuple):
 
 
 def request_election(
-    context: Context, servers: Sequence[ListedServer], timestamp: TimestampKind = "float"
+    context: Context,
+    servers: Sequence[ListedServer],
+    timestamp: TimestampKind = "float",
+    *,
+    witnesses: Sequence[ListedServer] = (),
 ) -> ElectionOutcome:
-    """Ask each of the servers to hold an election, and wait until they agree on a coordinator."""
+    """Ask each of the servers to hold an election, and wait until they agree on a coordinator.
+
+    A server that is cut off never agrees. So a majority of the voters is enough, counting those among the `witnesses`.
+    """
+    others = [witness for witness in witnesses if witness.name not in {server.name for server in servers}]
 
     def current_coordinator() -> Coordinator | None:
-        return _agreed_coordinator(ask_each(context, servers, "status", timestamp))
+        statuses = ask_each(context, servers, "status", timestamp)
+        if coordinator := _agreed_coordinator(statuses):
+            return coordinator
+        return _majority_coordinator([*statuses, *ask_each(context, others, "status", timestamp)])
 
     before = current_coordinator()
     answers = ask_each(context, servers, "election", timestamp)
@@ -60,6 +72,16 @@ def announce_coordinator(context: Context, proxy: str, server: ListedServer, key
     """
     frames = write_announcement(server.name, server.rank, epoch=0, clock=1, time=time.time())
     return publish_direct(context, proxy, frames, key=key)
+
+
+def _majority_coordinator(replies: Sequence[ServerAnswer]) -> Coordinator | None:
+    """Return the coordinator that most of its voters follow. Only Coreto's servers report voters."""
+    statuses = [read_status(reply.answer.data) for reply in replies if reply.answer is not None]
+    for leader in (status for status in statuses if status.is_coordinator):
+        followers = {status.name for status in statuses if status.coordinator == leader.name}
+        if 2 * len(followers.intersection(leader.voters)) > len(leader.voters):
+            return Coordinator(leader.name, leader.epoch or 0)
+    return None
 
 
 def _agreed_coordinator(statuses: Sequence[ServerAnswer]) -> Coordinator | None:

@@ -262,7 +262,9 @@ class NetworkChat(Client):
 
     def hold_election(self, name_or_rank: str = "") -> ElectionOutcome:
         """Ask one server, or all live servers, to hold an election."""
-        return request_election(self._context, self._selected_servers(name_or_rank), self._timestamp)
+        witnesses = self._live_servers()
+        servers = [find(witnesses, name_or_rank)] if name_or_rank else witnesses
+        return request_election(self._context, servers, self._timestamp, witnesses=witnesses)
 
     def announce(self, name_or_rank: str, proxy: str) -> tuple[str, bool]:
         """Announce a server as the coordinator, at the proxy's address for publishers. Return the server's name, and

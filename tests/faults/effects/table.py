@@ -306,6 +306,14 @@ def hold_election_without_coordinator(cluster: ObservedCluster) -> None:
     assert status["coordinator"] in ("s1", FOLLOWER)
 
 
+def hold_election_beside_a_cut_off_server(cluster: ObservedCluster) -> None:
+    cluster.run("/partition s1 | s2,s3")
+    wait_until(lambda: not cluster.ask("s1", "status")["coordinator"], "s1 has lost its coordinator")
+    for line in ("/hold-election", "/hold-election s1"):
+        assert cluster.run(line)["facts"]["coordinator"] == COORDINATOR
+    cluster.run("/heal")
+
+
 def hold_election_at_external_server(cluster: ObservedCluster) -> None:
     """A student's server holds an election whenever it is asked, so only it shows that the request arrives."""
     with external_server(cluster) as services:
@@ -407,6 +415,7 @@ TABLE = [
     *rows_for("announce", SERVER_TARGETS, announce),
     *rows_for("hold-election", SERVER_TARGETS, hold_election_without_need),
     Row("hold-election", (), hold_election_without_coordinator, "no coordinator"),
+    Row("hold-election", (), hold_election_beside_a_cut_off_server, "cut off"),
     Row("remove", (COORDINATOR,), remove_and_promote),
     Row("promote", (FOLLOWER,), remove_and_promote),
     Row("bots", (), bots),

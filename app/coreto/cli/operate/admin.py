@@ -129,7 +129,9 @@ def poll_clock(admin: Admin) -> int:
 
 def hold_election(admin: Admin) -> int:
     """Request an election; print each server's reply, and whether the coordinator or its epoch has changed."""
-    outcome = request_election(admin.context, admin.selected_servers(), admin.options.timestamp)
+    witnesses = admin.live_servers()
+    servers = [find(witnesses, admin.options.server)] if admin.options.server else witnesses
+    outcome = request_election(admin.context, servers, admin.options.timestamp, witnesses=witnesses)
     table = election_table(outcome)
     show(table, {"answers": election_rows(outcome), **table.facts}, as_json=admin.as_json)
     return exit_status(outcome.answers) or (0 if outcome.after else FAILED)
