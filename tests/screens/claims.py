@@ -653,8 +653,8 @@ no_claim(
 no_claim(
     "Replies to the election request|name rank coordinator answer epoch|[\\w-]+ \\d+ [\\w-]+ OK \\d+",
     "A server that still hears the coordinator starts no election",
-    "│ This is not an election: .*",
-    views="terminal",
+    "(?:│ )?This is not an election: .*",
+    views="terminal|^/",
 )
 no_claim(".*", views="entry")
 no_claim("✕ no", views="^clocks$")  # a past round has left a clock out

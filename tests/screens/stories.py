@@ -22,7 +22,7 @@ from typing import NamedTuple
 from coreto.prompt.commands import COMMANDS
 from tests.screens.advice import HARMLESS, advised_commands, promised_effect
 from tests.screens.machine import PROMPT, Machine
-from tests.screens.oracle import WINDOW_SECONDS, judge, shared_epochs, statement
+from tests.screens.oracle import WINDOW_SECONDS, answer_statements, judge, shared_epochs, statement
 from tests.screens.truth import ROLES
 from tests.screens.viewers import BrowserViewer, NodeViewer
 from tests.support.browser import chromium
@@ -193,7 +193,10 @@ class Story:
         if has_effect is None:
             self.findings.append(f"no effect is defined for the advice {line}")
             return
+        began_at = time.monotonic()
         answer = self.machine.run(line)
+        if not self._only_at_rest:
+            self.readings.append((began_at, time.monotonic(), len(self.steps), answer_statements(line, answer)))
         deadline = time.monotonic() + EFFECT_SECONDS
         while not has_effect(self.machine.next_truth()):
             if time.monotonic() > deadline:
