@@ -317,3 +317,13 @@ def test_explanation_after_earlier_trouble_begins_with_the_latest_cause(is_repla
     won = happened(62, RoleChanged(role="server", name="s2", state="coordinator", epoch=2, reason="established"))
     latest = [kill, ended, won] if is_replaced else [kill, ended]
     assert why_coordinator([ELECTED, *earlier, *latest])[1] == latest
+
+
+def test_explanation_of_a_re_election_begins_when_the_coordinator_steps_down():
+    changes = [
+        RoleChanged(role="server", name="s3", state="follower", epoch=1, reason="no_quorum"),
+        RoleChanged(role="server", name="s1", state="follower", epoch=2, reason="heard_coordinator", coordinator="s3"),
+        RoleChanged(role="server", name="s3", state="coordinator", epoch=2, reason="established"),
+    ]
+    election = [happened(moment, event) for moment, event in enumerate(changes, 60)]
+    assert why_coordinator([ELECTED, *election])[1] == election

@@ -121,7 +121,9 @@ def latest_election(events: Sequence[Event]) -> ElectionExplanation | None:
     previous_election_time = earlier_elections[-1].time if earlier_elections else 0.0
     # Find when the old coordinator's trouble began, then when it was first noticed. A fault that had ended by then does
     # not explain the election.
-    between_elections = [event for event in events if previous_election_time < event.time < elected.time]
+    between_elections = [
+        event for event in events if previous_election_time < event.time < elected.time and not _follows(event, elected)
+    ]
     cause_time = _time_of_latest_cause(between_elections, old_coordinator) or previous_election_time
     since_cause = [event for event in events if cause_time <= event.time < elected.time]
     noticed_at = next((event.time for event in since_cause if _suggests_end_of(event, old_coordinator)), elected.time)
@@ -279,6 +281,11 @@ _STATE_SENTENCES: dict[RunState, str] = {
     "killed": N_("{who} is down."),
     "down": N_("{who} is down."),
 }
+
+
+def _follows(event: Event, elected: ev.RoleChanged) -> bool:
+    """Whether a server follows the winner in its new epoch. After a re-election, that looks like a recovery."""
+    return isinstance(event, ev.RoleChanged) and (event.coordinator, event.epoch) == (elected.name, elected.epoch)
 
 
 def _shows_recovery(event: Event, old_coordinator: str) -> bool:
