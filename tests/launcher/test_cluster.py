@@ -7,10 +7,12 @@ import msgspec
 import pytest
 
 from coreto.client.client import Client
+from coreto.client.errors import RefusedError
 from coreto.core.settings import DEFAULTS
 from coreto.faults.roles import Skew
 from coreto.journal.events import ClockCorrected, ClockRound, RoleEnded
 from coreto.launcher.admin.control_client import ControlClient, find_running
+from coreto.launcher.admin.requests import OpenToNetwork
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.lab.joined import JoinedServers
 from coreto.net.sockets import AddressError
@@ -64,6 +66,12 @@ def test_server_with_the_highest_rank_becomes_coordinator(monkeypatch, lateness)
     monkeypatch.setattr(ServerRole, "open", open_late)
     with running(plan("inproc")) as cluster, asker(cluster) as client:
         assert client.election()["coordinator"] == "s3"
+
+
+def test_machine_without_a_network_offers_no_addresses_to_choose_from(monkeypatch):
+    monkeypatch.setattr("coreto.launcher.lab.own_network.own_addresses", list)
+    with running(plan(servers=1)) as cluster, pytest.raises(RefusedError, match="not connected to a network"):
+        ControlClient(cluster.folder.control).ask(OpenToNetwork(terminals=False, host="192.0.2.1"))
 
 
 def test_cluster_with_inproc_transport_does_not_open_ports():

@@ -1,5 +1,6 @@
 """A suspended child stands still by the time that its parent goes on."""
 
+import os
 import re
 import signal
 import subprocess
@@ -7,8 +8,12 @@ import sys
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
+from coreto.faults.roles import Pause
+from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.supervision.spawn import suspend
+from tests.support.running import plan, running
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
 THREADS = 20
@@ -40,6 +45,14 @@ def test_every_thread_is_stopped_when_suspend_returns(child):
         assert len(states) == THREADS
         assert not {"R", "S"} & set(states), "one is running, or can be woken"
         child.send_signal(signal.SIGCONT)
+
+
+def test_pause_ends_when_somebody_else_continues_the_process():
+    with running(replace(plan("tcp", servers=1), processes=True)) as cluster:
+        control = ControlClient(cluster.folder.control)
+        control.ask(Pause("s1,proxy"))
+        os.kill(cluster.info()["processes"]["s1"], signal.SIGCONT)
+        assert [role.name for role in control.in_force().roles if role.state == "paused"] == ["proxy"]
 
 
 def test_child_that_is_ending_keeps_its_exit_status(child):

@@ -53,6 +53,8 @@ class OwnNetwork:
         if not request.host or request.host == self.host:
             return cluster
         hosts = own_addresses()
+        if not hosts:
+            raise RequestRefusedError("no_network")
         if request.host not in hosts:
             raise RequestRefusedError("not_own_address", host=request.host, hosts=", ".join(hosts))
         self._room_address.choose(request.host)

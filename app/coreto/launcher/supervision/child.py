@@ -189,6 +189,10 @@ class Child:
                 return
         self._on_mark(self.name, mark_number)
 
+    def is_continued(self) -> bool:
+        """Whether the process runs although it was suspended. That is also so until it has confirmed its pause."""
+        return self._is_suspended and not self._process.stands_still()
+
     def pause(self) -> None:
         """Pause the process, or the role inside it if the system cannot pause processes."""
         if hasattr(signal, "SIGSTOP"):

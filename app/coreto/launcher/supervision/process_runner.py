@@ -78,5 +78,8 @@ class ProcessRunner:
     def forget(self, name: str) -> None:
         del self.roles[name]
 
+    def is_continued(self, name: str) -> bool:
+        return name in self.roles and self.roles[name].is_continued()
+
     def process_ids(self) -> dict[str, int]:
         return {name: child.pid for name, child in self.roles.items()}

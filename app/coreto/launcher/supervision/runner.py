@@ -68,5 +68,8 @@ class Runner(Protocol):
     def forget(self, name: str) -> None:
         """Drop a role that has stopped."""
 
+    def is_continued(self, name: str) -> bool:
+        """Whether a role that has confirmed its pause runs again, because of somebody else's signal."""
+
     def process_ids(self) -> dict[str, int]:
         """Return the id of each role that is a process."""

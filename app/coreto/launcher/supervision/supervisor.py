@@ -22,6 +22,7 @@ from msgspec.structs import replace
 
 from coreto.faults.active import FaultsInForce
 from coreto.faults.fault import ControlRequest
+from coreto.faults.roles import Resume
 from coreto.journal.events import ClockRound, Event, Halted, RoleEnded, RoleStarted
 from coreto.journal.heartbeat_window import WATCH_SECONDS, HeartbeatWindow
 from coreto.launcher.admin.injector import FaultInjector
@@ -105,6 +106,12 @@ class Supervisor:
             resting=tuple(self.description.resting),
             stops=tuple(self._stops.copy().values())[-STOPS_MAX:],
         )
+
+    def notice_ended_pauses(self) -> None:
+        """End the pause of each process that somebody else has continued, as with `kill -CONT`."""
+        for role in self.injector.in_force().roles:
+            if role.state == "paused" and self.runner.is_continued(role.name):
+                self.injector.handle(Resume(role.name))
 
     def start(self, description: ClusterDescription) -> None:
         """Start all roles at once, and wait until they are ready. Raise the error of a role that fails."""

@@ -90,5 +90,8 @@ class ThreadRunner:
     def forget(self, name: str) -> None:
         del self.roles[name]
 
+    def is_continued(self, name: str) -> bool:
+        return False
+
     def process_ids(self) -> dict[str, int]:
         return {}
