@@ -2,7 +2,7 @@
 
 import { html } from "../base/view.js";
 import { faultKeys, roleActions } from "../model/faults.js";
-import { faultsInForce, isBlocked } from "../model/cluster.js";
+import { cutName, faultsInForce, isTwoWay } from "../model/cluster.js";
 import { language } from "../texts/catalogue.js";
 import { frameTexts } from "../texts/frame.js";
 import { app, change, page, runCommand } from "./app.js";
@@ -48,8 +48,11 @@ export function ActiveFaults() {
   const unknown = unknownSentences().map((text) => html`<span class="fault unknown">? ${text}</span>`);
   if (page.isScript || (!faults.length && !broken && !unknown.length)) return null;
   /** A partition is many cuts, so each has a short label. @param {import("../model/types.js").Fault} fault */
-  const labelOf = ({ fault, source, target, kind, words: said }) =>
-    fault === "cut" && !kind ? words.cut(`${source} ${isBlocked(page.state, target, source) ? "↔" : "→"} ${target}`) : said[language()];
+  const labelOf = (fault) => {
+    if (fault.fault === "cut" && !fault.kind) return words.cut(cutName(page.state, fault.source, fault.target));
+    const oneWay = fault.words[language()];
+    return isTwoWay(page.state, fault) ? words.twoWay(oneWay) : oneWay;
+  };
   /** @param {import("../model/types.js").Fault} fault */
   const chip = (fault) =>
     canBreak()

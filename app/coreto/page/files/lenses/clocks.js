@@ -36,6 +36,7 @@ function sentenceOf(round, phase, isSupposed) {
   const off = strays(dialsNow()).map(({ name }) => name);
   if (phase === OVER && off.length && round?.average !== null) return words.stray(off);
   const error = phase === OVER && !isSupposed ? commonError(dialsNow()) : 0;
+  if (error && dialsNow().length === 1) return words.onlyWrong(dialsNow()[0].name, error);
   if (error && !round?.liars.length) return words.allWrong(error);
   if (!round && unknownServers(page.state).length) return words.lost(unknownServers(page.state).map(({ name }) => name));
   if (!round) return turnedAt(app.player.history, app.player.at) ? words.turned : words.noRound;

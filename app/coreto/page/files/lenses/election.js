@@ -13,7 +13,7 @@ import { isStale, statusSentence } from "../frame/status.js";
 import { hold } from "../frame/timeline.js";
 import { NextButton, Phases, currentStep } from "../frame/walk.js";
 import { ANNOUNCEMENT, PRE_VOTE, ballotOf, exchangeOf, isConcluded, phaseOf, stepsOf, storyAt, timerOf } from "../model/election.js";
-import { epochName, isCut, majorityOf, servers, votersOf } from "../model/cluster.js";
+import { cutName, epochName, isCut, majorityOf, servers, votersOf } from "../model/cluster.js";
 import { currentCheck, quorum } from "../model/health.js";
 import { drawnServers } from "../model/machines.js";
 import { decimal, language, withUnits } from "../texts/catalogue.js";
@@ -47,6 +47,7 @@ function currentEvent(story) {
   const told = (page.isScript || !story ? app.player.toldUntil() : story.told).filter(({ event }) => event.time <= at && phaseOf(event) >= 0);
   if (step) return told.findLast(({ event }) => phaseOf(event) === step.phase);
   if (app.player.live && currentCheck(page.state)?.coordinator) return undefined;
+  if (app.player.live && page.state.measured && story?.winner && story.winner !== page.state.coordinator) return undefined; // a former election
   const latest = told.at(-1);
   const isUnknown = (/** @type {string} */ name) => page.state.roles[name]?.life === "unknown";
   if (isUnknown(story?.winner ?? "")) return undefined;
@@ -133,7 +134,8 @@ function Exchange({ ends: [source, target], says, other, travels, place }) {
   const last = says === "promise" && source.log?.entries.findLast(({ epoch }) => epoch < target.epoch);
   const text = last ? words.promiseWith(last.index, last.epoch) : words.arrows[/** @type {keyof typeof words.arrows} */ (says)];
   const look = ARROW_LOOKS[says] ?? "act";
-  const label = html`<p class=${travels ? "" : look}><small>${source.name} ${says === "cut" ? "↔" : "→"} ${target.name}: </small><b>${text}</b></p>`;
+  const link = says === "cut" ? cutName(page.state, source.name, target.name) : `${source.name} → ${target.name}`;
+  const label = html`<p class=${travels ? "" : look}><small>${link}: </small><b>${text}</b></p>`;
   return html`<div class="exchange" style=${{ gridArea: `link${place}` }} data-with=${other}>
     ${travels ? html`<${Letter} key=${says + source.name} source=${source.name} target=${target.name} look=${look}>${label}<//>` : says && label}</div>`;
 }

@@ -12,7 +12,7 @@ import { Host, lookOf, partLook, partOf, unknownSince, wearsRoof } from "../fram
 import { detailSentences, isStale, summarySentence } from "../frame/status.js";
 import { NextButton, currentStep, nextStep } from "../frame/walk.js";
 import { inOrder, majorityOf, servers, votersOf } from "../model/cluster.js";
-import { health, isCutOff, partitionOf } from "../model/health.js";
+import { health, isCutOff, partitionOf, summaryOf } from "../model/health.js";
 import { isSame } from "../model/log-tail.js";
 import { entryOf, hasLateReport, isReported, standingOf } from "../model/log.js";
 import { hasSeveralMachines, isExternal, isLearner, machinesOf } from "../model/machines.js";
@@ -168,6 +168,16 @@ function Picture() {
   </div>`;
 }
 
+/** What keeps the broker, the proxy or the reference from its job, or "". @param {string} name */
+function troubleOf(name) {
+  const words = logTexts().overview;
+  const { roles, measured } = page.state;
+  if (roles[name].life !== "up" || roles[name].contact) return partOf(roles[name]);
+  if (name === "broker") return ["unsent", "misrouted"].includes(summaryOf(page.state).writes) ? words.brokerFails : "";
+  const cutNames = name === "proxy" ? measured?.cut_from_proxy : measured?.cut_from_reference;
+  return cutNames?.length ? words.cutFrom(cutNames) : "";
+}
+
 function Overview() {
   const words = logTexts().overview;
   const count = servers(page.state).length;
@@ -175,7 +185,7 @@ function Overview() {
   return html`<h1 class="welcome">${count ? words.headline(count) : summarySentence()}</h1>
     ${count > 0 && html`<p class="chat-works strong ${isStale() ? "" : CONDITION_LOOKS[health(page.state).level][0]}" role="status">${unbroken(summarySentence())}</p>`}
     ${count > 0 && html`<div class="overview"><${Steps} /><${Picture} />
-      <p class="services soft">${services.map(([name, job]) => html`<span><b>${name}</b> ${page.state.roles[name].life === "up" && !page.state.roles[name].contact ? job : html`<b class="bad">${partOf(page.state.roles[name])}</b>`}</span>`)}</p>
+      <p class="services soft">${services.map(([name, job]) => html`<span><b>${name}</b> ${troubleOf(name) ? html`<b class="bad">${troubleOf(name)}</b>` : job}</span>`)}</p>
     </div>`}`;
 }
 

@@ -1,6 +1,6 @@
 // Questions about a state that need no judgement: its servers, its voters, and its cuts.
 
-import { SERVER } from "./state.js";
+import { SERVER, keyOfFault } from "./state.js";
 
 /** @typedef {import("./types.js").State} State */
 
@@ -37,13 +37,16 @@ export const isPresent = ({ life }) => life === "up";
 /** @param {State} state @param {string} one @param {string} other */
 export const isCut = (state, one, other) => isBlocked(state, one, other) || isBlocked(state, other, one);
 
-/** The active faults; one that affects both directions between two roles is listed once. @param {State} state */
-export function faultsInForce(state) {
-  const all = Object.values(state.faults);
-  return all.filter(
-    (one) =>
-      !one.source ||
-      one.source < one.target ||
-      !all.some((other) => other.fault === one.fault && other.source === one.target && other.target === one.source),
-  );
+/** "s1 ↔ s2", or the one direction that is cut. @param {State} state @param {string} one @param {string} other */
+export function cutName(state, one, other) {
+  if (!isBlocked(state, one, other)) return `${other} → ${one}`;
+  return `${one} ${isBlocked(state, other, one) ? "↔" : "→"} ${other}`;
 }
+
+/** Whether the same fault affects the opposite direction. @param {State} state @param {import("./types.js").Fault} fault */
+export const isTwoWay = ({ faults }, fault) =>
+  faults[keyOfFault({ ...fault, source: fault.target, target: fault.source })]?.amount === fault.amount;
+
+/** The active faults; one that affects both directions between two roles is listed once. @param {State} state */
+export const faultsInForce = (state) =>
+  Object.values(state.faults).filter((fault) => fault.source < fault.target || !isTwoWay(state, fault));

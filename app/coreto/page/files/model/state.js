@@ -150,7 +150,7 @@ function ended(state, name, time) {
 export const keyOfFault = ({ fault, source = "", target, kind = "" }) => [fault, source, target, kind].join(" ");
 
 /** @param {import("./types.js").Told} told @returns {import("./types.js").Fault} */
-export const faultOf = ({ event: { fault, source = "", target, kind = "", time }, words, cure }) => ({ fault, source, target, kind, words, cure, time });
+export const faultOf = ({ event: { fault, source = "", target, kind = "", amount = 0, time }, words, cure }) => ({ fault, source, target, kind, amount, words, cure, time });
 
 /** @param {State} state @param {string} key @returns {State} */
 const withoutFault = (state, key) => ({ ...state, faults: Object.fromEntries(Object.entries(state.faults).filter(([other]) => other !== key)) });

@@ -82,7 +82,7 @@
  */
 
 /**
- * @typedef {{ fault: string, source: string, target: string, kind: string, words: Words, cure: string, time: number }} Fault
+ * @typedef {{ fault: string, source: string, target: string, kind: string, amount: number, words: Words, cure: string, time: number }} Fault
  * @typedef {{ source: string, target: string, kind: string, rate: number, lost: number, delay: number, seen: number[][] }} Flow
  * @typedef {{ candidate: string, epoch: number, promised: string[], refused: string[] }} Ballot
  * @typedef {{ title: string, text: string, lines: string[], verdict: string }} Explained

@@ -18,6 +18,7 @@ const en = {
   turned: "The clocks were turned, and no round has compared them yet.",
   waiting: "The coordinator compares the clocks every few seconds. Its next round will appear here.",
   allWrong: (/** @type {number} */ seconds) => `All clocks are off by ${signed(seconds, 1)}. They agree, so no round notices.`,
+  onlyWrong: (/** @type {string} */ name, /** @type {number} */ seconds) => `The clock of ${name} is off by ${signed(seconds, 1)}, and there is no other to compare it with.`,
   movedWrong: (/** @type {number} */ number, /** @type {string[]} */ names, /** @type {number} */ seconds) => `Round ${number} moved ${listOf(names)}: now all are off by ${signed(seconds, 1)}.`,
   quiet: "The clocks agree: there was almost nothing to correct.",
   corrected: (/** @type {number} */ number, /** @type {string[]} */ liars) =>
@@ -73,6 +74,7 @@ const pt = {
   turned: "Mexeram nos relógios, e nenhuma rodada os comparou ainda.",
   waiting: "O coordenador compara os relógios a cada poucos segundos. A próxima rodada vai aparecer aqui.",
   allWrong: (seconds) => `Todos erram por ${signed(seconds, 1)}. Como concordam, nenhuma rodada percebe.`,
+  onlyWrong: (name, seconds) => `O relógio de ${name} erra por ${signed(seconds, 1)}, e não há outro para comparar.`,
   movedWrong: (number, names, seconds) => `A rodada ${number} moveu ${listOf(names)}: agora todos erram por ${signed(seconds, 1)}.`,
   quiet: "Os relógios concordam: quase nada a corrigir.",
   corrected: (number, liars) =>

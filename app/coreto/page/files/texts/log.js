@@ -122,6 +122,8 @@ const en = {
     },
     /** @type {Record<string, string>} */
     services: { broker: "carries requests", proxy: "delivers to readers", reference: "gives ranks" },
+    cutFrom: (/** @type {string[]} */ names) => `✂ cut off from ${listOf(names)}`,
+    brokerFails: "✂ requests do not get through",
   },
 };
 
@@ -229,6 +231,8 @@ const pt = {
       replaced: "Perdeu-se antes de ganhar o\u00a0✓.",
     },
     services: { broker: "leva as requisições", proxy: "entrega aos leitores", reference: "dá os ranks" },
+    cutFrom: (names) => `✂ sem contato com ${listOf(names)}`,
+    brokerFails: "✂ as requisições não passam",
   },
 };
 

@@ -1,0 +1,61 @@
+"""What the lenses of a live page say about faults, beside the summary that `tests/screens` judges."""
+
+from contextlib import suppress
+
+import pytest
+import zmq
+from playwright.sync_api import expect
+
+from tests.support.lenses import press, tab
+from tests.support.pages import shown_cluster
+from tests.support.plain import NoAnswerError, PlainClient
+
+pytestmark = pytest.mark.timeout(300)
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with shown_cluster() as shown:
+        yield shown
+
+
+@pytest.fixture
+def page(browser, cluster):
+    with tab(browser, cluster.address) as opened:
+        expect(opened.locator(".health")).to_contain_text("Healthy")
+        yield opened
+    for line in ("/heal", "/restart all", "/slow-disk s1,s2,s3 0"):
+        cluster.run(line)
+
+
+def test_fault_of_a_link_is_shown_with_its_directions(page, cluster):
+    press(page, "e")
+    cluster.run("/partition s2 -> s1")
+    expect(page.locator(".exchange").first).to_have_text("s2 → s1: ✂ cut")
+    cluster.run("/heal")
+    cluster.run("/drop s2 s1 30%")
+    expect(page.locator(".fault")).to_contain_text(["from s1 to s2 are being lost, and vice versa"])
+    cluster.run("/drop s2 -> s1 50%")
+    expect(page.locator(".fault")).to_have_count(2)
+    expect(page.locator(".active-faults")).not_to_contain_text("vice versa")
+
+
+def test_role_that_is_cut_off_is_not_said_to_do_its_job(page, cluster):
+    cluster.run("/partition broker,proxy | s1,s2,s3")
+    captions = ["broker ✂ requests do not get through", "proxy ✂ cut off from s1, s2 and s3", "reference gives ranks"]
+    expect(page.locator(".services > span")).to_have_text(captions)
+
+
+def test_former_election_is_not_shown_while_no_coordinator_is_confirmed(page, cluster):
+    press(page, "e")
+    cluster.run("/slow-disk s1,s2,s3 60s")
+    with zmq.Context() as context, PlainClient(context, cluster.broker, 1.0) as client, suppress(NoAnswerError):
+        client.ask("login", user="ana")
+    expect(page.locator("h1")).not_to_contain_text("coordinates")
+
+
+def test_single_clock_is_not_said_to_agree_with_others(page, cluster):
+    press(page, "c")
+    cluster.run("/kill s1,s2")
+    cluster.run("/skew s3 +20s")
+    expect(page.locator("h1")).to_contain_text("there is no other to compare it with")
