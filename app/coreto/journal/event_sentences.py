@@ -60,7 +60,7 @@ END_REASONS = {
     "crashed": N_("it crashed"),
     "exited": N_("its program ended"),
     "removed": N_("it no longer votes, and its machine has another server"),
-    "stays_down": N_("it stopped by itself; type /restart to start it again"),
+    "stays_down": N_("it stopped by itself, and is not restarted automatically"),
 }
 """For `RoleEnded.reason`."""
 LEFT_OUT_REASONS = {

@@ -82,6 +82,15 @@ def test_silent_voter_is_down_if_it_has_reported_why_but_not_once_it_answers_aga
     assert state_of(observed(), stops=stops).stops == {}
 
 
+def test_majority_that_a_blank_disk_has_ended_is_not_blamed_on_the_network():
+    seen = observed(["s1", "s3"], has_coordinator=False, no_quorum=True)
+    blank = replace(seen.statuses["s1"], status=replace(seen.statuses["s1"].status, role="learner", last=0))
+    health = status_of(state_of(replace(seen, statuses={**seen.statuses, "s1": blank}), {"s2": "killed"}))
+    assert [server.state for server in health.servers] == ["alive", "killed", "alive"]
+    assert "the largest group in contact has 1. s1 has a blank disk" in health.verdict
+    assert "have their data" in health.problems[0]
+
+
 def test_stopped_learner_keeps_the_spelling_of_its_name():
     stops = {"lab-04": Halted(role="server", name="lab-04", reason="the disk is full")}
     assert remarks_on(state_of(observed(), stops=stops)) == "lab-04 has stopped by itself: the disk is full."

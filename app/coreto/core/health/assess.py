@@ -204,6 +204,12 @@ class _Assessment:
             count = total - self._stopped_count()
         return count if 2 * count <= total else None
 
+    def _is_majority_answering(self) -> bool:
+        """Whether a majority of the voters answers us at their own ports. One with a blank disk cannot vote."""
+        names_with_data = {name for name, status in self._statuses.items() if status.role != "learner"}
+        count = sum(name in names_with_data or self._was_restarted(name) for name in self._voter_names)
+        return self._observations.reaches_server_ports and 2 * count > len(self._voter_names)
+
     def _witness_of_lost_data(self) -> ServerStatus | None:
         """Return a server that knows that half of the voters have lost their data; the best is one that has a log."""
         witnesses = [
@@ -221,7 +227,7 @@ class _Assessment:
         coordinator = self._coordinator
         if coordinator is None:
             state = process if process != "running" else self._state_without_coordinator(name, service)
-            return Voter(state, has_data=has_data)
+            return Voter(state, is_rejoining=is_blank and service == "no_quorum", has_data=has_data)
         if name == coordinator.name:
             return Voter("alive", behind=0, silent=0.0, has_data=True)
         copy = (coordinator.copies or {}).get(name)
@@ -278,8 +284,8 @@ class _Assessment:
         if name in self._statuses:
             if service == "electing" and not self._may_lead(name):
                 return "cut_off"
-            if service == "no_quorum" and self._reachable_count() is None and self._observations.reaches_server_ports:
-                return "cut_off"  # a majority answers us, so its members do not reach each other
+            if service == "no_quorum" and self._is_majority_answering():
+                return "cut_off"  # so its members do not reach each other
             believers = [other for other, status in self._statuses.items() if self._believes_in_coordinator(status)]
             may_be_cut_off = bool(believers) and name not in believers
             return "unknown" if may_be_cut_off else "alive"
@@ -343,7 +349,8 @@ class _Assessment:
         if service != "no_quorum":
             return None
         possible_names = [name for name, voter in voters.items() if voter.state in ("alive", "cut_off", "unknown")]
-        count = self._links.contact_count(possible_names)
+        names_with_data = [name for name in possible_names if not voters[name].is_rejoining]
+        count = self._links.contact_count(names_with_data or possible_names)  # 0 would mean that no server runs
         return count if 2 * count <= len(voters) else None
 
     def _has_cut(self, voters: Mapping[str, Voter]) -> bool:

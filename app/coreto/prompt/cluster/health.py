@@ -90,7 +90,7 @@ def health_of(view: ClusterView) -> Health:
     )
     # While no server answers, the first sentence says it all.
     voter_names = () if view.is_unreachable else tuple(voters)
-    details = {name: stop_text(view.state, name) or _detail_of(name, voters[name]) for name in voter_names}
+    details = {name: stop_text(view.state, name) or _detail_of(name, view.state) for name in voter_names}
     voter_problems = [details[name] or _state_of(name, voters[name]) for name in voter_names]
     is_external = view.state.service == "external"
     unknown = _("These servers are not Coreto's, and do not report whether a majority works") if is_external else ""
@@ -106,12 +106,12 @@ def remarks_on(state: ClusterState) -> str:
     """Describe the problems that no picture of the cluster shows, for the page."""
     view = view_of(state)
     is_unexplained = state.service == "lost_data" or state.stream_failure is not None
-    unusual_voters = {name: voter for name, voter in state.voters.items() if voter.is_rejoining or voter.is_far_behind}
+    unusual_names = [name for name, voter in state.voters.items() if voter.is_rejoining or voter.is_far_behind]
     sentences = [
         view.problem if is_unexplained else "",
         describe_announcement(state, has_supervisor=False),
         *(stop_text(state, name) for name in state.stops),
-        *(_detail_of(name, voter) for name, voter in unusual_voters.items()),
+        *(_detail_of(name, state) for name in unusual_names),
         *view.machine_warnings,
     ]
     names = (*view.servers, *state.stops)  # a learner that has stopped is no longer among the servers
@@ -193,8 +193,11 @@ def _state_of(name: str, voter: Voter) -> str:
     return "" if voter.state == "alive" else f"{name}: {_(STATE_LABELS[voter.state])}"
 
 
-def _detail_of(name: str, voter: Voter) -> str:
+def _detail_of(name: str, cluster: ClusterState) -> str:
     """Describe a voter's problem, if there is more to say than its state."""
+    voter = cluster.voters[name]
+    if voter.is_rejoining and not cluster.coordinator:
+        return _("{name} has a blank disk, so it does not count until a coordinator has sent it the log", name=name)
     if voter.is_rejoining:
         template = N_(
             "{name} came back with another data folder, or an empty one, and does not vote yet. That usually ends by "

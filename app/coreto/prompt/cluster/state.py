@@ -202,6 +202,8 @@ def _describe_outage(state: ClusterState) -> str:
     match state.service:
         case "lost_data":
             return _describe_lost_data(state)
+        case "no_quorum" if any(voter.is_rejoining for voter in state.voters.values()):
+            return _("no quorum: too few voters are in contact and have their data; new messages are refused")
         case "no_quorum":
             return _no_quorum_text(state.reachable_count, len(state.voters))
         case "electing":

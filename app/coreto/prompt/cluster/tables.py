@@ -15,7 +15,6 @@ from coreto.client.cluster_state import SurveyedServer
 from coreto.client.membership import Members, may_fail
 from coreto.client.refusals import conflict_of
 from coreto.core.health.state import VoterState
-from coreto.net.own_address import host_of
 from coreto.output.dates import time_of_day, write_offset
 from coreto.output.results import Column, Done, Fact, Rows
 from coreto.prompt.cluster.state import ABSENT, ROLE_LABELS, RUNNING_STATES, STATE_LABELS, ClusterView, state_details
@@ -284,10 +283,8 @@ def promotion_result(name: str, members: Members, *, knows_risk: bool = False) -
 
 def removal_result(name: str, members: Members) -> Done:
     """Return the confirmation that a server is no longer a voter."""
-    keeps_copying = N_("{name} no longer votes. It still copies the log, and can be promoted again. Voters: {voters}.")
-    may_rest = N_("{name} no longer votes, and can be promoted again. Voters: {voters}.")
-    is_lab = len({host_of(server.address) for server in members.listed}) > 1
-    message = _(may_rest if is_lab else keeps_copying, name=name, voters=", ".join(members.voters))
+    template = N_("{name} no longer votes, and can be promoted again. Voters: {voters}.")
+    message = _(template, name=name, voters=", ".join(members.voters))
     return Done(_with_risk(message, members))
 
 
