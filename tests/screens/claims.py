@@ -1,6 +1,6 @@
 """A predicate for each sentence and label with which a screen describes the present of a cluster.
 
-A text is read from its start, one known phrase after the other. What is left over has no predicate, and that is a
+A text is read from its start, one known phrase after the other. A sentence without a predicate is a
 failure too. A predicate gets the truth, the server or side that the text stands beside, and the groups of its pattern.
 """
 
@@ -49,15 +49,17 @@ def no_claim(*patterns, views=""):
 
 @cache
 def phrases_of(view, text):
-    """Return each phrase of a text as a match with its predicate, and a rest that has none as a string."""
+    """Return each phrase of a text as a match with its predicate, or as a string if it has none."""
     phrases = []
     while text:
         candidates = ((claim.pattern.match(text), claim) for claim in CLAIMS if claim.views.search(view))
         match, found = max(((m, claim) for m, claim in candidates if m), key=lambda pair: pair[0].end(), default=(0, 0))
-        if not match:
-            return [*phrases, (text, None)]
-        phrases.append((match, found.holds))
-        text = text[match.end() :]
+        if match:
+            phrases.append((match, found.holds))
+            text = text[match.end() :]
+        else:
+            sentence, _stop, text = text.partition(". ")
+            phrases.append((sentence, None))
     return phrases
 
 
@@ -71,7 +73,8 @@ def counts_contact(truth, count, total):
         return False
     if truth.coordinator:
         return len(truth.close) <= int(count) <= len(truth.in_contact)
-    return int(count) == truth.largest_group(truth.voters & truth.reachable) or not truth.can_know
+    answering = truth.voters & truth.reachable
+    return int(count) == truth.largest_group(answering - truth.blank_voters or answering) or not truth.can_know
 
 
 def is_whole(truth):
@@ -116,7 +119,8 @@ def has_state(truth, name, state):
             return truth.programs.get(name) in ("killed", "down") or name in truth.reasons
         case "cut off":
             is_apart = name not in truth.close if is_voter else truth.has_fault(name) or truth.is_disturbed
-            return (runs or not truth.can_know) and not truth.is_stopped(name) and is_apart
+            has_cause = runs and any(source for _code, source, _target, _kind in truth.faults)
+            return (has_cause or not truth.can_know) and not truth.is_stopped(name) and is_apart
         case "not answering":
             is_unexplained = not truth.is_stopped(name) and name not in truth.reasons
             return is_unexplained and (name not in truth.reachable or not truth.can_know) and name not in truth.removed
@@ -179,6 +183,7 @@ def _elects(truth, _subject):
 @claim(
     "The chat has stopped(?:: no quorum)?",
     "no quorum",
+    "no quorum: too few voters are in contact and have their data; new messages are refused",
     "no quorum: the servers that can reach each other are not a majority; new messages are refused",
     "Writing is refused: a ✓ needs \\d+ disks, but could get (?:only \\d+|fewer)",
 )
@@ -363,6 +368,7 @@ claim("NAME has stopped by itself: (.*?)(?=\\. When that| What happened|\\.? ?$|
     lambda truth, _subject, name, reason: has_state(truth, name, "down") and truth.reasons.get(name, "") in reason
 )
 claim("NAME has no vote, and has stopped")(lambda truth, _subject, name: name in truth.removed)
+claim("NAME has a blank disk, so it does not count until a coordinator has sent it the log")(_lost_data)
 claim("NAME came back with another data folder, or an empty one, and does not vote yet")(
     lambda truth, _subject, name: (
         name in truth.voters
@@ -478,6 +484,14 @@ claim("A real chat on (\\w+) servers?, made for you to break")(lambda truth, _su
 claim("(broker|proxy|reference)(?: [a-z][a-z ,']*)?", views="overview|stage")(
     lambda truth, _subject, role: role in truth.reachable or not truth.can_know
 )
+claim("(broker) carries requests", "(proxy) delivers to readers", "(reference) gives ranks", views="overview")(
+    lambda truth, _subject, role: (
+        (role in truth.reachable or not truth.can_know)
+        and not (truth.close and all(("cut", name, role, "") in truth.faults for name in truth.close))
+    )
+)
+claim("broker ✂ requests do not get through", views="overview")(_broker_fails)
+claim("(proxy|reference) ✂ cut off from NAMES", views="overview")(_role_is_cut_off)
 claim("(?:[✕‖] )?(broker|proxy|reference) (✕ down|‖ paused|\\? not answering)", views="overview|stage")(
     lambda truth, _subject, role, label: (
         has_state(truth, role, LABELS[label]) or (label[0] == "?" and _role_is_silent(truth, "", role))
@@ -489,7 +503,7 @@ claim("(?:[✕‖] )?(broker|proxy|reference) (✕ down|‖ paused|\\? not answe
 
 @claim("✕ NAME(?: down)?", views="spans")
 def _is_down(truth, _subject, name):
-    return has_state(truth, name, "down")
+    return has_state(truth, name, "down") and name not in truth.removed
 
 
 @claim("(?:▲ )?somebody pauses NAME(?: ✕)?", views="spans|faults")
@@ -497,7 +511,12 @@ def _is_paused(truth, _subject, name):
     return has_state(truth, name, "paused")
 
 
-@claim("cut: NAME (?:↔|→) NAME(?: ✕)?", "▲ messages from NAME to NAME no longer get through", views="spans|faults")
+@claim("cut: NAME (↔|→) NAME(?: ✕)?", "NAME (↔|→) NAME ?: ✂ cut")
+def _has_cut(truth, _subject, source, arrow, target):
+    return _is_cut(truth, "", source, target) and (arrow == "→" or _is_cut(truth, "", target, source))
+
+
+@claim("▲ messages from NAME to NAME no longer get through", views="spans|faults")
 def _is_cut(truth, _subject, source, target):
     return ("cut", source, target, "") in truth.faults
 
@@ -513,7 +532,6 @@ claim("▲(?: cut| pause| losses| delay| slow disk)?", "✕ cut", "(?:\\d+ )?(?:
         bool(truth.faults) or truth.is_disturbed or any(map(truth.is_stopped, truth.programs)) or not truth.can_know
     )
 )
-claim("NAME (?:↔|→) NAME ?: ✂ cut")(lambda truth, _subject, name, other: truth.is_cut(name, other))
 claim("NAME → NAME ?: heartbeats")(
     lambda truth, _subject, name, other: (
         name == truth.coordinator
@@ -624,11 +642,14 @@ claim("Still not running: NAMES")(lambda truth, _subject, names: all(map(truth.i
 claim("Other faults are still active on NAMES")(
     lambda truth, _subject, names: all(map(truth.has_fault, names_in(names)))
 )
+claim("NAME may have the last copy of acknowledged messages: .*")(
+    lambda truth, _subject, name: len(truth.close - {name}) < truth.majority
+)
 claim("NAME was not paused by Coreto")(lambda truth, _subject, name: truth.programs.get(name) == "running")
 claim("NAME is running again with a blank disk.*")(lambda truth, _subject, name: not truth.is_stopped(name))
-claim(
-    "NAME (is a voter now|no longer votes)(?:\\. It still copies the log, and can be promoted again)?\\. Voters: NAMES"
-)(lambda truth, _subject, _name, _change, names: names_in(names) == truth.voters)
+claim("NAME (is a voter now|no longer votes)(?:, and can be promoted again)?\\. Voters: NAMES")(
+    lambda truth, _subject, _name, _change, names: names_in(names) == truth.voters
+)
 
 # What says nothing about the present.
 

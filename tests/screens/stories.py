@@ -29,6 +29,8 @@ from tests.support.browser import chromium
 from tests.support.own_network import enter_own_network
 
 STEPS = 6
+DRAWS = 3
+"""A command that would change nothing is typed only if so many in a row are drawn."""
 WEIGHTS = {"kill": 6, "restart": 4, "pause": 4, "partition": 5, "resume": 2, "heal": 2, "slow-disk": 2, "remove": 2}
 """Any other command that changes the cluster has the weight 1."""
 UP_FLAGS = (["--servers", "1"], ["--servers", "4"], ["--servers", "5"], ["--processes"], ["--bots", "2"], [], [], [])
@@ -42,6 +44,26 @@ def changing_commands():
     """Return the commands about the cluster that name a program, except those that only ask."""
     names_program = [one for one in COMMANDS if {"role", "roles", "server"} & {word.kind for word in one.arguments}]
     return [command for command in names_program if command.name not in ("status", "poll-clock")]
+
+
+def _is_idle(line, truth):
+    """Whether a command would be refused, or would cure or kill what needs no cure or is dead."""
+    command, name, *options = [*line.split(), ""]
+    if name in ROLES and any(options) and not {"|", "->", *truth.programs} & set(options):  # only for servers
+        return True
+    match command:
+        case "/kill" | "/pause":
+            return truth.programs.get(name) in ("killed", "down")
+        case "/resume":
+            return truth.programs.get(name) != "paused"
+        case "/heal":
+            return not truth.faults
+        case "/promote":
+            return name in truth.voters
+        case "/remove":
+            return truth.voters.isdisjoint({name, f"s{name}"})
+        case _:
+            return options[:1] in (["0"], ["0ppm"]) and not truth.has_fault(name)
 
 
 class Record(NamedTuple):
@@ -101,16 +123,21 @@ class Story:
             return self._draw_start()
         if self._advice and self.random.random() < 0.15:
             return "advice"
+        truth = self.machine.next_truth()
+        lines = [self._draw_command(truth) for _ in range(DRAWS)]
+        line = next((line for line in lines if not _is_idle(line, truth)), lines[-1])
+        self._target = next(iter(re.findall(r"\bs\d\b", line)), self._target)
+        return line
+
+    def _draw_command(self, truth):
         commands = changing_commands()
         (command,) = self.random.choices(commands, [WEIGHTS.get(command.name, 1) for command in commands])
         line = self.random.choice(command.examples)
-        truth = self.machine.next_truth()
         names = sorted(truth.voters | truth.learners)
         self.random.shuffle(names)
         # Faults hide where two of them meet, so a step tends to hit the same server again, or the coordinator.
         favourite = self.random.choice([self._target, self._target, truth.coordinator, "", ""])
         names.sort(key=lambda name: name != favourite)
-        self._target = names[0]
         if command.arguments[0].kind != "server" and self.random.random() < 0.2:
             names.insert(0, self.random.choice(sorted(ROLES)))
         if "|" in line:
@@ -204,10 +231,10 @@ class Story:
                 return
 
     def _follow_all_advice(self):
-        """Advice to break something comes last, and only once."""
+        """Leave out advice to break something. Then let the screens come to rest."""
         for line in [line for line in reversed(self._advice) if not line.startswith("/kill")]:
             self._follow(line)
-        self._wait_and_read(1.0)
+        self._wait_and_read(WINDOW_SECONDS + 1.0)
 
 
 def play(seed, steps=(), browser=None, *, only_at_rest=False):

@@ -57,6 +57,11 @@ def test_sentence_without_a_predicate_fails():
     assert finding.startswith("no predicate for 'All is well.'")
 
 
+def test_sentence_without_a_predicate_hides_no_later_one():
+    _unknown, false = judge([statement("overview", "", "All is well. s1 coordinates.")], [WHOLE])
+    assert false.startswith("'s1 coordinates.' is false")
+
+
 def test_two_coordinators_of_one_epoch_fail():
     def said(*epochs):
         return [statement("/why", "", f"s{n} is the coordinator, in epoch {epoch}.") for n, epoch in enumerate(epochs)]
