@@ -621,15 +621,18 @@ claim(
     "(?:The clock|Every write to the disk|The next write to the disk) of NAME .*",
     views="terminal",
 )(lambda truth, _subject, name: name in truth.programs)
-claim("NAME stopped (?:by itself|for good)(?:: .*)?", views="terminal")(
+claim("NAME stopped (?:by itself|for good)(?:: .*)?", "NAME stays down", views="terminal")(
     lambda truth, _subject, name: has_state(truth, name, "down")
 )
 claim(
     "No network fault is active any more",
     "All programs can reach each other again: no network fault is active any more",
 )(lambda truth, _subject: not any(source for _code, source, _target, _kind in truth.faults))
-claim("The (?:disk|clock) of NAME (?:is back to normal speed|no longer drifts)")(
-    lambda truth, _subject, name: not {("slow_disk", "", name, ""), ("drift", "", name, "")} <= truth.faults
+claim("The disk of NAME is back to normal speed")(
+    lambda truth, _subject, name: ("slow_disk", "", name, "") not in truth.faults
+)
+claim("The clock of NAME no longer drifts", views="terminal")(
+    lambda truth, _subject, name: ("drift", "", name, "") not in truth.faults
 )
 claim("No live server has the name or rank NAME\\. Live servers: .*")(
     lambda truth, _subject, name: name not in truth.reachable or not truth.can_know
@@ -644,6 +647,17 @@ claim("Other faults are still active on NAMES")(
 )
 claim("NAME may have the last copy of acknowledged messages: .*")(
     lambda truth, _subject, name: len(truth.close - {name}) < truth.majority
+)
+claim("Without 'NAME', the live servers would not be a majority: start the others first")(
+    lambda truth, _subject, name: 2 * len(truth.close - {name}) <= len(truth.voters - {name})
+)
+claim("NAME has not answered the coordinator for a minute: COUNT of COUNT voters are left\\. .*")(
+    lambda truth, _subject, name, count, total: name not in truth.in_contact and counts_contact(truth, count, total)
+)
+claim("With COUNT voters, nobody can write while one of these machines is off or disconnected: \\S+ \\(NAMES\\)")(
+    lambda truth, _subject, total, names: (
+        int(total) == len(truth.voters) and len(truth.voters - names_in(names)) < truth.majority
+    )
 )
 claim("NAME was not paused by Coreto")(lambda truth, _subject, name: truth.programs.get(name) == "running")
 claim("NAME is running again with a blank disk.*")(lambda truth, _subject, name: not truth.is_stopped(name))
@@ -667,6 +681,8 @@ no_claim(
 no_claim(
     "where problem",
     "Welcome.*",
+    "/.* was not carried out, because you did not answer yes\\. You can type it again",
+    "The clock of [\\w, -]+ disagrees with the majority: .*",  # a past round
     "[\\w-]+ and [\\w-]+ do not send messages to each other.*",
     "(?:Back|You are) in .*",
     views="terminal",
