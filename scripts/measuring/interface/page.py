@@ -48,6 +48,9 @@ LIVE_SECONDS = 10.0
 FULL_RATE, FULL_SECONDS = 10_000, 5.0
 """Publications a second at full load, and for how long; the journal of a slower machine is replayed faster."""
 PAIRS = 5
+KILLS = 7
+CALM_SECONDS = 1.5
+"""The pause before each kill, so that the previous election is over."""
 PUBLICATIONS = 10_000
 
 
@@ -109,6 +112,23 @@ def live() -> bool:
     )
 
 
+def election() -> bool:
+    """Measure the time from the key that kills the coordinator until the Overview shows that, and its successor. With
+    PROGRAM=FILE, measure another build."""
+    with shown_cluster() as cluster, chromium() as browser:
+        page = browser.new_page(viewport={"width": 1280, "height": 720}, locale="en")
+        page.add_init_script(path=HERE / "election.js")
+        page.goto(cluster.address)
+        trials = []
+        for _kill in range(KILLS):
+            page.locator(".health", has_text="Healthy").wait_for()
+            time.sleep(CALM_SECONDS)
+            trials.append(page.evaluate("timeElection()"))
+            cluster.run("/restart all")
+    kill, successor = (statistics.median(times) for times in zip(*trials, strict=True))
+    return _say("kill to screen, median", kill, 500, "ms") & _say("its election, median", successor, 1000, "ms")
+
+
 def frames() -> bool:
     """Measure the time between two pictures while a journal of full load is replayed."""
     with tempfile.TemporaryDirectory() as folder:
@@ -162,6 +182,7 @@ CASES: dict[str, Callable[[], bool]] = {
     "sizes": sizes,
     "start": start,
     "live": live,
+    "election": election,
     "frames": frames,
     "seek": seek,
     "throughput": throughput,
