@@ -33,7 +33,7 @@ pytestmark = pytest.mark.skipif(os.name != "posix", reason="Windows has no pseud
 
 OPEN = ("--listen", "0.0.0.0", "--advertise", "127.0.0.1")
 PROVOKE_SECONDS = 0.3
-SINGLE_REQUESTS = ("coreto-call_", "coreto-ask_", "coreto-probe", "coreto-context-end")
+SINGLE_REQUESTS = ("coreto-call_", "coreto-ask", "coreto-probe", "coreto-context-end")
 numbers = itertools.count()
 
 
