@@ -132,6 +132,7 @@
  * @property {number | null} reachable
  * @property {string[]} cut_from_proxy
  * @property {string[]} cut_from_reference
+ * @property {string[]} silent_roles
  * @property {string[]} rejoining
  * @property {string[]} silent_majority
  * @property {string} coordinator
