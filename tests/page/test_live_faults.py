@@ -22,6 +22,7 @@ def cluster():
 @pytest.fixture
 def page(browser, cluster):
     with tab(browser, cluster.address) as opened:
+        opened.click(".lesson-explore")
         expect(opened.locator(".health")).to_contain_text("Healthy")
         yield opened
     for line in ("/heal", "/restart all", "/slow-disk s1,s2,s3 0"):

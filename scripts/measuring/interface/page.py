@@ -119,6 +119,7 @@ def election() -> bool:
         page = browser.new_page(viewport={"width": 1280, "height": 720}, locale="en")
         page.add_init_script(path=HERE / "election.js")
         page.goto(cluster.address)
+        page.get_by_text("explore without a lesson").click()
         trials = []
         for _kill in range(KILLS):
             page.locator(".health", has_text="Healthy").wait_for()
