@@ -27,6 +27,8 @@ _TRAILING_COMMENT = re.compile(r'(?<=[;,{]) // [^"`\n]*$', re.MULTILINE)
 _TYPE_CAST = re.compile(r"/\*\* @type .*?\*/ ?")
 _INDENTATION = re.compile(r"^[ \n]+", re.MULTILINE)
 _CSS_COMMENT = re.compile(r"^/\*.*\*/\n", re.MULTILINE)
+_CSS_SPACE = re.compile(r"""("[^"\n]*"|'[^'\n]*')|\s+(?=[{}])|(?<=[{};:,])\s+""")
+"""A string, which stays, or space beside punctuation."""
 _CSS_IMPORT = re.compile(r'^@import "(\./[\w./-]+)";$', re.MULTILINE)
 
 
@@ -34,7 +36,7 @@ def bundle(name: str) -> str:
     """Return a style sheet or a module, together with everything that it imports."""
     if name.endswith(".css"):
         style_sheet = _CSS_IMPORT.sub(lambda match: text_of(resolve(name, match[1])), text_of(name))
-        return _CSS_COMMENT.sub("", style_sheet)
+        return _CSS_SPACE.sub(r"\1", _CSS_COMMENT.sub("", style_sheet))
     wrapped_modules: dict[str, str] = {}
     _add_module(name, wrapped_modules, ())
     return "".join(wrapped_modules.values())
@@ -79,5 +81,5 @@ def _minified(source: str) -> str:
 
 
 def _as_pattern(names: str) -> str:
-    """Return `{ a: b }` for `{ a as b }`."""
-    return names.replace(" as ", ": ")
+    """Return `{a:b}` for `{ a as b }`."""
+    return "".join(names.replace(" as ", ":").split())
