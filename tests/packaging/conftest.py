@@ -13,7 +13,8 @@ from tests.support.own_network import machine_network
 from tests.support.program import environment
 
 ROOT = Path(__file__).parents[2]
-BUILD_SECONDS = 900
+BUILD_SECONDS = 1800
+"""Ends a build that hangs. One that shares two slow cores with the other tests takes a quarter of an hour."""
 """Maximum time: an installation, PyInstaller, and the self-tests."""
 
 
