@@ -92,7 +92,7 @@ def test_reply_without_a_time_has_no_clock_offset():
 def test_servers_that_follow_different_coordinators_have_not_agreed(monkeypatch):
     split = [reply(coordinator="s1", epoch=1), reply(coordinator="s2", epoch=2)]
     rounds = iter([split, [], [reply(coordinator="s2", epoch=2)] * 2])
-    monkeypatch.setattr(admin, "ask_each", lambda *_arguments: next(rounds))
+    monkeypatch.setattr(admin, "ask_each", lambda _context, servers, *_rest: next(rounds) if servers else [])
     outcome = admin.request_election(None, [S1])
     assert (outcome.before, outcome.after) == (None, ("s2", 2))
 

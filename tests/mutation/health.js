@@ -4,6 +4,7 @@ import { deepEqual as same } from "node:assert/strict";
 
 import * as queries from "../../app/coreto/page/files/model/cluster.js";
 import * as summaries from "../../app/coreto/page/files/model/health.js";
+import { keyOfFault } from "../../app/coreto/page/files/model/state.js";
 
 const model = { ...queries, ...summaries, groups: (state) => summaries.summaryOf(state).sides };
 
@@ -39,9 +40,10 @@ const s3Alone = cluster(3, { cuts: ["s3 s2", "s1 s3"] });
 same(model.groups(s1Alone), [["s2", "s3"], ["s1"]]);
 same(model.quorum(s1Alone).group, ["s2", "s3"]);
 same(model.quorum(s3Alone).group, ["s1", "s2"]);
-same(model.groups(cluster(3, { cuts: ["s1 s2"] })), [["s1", "s2", "s3"]]);
-same(model.groups(cluster(3, { cuts: ["s1 s3"] })), [["s1", "s2", "s3"]]);
-same(model.groups(cluster(4, { cuts: ["s1 s2", "s2 s3"] })), [["s1", "s2", "s3", "s4"]]);
+// The coordinator's side has only the servers that it reaches itself, as in a check.
+same(model.groups(cluster(3, { cuts: ["s1 s2"] })), [["s1", "s3"], ["s2"]]);
+same(model.groups(cluster(3, { cuts: ["s1 s3"], coordinator: "" })), [["s1", "s2", "s3"]]);
+same(model.groups(cluster(4, { cuts: ["s1 s2", "s2 s3"], coordinator: "" })), [["s1", "s2", "s3", "s4"]]);
 
 // Only a cut makes a running server "cut off".
 const cutOff = (state) => names(model.servers(state)).filter((name) => model.isCutOff(state, name));
@@ -74,9 +76,10 @@ same(level(cluster(3, { source: { hasParts: false }, down: ["s1"] })), "degraded
 // A fault in both directions is listed once.
 function listed(...texts) {
   const faults = texts.map((text) => text.split(" ")).map(([fault, source, target]) => ({ fault, source, target }));
-  return model.faultsInForce({ faults }).map((one) => Object.values(one).join(" ").trim());
+  const state = { faults: Object.fromEntries(faults.map((fault) => [keyOfFault(fault), { ...fault, amount: 1 }])) };
+  return model.faultsInForce(state).map(({ fault, source, target }) => [fault, source, target].join(" ").trim());
 }
-same(listed("cut b a", "cut a b", "kill"), ["cut a b", "kill"]);
+same(listed("cut b a", "cut a b", "pause  a"), ["cut a b", "pause  a"]);
 same(listed("cut b a", "drop a b", "cut a c", "cut c b"), ["cut b a", "drop a b", "cut a c", "cut c b"]);
 
 // How many more failures the chat survives is not guessed while a link is cut.
