@@ -13,8 +13,7 @@ from tests.support.own_network import machine_network
 from tests.support.program import environment
 
 ROOT = Path(__file__).parents[2]
-BUILD_SECONDS = 1800
-"""Ends a build that hangs. One that shares two slow cores with the other tests takes a quarter of an hour."""
+BUILD_SECONDS = 900
 """Maximum time: an installation, PyInstaller, and the self-tests."""
 
 
@@ -59,6 +58,7 @@ def dist(tmp_path_factory: pytest.TempPathFactory) -> Path:
         capture_output=True,
         text=True,
         timeout=BUILD_SECONDS,
+        start_new_session=True,  # Linux shares the cores among sessions, so the other tests cannot starve it
         check=False,
     )
     assert built.returncode == 0, built.stdout + built.stderr

@@ -31,7 +31,7 @@ from tests.support.waiting import wait_until
 
 pytestmark = [
     pytest.mark.long,
-    pytest.mark.timeout(2100),
+    pytest.mark.timeout(1200),
     pytest.mark.skipif(sys.platform != "linux", reason="looks at processes the Linux way"),
 ]
 
