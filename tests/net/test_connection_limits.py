@@ -1,9 +1,11 @@
 """A limiter closes connections above the limits, without an effect on the others."""
 
+import os
 import socket
 import sys
 import threading
-from contextlib import suppress
+from contextlib import closing, suppress
+from itertools import count
 
 import pytest
 import zmq
@@ -213,3 +215,27 @@ def test_file_descriptor_reused_by_another_socket_is_not_closed():
         close_connection(ours.fileno())
         ours.send(b"open")
         assert other.recv(4) == b"open"
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux reports the received bytes")
+def test_descriptor_of_a_closed_endless_message_is_not_closed_again_for_its_next_owner(context, monkeypatch):
+    """ZeroMQ needs a moment to close it, and may give its number to a new connection during the next measurement."""
+    with (
+        socket.create_server(("127.0.0.1", 0)) as listener,
+        socket.create_connection(listener.getsockname()) as flooder,
+        socket.create_connection(listener.getsockname()) as newcomer,
+        bound_socket(context, zmq.ROUTER, (), "--bind") as router,
+    ):
+        totals = count(2 * UNFINISHED_PER_CONNECTION, 2 * UNFINISHED_PER_CONNECTION)
+        monkeypatch.setattr("coreto.net.connection_limiter.received_bytes", lambda _descriptor: next(totals))
+        monkeypatch.setattr(
+            "coreto.net.connection_limiter.give_memory_back", lambda: os.dup2(newcomer.fileno(), flooder.fileno())
+        )
+        with closing(ConnectionLimiter(context, router, ConnectionLimits())) as limiter:
+            limiter.limits.add(flooder.fileno(), "a")
+            limiter.measure(1.0, is_empty=True)
+            limiter.measure(2.0, is_empty=True)
+            with pytest.raises(BrokenPipeError):
+                flooder.send(b"closed")
+            limiter.measure(3.0, is_empty=True)
+        assert newcomer.send(b"open") == 4
