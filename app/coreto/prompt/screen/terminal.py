@@ -77,6 +77,9 @@ ARRIVALS_MAX = 2_000
 REFRESH_SECONDS = 2.0
 """Seconds between two checks of the cluster."""
 
+HEALTHY_FACTOR = 1.25
+"""A healthy cluster is checked this much less often. A check may take 2.5 s, and a change must show within 5 s."""
+
 NAMES_EVERY = 15
 """Number of checks between two requests for the names of users and channels."""
 
@@ -334,7 +337,7 @@ class TerminalPrompt:
                 self._drawn_prompt != self._current_prompt()
             ):  # drawing costs more than anything else that an idle prompt does
                 self._prompt.app.invalidate()
-            await asyncio.sleep(REFRESH_SECONDS)
+            await asyncio.sleep(REFRESH_SECONDS * (1 if self._session.cluster.state.has_fault else HEALTHY_FACTOR))
 
     async def _sync_loop(self, executor: ThreadPoolExecutor) -> None:
         while True:
