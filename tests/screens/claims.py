@@ -398,7 +398,7 @@ claim("The servers reach the (proxy|reference) again")(
     lambda truth, _subject, role: role in truth.reachable and not any(truth.is_cut(name, role) for name in truth.close)
 )
 claim("The problem has been resolved")(lambda truth, _subject: bool(truth.coordinator) and truth.is_stored is not False)
-claim("COUNT of COUNT servers are alive now", "COUNT/COUNT alive")(
+claim("COUNT of COUNT NOUN are alive now", "COUNT/COUNT alive")(
     lambda truth, _subject, count, total: (
         int(total) == len(truth.voters)
         and (int(count) == len(truth.voters & truth.statuses.keys()) or not truth.can_know)

@@ -282,6 +282,13 @@ def test_number_of_servers_is_reported_after_a_server_was_added(session, monkeyp
     assert session.notices.take_news() == ["4 of 4 servers are alive now."]
 
 
+def test_notice_counts_voters_where_a_learner_runs_too():
+    states = [assess(observed(alive)) for alive in (VOTERS, VOTERS[1:])]
+    notices = Notices()
+    notices.compare(*(view_of(msgspec.structs.replace(state, learners={"s4": "alive"})) for state in states))
+    assert notices.take_news() == ["s1 does not answer: 2 of 3 voters are alive now."]
+
+
 def test_problem_and_its_end_are_reported_once(session, chat):
     session.refresh()
     chat.failure = UnreachableError("Nobody answers.")

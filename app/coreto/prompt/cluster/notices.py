@@ -16,6 +16,7 @@ import msgspec
 
 from coreto.core.health.state import VoterState, epoch_name
 from coreto.prompt.cluster.state import ClusterView, cut_links, link_warning
+from coreto.prompt.cluster.summary import voters_noun
 from coreto.texts import N_, SENTENCES, _
 
 KEPT_MAX = 500
@@ -181,11 +182,11 @@ _HEALED_NOTICES = {
     "reference": N_("The servers reach the reference again."),
 }
 _STATE_NOTICES: dict[VoterState, str] = {
-    "alive": N_("{name} is back: {alive} of {total} servers are alive now."),
-    "killed": N_("{name} was killed: {alive} of {total} servers are alive now."),
-    "down": N_("{name} is down: {alive} of {total} servers are alive now."),
-    "paused": N_("{name} is paused: {alive} of {total} servers are alive now."),
-    "unresponsive": N_("{name} does not answer: {alive} of {total} servers are alive now."),
+    "alive": N_("{name} is back: {alive} of {total} {servers} are alive now."),
+    "killed": N_("{name} was killed: {alive} of {total} {servers} are alive now."),
+    "down": N_("{name} is down: {alive} of {total} {servers} are alive now."),
+    "paused": N_("{name} is paused: {alive} of {total} {servers} are alive now."),
+    "unresponsive": N_("{name} does not answer: {alive} of {total} {servers} are alive now."),
     "cut_off": N_("{name} is cut off: it has no contact with the coordinator."),
 }
 
@@ -193,7 +194,7 @@ _STATE_NOTICES: dict[VoterState, str] = {
 def _voter_notices(old_view: ClusterView, new_view: ClusterView, known_voters: dict[str, VoterState]) -> list[str]:
     if old_view.epoch is None or not old_view.voters or not new_view.voters:
         return []
-    counts = {"alive": new_view.alive, "total": new_view.total}
+    counts = {"alive": new_view.alive, "total": new_view.total, "servers": voters_noun(new_view.state)}
     notices = []
     for name, state in sorted(new_view.voters.items()):
         former_state = known_voters.get(name, "alive") if name in old_view.voters else "alive"
@@ -205,4 +206,4 @@ def _voter_notices(old_view: ClusterView, new_view: ClusterView, known_voters: d
             notices.append(_(_STATE_NOTICES[state], name=name, **counts))
     if notices or new_view.total == old_view.total or new_view.alive == old_view.alive:
         return notices
-    return [_("{alive} of {total} servers are alive now.", **counts)]
+    return [_("{alive} of {total} {servers} are alive now.", **counts)]

@@ -33,8 +33,13 @@ def summary_of(state: ClusterState) -> str:
             return ""
 
 
+def voters_noun(state: ClusterState) -> str:
+    """Return the word for a count of the voters: beside a learner, they are not all the servers."""
+    return _("voters") if state.learners else _("servers")
+
+
 def _counts(state: ClusterState) -> dict[str, object]:
-    servers = _("voters") if state.learners else _("servers")
+    servers = voters_noun(state)
     return {"count": state.contact_count, "total": len(state.voters), "majority": state.majority, "servers": servers}
 
 
