@@ -109,7 +109,11 @@ const measured = {
 same(level(cluster(3, { measured, isCheckCurrent: true })), "refused 0 0");
 same(level(cluster(3, { measured: { ...measured, reachable: 1 }, isCheckCurrent: true })), "refused 1 3");
 same(level(cluster(3, { measured, isCheckCurrent: false })), "healthy 3 3");
-same(level(cluster(3, { measured: { condition: "degraded" }, isCheckCurrent: false })), "degraded 3 3");
+const degraded = { condition: "degraded", cut_from_proxy: [], cut_from_reference: [], remarks: { en: "" } };
+for (const trouble of [{ cut_from_proxy: ["s1"] }, { cut_from_reference: ["s1"] }, { remarks: { en: "Full." } }]) {
+  same(level(cluster(3, { measured: { ...degraded, ...trouble } })), "degraded 3 3");
+}
+same(level(cluster(3, { measured: degraded, down: ["s3"], voters: ["s1", "s2"] })), "healthy 2 2");
 
 // Until the next check, two servers that are cut off together stay one side, unless nobody knows who reaches whom.
 function cutOffPair(reachable) {

@@ -12,7 +12,7 @@ from coreto.core.health.assess import assess
 from coreto.core.health.observations import Processes
 from coreto.faults.active import FaultsInForce
 from coreto.journal.election_events import RoleChanged
-from coreto.journal.events import Explained, FaultChanged, RoleEnded, RoleStarted
+from coreto.journal.events import Explained, FaultChanged, RoleEnded, RoleStarted, ServerLost
 from coreto.journal.traffic_events import Applied, LogChanged, LoggedEntry
 from coreto.page.timeline.frames import frames_of_journal, with_own_times
 from coreto.page.timeline.measurement import measurement_of
@@ -177,6 +177,7 @@ def test_check_replaces_what_events_have_implied():
         ({"cut_off": ["s2"]}, {}, [fault("skew", "s1", 6.0)], "The chat works: 2 of 3"),
         ({}, {}, [fault("cut", "s2", 6.0, "s3")], "The chat works: 2 of 3"),
         ({}, {}, [fault("kill", "broker", 6.0), fault("kill", "s3", 6.0)], "The chat waits"),
+        ({}, {}, [ServerLost(role="broker", name="s3", reason="silence", time=6.0)], "The chat works: all 3"),
         ({}, {"confirmation": None}, [fault("skew", "s1", 6.0)], "It is not known"),
         ({}, {"broker": "stranded"}, [fault("skew", "s1", 6.0)], "The chat works only for"),
         ({}, {"broker": "refuses"}, [fault("skew", "s1", 6.0)], "The chat fails here"),

@@ -26,6 +26,7 @@ _TRAILING_COMMENT = re.compile(r'(?<=[;,{]) // [^"`\n]*$', re.MULTILINE)
 """A comment after code. One with a quote stays, because it might be a part of a string."""
 _TYPE_CAST = re.compile(r"/\*\* @type .*?\*/ ?")
 _INDENTATION = re.compile(r"^[ \n]+", re.MULTILINE)
+_DECLARATION = re.compile(r"^((?:export )?(?:const|let) \w+) = ", re.MULTILINE)
 _CSS_COMMENT = re.compile(r"^/\*.*\*/\n", re.MULTILINE)
 _CSS_SPACE = re.compile(r"""("[^"\n]*"|'[^'\n]*')|\s+(?=[{}])|(?<=[{};:,])\s+""")
 """A string, which stays, or space beside punctuation."""
@@ -74,10 +75,10 @@ def _add_module(name: str, wrapped_modules: dict[str, str], importers: tuple[str
 
 
 def _minified(source: str) -> str:
-    """Remove comments, indentation and empty lines. No template of the page depends on these."""
+    """Remove comments, indentation, empty lines and some spaces. No template of the page depends on these."""
     for pattern in (_COMMENT, _TRAILING_COMMENT, _TYPE_CAST, _INDENTATION):
         source = pattern.sub("", source)
-    return source
+    return _DECLARATION.sub(r"\1=", source)
 
 
 def _as_pattern(names: str) -> str:

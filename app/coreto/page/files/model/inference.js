@@ -2,6 +2,7 @@
 // page needs this only from an event until the check that the event starts.
 
 import { inOrder, isCut, majorityOf, servers, votersOf } from "./cluster.js";
+import { SERVICES } from "./state.js";
 
 /** @typedef {import("./types.js").State} State */
 /** @typedef {import("./types.js").Summary} Summary */
@@ -78,12 +79,13 @@ function writesOf(state, group, isLed) {
   return ["unsent", "misrouted"].includes(checked) && !silentRoles.includes("broker") ? checked : "stored";
 }
 
-/** Without checks, any fault may be the cause of trouble. @param {State} state */
-const hasFault = ({ measured, faults, roles }) =>
-  measured
-    ? measured.condition === "degraded" ||
-      Object.values(roles).some(({ life, membership }) => life !== "up" && membership !== "learner")
-    : Object.keys(faults).length > 0 || Object.values(roles).some(({ life }) => life !== "up");
+/** Whether something is wrong besides a missing voter. Without checks, any fault may be that. @param {State} state */
+function hasFault({ measured, faults, roles }) {
+  if (!measured) return Object.keys(faults).length > 0 || Object.values(roles).some(({ life }) => life !== "up");
+  if (SERVICES.some((name) => roles[name] && (roles[name].life !== "up" || roles[name].contact))) return true;
+  const { condition, cut_from_proxy: proxyCuts, cut_from_reference: referenceCuts, remarks } = measured;
+  return condition === "degraded" && Boolean(proxyCuts.length || referenceCuts.length || remarks.en);
+}
 
 /** @param {State} state @returns {Summary} */
 export function inferSummary(state) {

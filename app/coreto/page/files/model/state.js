@@ -18,7 +18,7 @@ const BALLOTS_MAX = 8;
 const LAST_REPORT_SECONDS = 1; // a server that stops sends its last report after it has left the broker
 const SILENCE = { seconds: 6, frames: 10 }; // after both, a server is unreachable even if no broker says so
 const CHANGES = ["fault_changed", "role_started", "role_ended", "halted", "members_changed", "role_changed", "server_lost"]; // after these, an earlier check is old
-const SERVICES = ["broker", "proxy", "reference"];
+export const SERVICES = ["broker", "proxy", "reference"];
 const KINDS = new Map([...SERVICES.map((name) => /** @type {const} */ ([name, name])), ["view", "view"], ["n1", "nats"], ["n2", "nats"], ["n3", "nats"]]);
 
 /** Names come from journals, so a table of them must not inherit `constructor` and the like. @template T @param {...Record<string, T>} parts @returns {Record<string, T>} */
@@ -109,8 +109,14 @@ const HANDLERS = {
   coordinator_named: (state, event) => ({ ...spoke(state, event), coordinator: event.coordinator }),
 };
 
-/** A server that has an injected fault, is silent for another reason. @param {State} state @param {JournalEvent} event */
+/**
+ * A server that has an injected fault, is silent for another reason. A broker that was paused finds every server silent,
+ * so a live page leaves silence to its checks.
+ * @param {State} state
+ * @param {JournalEvent} event
+ */
 function serverLost(state, { name, reason, time }) {
+  if (state.measured && reason === "silence") return state;
   const role = state.roles[name];
   const hasFault = Object.values(state.faults).some(({ source, target }) => target === name && (!source || source === "broker"));
   return reason !== "reconnected" && role?.life === "up" && !hasFault ? change(state, name, { isUnreachable: true, since: time }) : state;
