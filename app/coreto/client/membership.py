@@ -18,7 +18,7 @@ from coreto.client.reference_list import ListedServer
 from coreto.client.refusals import translated_refusal
 from coreto.core.settings import DEFAULTS
 from coreto.net import cancellation
-from coreto.net.own_address import host_of
+from coreto.net.own_address import LOOPBACK, host_of
 from coreto.net.sockets import Context
 from coreto.texts import _
 from coreto.texts.flag_advice import usable_advice
@@ -69,8 +69,10 @@ class Members(msgspec.Struct, frozen=True):
 
     def machines(self, voters: Sequence[str]) -> dict[str, list[str]]:
         """Group the given voters by computer. A voter that the reference does not list counts as a separate
-        computer."""
+        computer, unless no other computer can reach the cluster."""
         hosts = {server.name: host_of(server.address) for server in self.listed}
+        if set(hosts.values()) == {LOOPBACK}:
+            return {LOOPBACK: list(voters)}
         machines: dict[str, list[str]] = {}
         for name in voters:
             machines.setdefault(hosts.get(name, name), []).append(name)

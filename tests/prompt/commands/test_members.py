@@ -79,6 +79,11 @@ def test_warning_about_a_promotion_counts_machines_and_not_servers(hosts, risk):
     assert risk in sentence if risk else not sentence
 
 
+@pytest.mark.parametrize(("host", "has_risk"), [("127.0.0.1", False), ("lab-01", True)])
+def test_stopped_voter_is_on_no_other_machine_if_the_cluster_is_on_loopback(host, has_risk):
+    assert bool(risk_of(("s1", "s2", "s3", "s4"), members(s2=host, s3=host, s4=host))) == has_risk
+
+
 def test_message_about_a_removal_names_the_machines_now_needed_for_writing():
     assert "lab-01 (s1); lab-02 (s2)" in removal_result("s4", members(s1="lab-01", s2="lab-02", s4="lab-04")).text
     assert removal_result("s3", members(s1="lab-01", s2="lab-01", s3="lab-03")).text.endswith("Voters: s1, s2.")
