@@ -23,6 +23,9 @@ def promised_effect(line, before):
             return lambda truth: all(not truth.is_stopped(name) or before.has_fault(name) for name in names)
         case "/promote":
             return lambda truth: names <= truth.voters - truth.blank_voters or not _is_sound(before, names)
+        case "/remove":
+            is_possible = 2 * len(before.close - names) > len(before.voters - names) and before.can_know
+            return lambda truth: names.isdisjoint(truth.voters) or not is_possible
         case "/announce":
             return lambda truth: not truth.statuses.get(argument, {}).get("conflict") or not _is_sound(before, names)
         case "/kill":

@@ -78,7 +78,9 @@ def counts_contact(truth, count, total):
 
 
 def is_whole(truth):
-    has_roles = truth.reachable >= ROLES and not any(truth.is_cut(name, "proxy") for name in truth.voters)
+    has_roles = truth.reachable >= ROLES and all(
+        ("cut", name, "proxy", "") not in truth.faults for name in truth.voters
+    )
     return truth.in_contact == truth.voters and has_roles and truth.is_stored is not False
 
 
@@ -185,6 +187,7 @@ def _elects(truth, _subject):
     "no quorum",
     "no quorum: too few voters are in contact and have their data; new messages are refused",
     "no quorum: the servers that can reach each other are not a majority; new messages are refused",
+    "The servers that can reach each other are not a majority, so nothing was stored",
     "Writing is refused: a ✓ needs \\d+ disks, but could get (?:only \\d+|fewer)",
 )
 def _has_stopped(truth, _subject):
@@ -306,6 +309,7 @@ claim("epoch COUNT · NAME", views="spans")(
         truth.statuses.get(name, {}).get("epoch") == int(number) and (name == truth.coordinator or not truth.can_know)
     )
 )
+claim("(s\\d+|lab-\\d+)", views="spans")(lambda truth, _subject, name: name == truth.coordinator)  # a short stretch
 claim("Nobody coordinates", "There is no coordinator now", "The servers have no coordinator at the moment")(
     lambda truth, _subject: not truth.coordinator
 )
@@ -358,9 +362,8 @@ def _do_not_answer(truth, _subject, names):
 claim("NAME is running, but is cut off", "NAME is cut off: it has no contact with the coordinator")(
     lambda truth, _subject, name: has_state(truth, name, "cut off")
 )
-claim("NAME is (?:back|no longer cut off)", "NAME has resumed")(
-    lambda truth, _subject, name: has_state(truth, name, "running")
-)
+claim("NAME is (?:back|no longer cut off)")(lambda truth, _subject, name: has_state(truth, name, "running"))
+claim("NAME has resumed")(lambda truth, _subject, name: truth.programs.get(name, "paused") != "paused")
 claim(f"NAME has copied nothing for [^(]* \\({STATE}\\)")(
     lambda truth, _subject, name, state: has_state(truth, name, state)
 )
@@ -414,6 +417,18 @@ claim("clock ([+-]?[\\d.]+) (ms|s)", views="status line")(
         (unit == "ms" and abs(float(amount)) < 50)
         or truth.is_disturbed
         or any(abs(status["time"] - status["probe_time"]) > 0.03 for status in truth.statuses.values())
+    )
+)
+
+claim("clock (?:COUNT h )?(?:COUNT min )?(?:\\d+ s )?(ahead|behind)", views="status line")(
+    lambda truth, _subject, hours, minutes, way: any(
+        abs(
+            (status["time"] - status["probe_time"]) / (60 if way == "ahead" else -60)
+            - 60 * int(hours or 0)
+            - int(minutes or 0)
+        )
+        < 2
+        for status in truth.statuses.values()
     )
 )
 
@@ -659,6 +674,9 @@ claim("With COUNT voters, nobody can write while one of these machines is off or
         int(total) == len(truth.voters) and len(truth.voters - names_in(names)) < truth.majority
     )
 )
+claim("There is nothing left to do that to", views="/restart all")(
+    lambda truth, _subject: not any(map(truth.is_stopped, truth.programs))
+)
 claim("NAME was not paused by Coreto")(lambda truth, _subject, name: truth.programs.get(name) == "running")
 claim("NAME is running again with a blank disk.*")(lambda truth, _subject, name: not truth.is_stopped(name))
 claim("NAME (is a voter now|no longer votes)(?:, and can be promoted again)?\\. Voters: NAMES")(
@@ -684,6 +702,7 @@ no_claim(
     "/.* was not carried out, because you did not answer yes\\. You can type it again",
     "The clock of [\\w, -]+ disagrees with the majority: .*",  # a past round
     "[\\w-]+ and [\\w-]+ do not send messages to each other.*",
+    "[\\w-]+ is in both groups: put it in only one",
     "(?:Back|You are) in .*",
     views="terminal",
 )

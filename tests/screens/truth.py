@@ -82,7 +82,7 @@ class Truth:
 
     @cached_property
     def outline(self):
-        contact = self.coordinator, self.epoch, self.close, self.reachable, self.blank_voters
+        contact = self.coordinator, self.epoch, self.voters, self.close, self.reachable, self.blank_voters
         return *contact, self.faults, self.is_stored, self.has_conflict
 
     @cached_property
