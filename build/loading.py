@@ -24,6 +24,9 @@ from coreto.net.threads import ThreadGroup
 PRELOAD_AFTER = 5.0
 """Seconds after which the start is over, and short commands have ended."""
 SHARE_READ_WRITE_DELETE = 7
+IMPORTING_PACKAGES = {"_asyncio": "asyncio", "_zoneinfo": "zoneinfo"}
+"""Compiled modules that import their own package. If one came first, the package would find it unfinished and fall
+back in part on its Python code: asyncio then knows no current task."""
 
 
 def keep_loadable() -> None:
@@ -66,4 +69,4 @@ def _import_files_of_python() -> None:
     with contextlib.suppress(OSError):  # the folder is gone already
         for module in (*compiled, *encodings):
             with contextlib.suppress(ImportError):  # such as an encoding of Windows
-                importlib.import_module(module.name)
+                importlib.import_module(IMPORTING_PACKAGES.get(module.name, module.name))

@@ -6,7 +6,9 @@ import re
 import shutil
 import struct
 import subprocess
+import sys
 import zlib
+from pathlib import Path
 
 import pytest
 
@@ -124,3 +126,23 @@ def test_packaged_pages_link_only_to_packaged_pages(page, tmp_path):
     links = [link for link in re.findall(r"\]\(([^)#]+)", text) if "://" not in link]
     assert links
     assert not [link for link in links if not ((tmp_path / page).parent / link).exists()]
+
+
+PRELOAD_THEN_RUN = """
+import pkgutil, sys, loading
+assert "asyncio" not in sys.modules
+pkgutil.iter_modules = lambda *_arguments: [pkgutil.ModuleInfo(None, "_asyncio", False)]
+loading._import_files_of_python()
+assert "_asyncio" in sys.modules
+import asyncio
+async def main():
+    async with asyncio.TaskGroup():
+        print("runs")
+asyncio.run(main())
+"""
+
+
+def test_prompt_can_run_its_tasks_if_the_start_was_slower_than_the_preloading():
+    command = [sys.executable, "-c", PRELOAD_THEN_RUN]
+    done = subprocess.run(command, cwd=Path(package.__file__).parent, capture_output=True, text=True, check=False)
+    assert done.stdout == "runs\n", done.stderr
