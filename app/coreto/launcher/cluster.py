@@ -379,7 +379,7 @@ class Cluster:
             case Events():
                 return self._other_machines.answer(request)
             case InForce():
-                self._supervisor.notice_ended_pauses()
+                self._supervisor.notice_signals()
                 warnings = (*self._events.troubles.in_force(), *self._network.warnings)
                 return dict(msgspec.to_builtins(replace(self._supervisor.in_force(), warnings=warnings)))
             case Bots(count=count, unused_names=unused_names):

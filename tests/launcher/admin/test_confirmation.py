@@ -1,5 +1,6 @@
 """A fault is reported as done only when it is in force, also if its server is in a write to a slow disk."""
 
+import os
 import signal
 import threading
 from contextlib import contextmanager
@@ -16,7 +17,7 @@ from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.supervision.spawn import ChildProcess
 from coreto.roles.storage_faults import StorageFaults
 from tests.support.running import plan, running
-from tests.support.waiting import STATE_SECONDS
+from tests.support.waiting import STATE_SECONDS, wait_until
 
 ENDLESS_SECONDS = 600.0
 
@@ -71,3 +72,14 @@ def test_process_is_reported_as_paused_only_when_the_system_has_stopped_it(monke
         stands_still.set()
         assert control.ask(Pause("s1")) == {"done": True}
         assert state_of_s1(control) == "paused"
+
+
+@pytest.mark.skipif(not hasattr(os, "waitid"), reason="the system does not tell whether a process is suspended")
+def test_process_that_somebody_else_has_suspended_is_paused_and_can_be_resumed():
+    with running(replace(plan("tcp", servers=1), processes=True)) as cluster, Client(cluster.broker) as client:
+        control = ControlClient(cluster.folder.control)
+        os.kill(control.info()["processes"]["s1"], signal.SIGSTOP)
+        wait_until(lambda: state_of_s1(control) == "paused", "the pause")
+        assert control.ask(Resume("s1")) == {"done": True}
+        client.login("ana")
+        assert state_of_s1(control) == "running"

@@ -193,6 +193,9 @@ class Child:
         """Whether the process runs although it was suspended. That is also so until it has confirmed its pause."""
         return self._is_suspended and not self._process.stands_still()
 
+    def is_frozen(self) -> bool:
+        return not self._is_suspended and self._process.is_suspended()
+
     def pause(self) -> None:
         """Pause the process, or the role inside it if the system cannot pause processes."""
         if hasattr(signal, "SIGSTOP"):

@@ -81,5 +81,8 @@ class ProcessRunner:
     def is_continued(self, name: str) -> bool:
         return name in self.roles and self.roles[name].is_continued()
 
+    def is_frozen(self, name: str) -> bool:
+        return name in self.roles and self.roles[name].is_frozen()
+
     def process_ids(self) -> dict[str, int]:
         return {name: child.pid for name, child in self.roles.items()}

@@ -71,5 +71,8 @@ class Runner(Protocol):
     def is_continued(self, name: str) -> bool:
         """Whether a role that has confirmed its pause runs again, because of somebody else's signal."""
 
+    def is_frozen(self, name: str) -> bool:
+        """Whether a role stands still because of somebody else's signal."""
+
     def process_ids(self) -> dict[str, int]:
         """Return the id of each role that is a process."""

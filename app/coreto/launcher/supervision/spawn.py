@@ -112,6 +112,15 @@ class ChildProcess:
     def stands_still(self) -> bool:
         return stands_still(self._process)
 
+    def is_suspended(self) -> bool:
+        """False where the system cannot tell."""
+        if sys.platform == "win32" or not hasattr(os, "waitid"):
+            return False
+        try:
+            return os.waitid(os.P_PID, self._process.pid, os.WSTOPPED | os.WNOHANG | os.WNOWAIT) is not None
+        except ChildProcessError:  # it has ended
+            return False
+
     def kill(self) -> None:
         self._process.kill()
 

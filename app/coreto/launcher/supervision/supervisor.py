@@ -22,7 +22,7 @@ from msgspec.structs import replace
 
 from coreto.faults.active import FaultsInForce
 from coreto.faults.fault import ControlRequest
-from coreto.faults.roles import Resume
+from coreto.faults.roles import Pause, Resume
 from coreto.journal.events import ClockRound, Event, Halted, RoleEnded, RoleStarted
 from coreto.journal.heartbeat_window import WATCH_SECONDS, HeartbeatWindow
 from coreto.launcher.admin.injector import FaultInjector
@@ -107,11 +107,13 @@ class Supervisor:
             stops=tuple(self._stops.copy().values())[-STOPS_MAX:],
         )
 
-    def notice_ended_pauses(self) -> None:
-        """End the pause of each process that somebody else has continued, as with `kill -CONT`."""
+    def notice_signals(self) -> None:
+        """Follow somebody else who has paused or continued a process, as with `kill -STOP` and `kill -CONT`."""
         for role in self.injector.in_force().roles:
             if role.state == "paused" and self.runner.is_continued(role.name):
                 self.injector.handle(Resume(role.name))
+            elif role.state == "running" and self.runner.is_frozen(role.name):
+                self.injector.handle(Pause(role.name))
 
     def start(self, description: ClusterDescription) -> None:
         """Start all roles at once, and wait until they are ready. Raise the error of a role that fails."""

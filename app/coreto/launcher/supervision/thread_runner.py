@@ -93,5 +93,8 @@ class ThreadRunner:
     def is_continued(self, name: str) -> bool:
         return False
 
+    def is_frozen(self, name: str) -> bool:
+        return False
+
     def process_ids(self) -> dict[str, int]:
         return {}
