@@ -327,3 +327,15 @@ def test_explanation_of_a_re_election_begins_when_the_coordinator_steps_down():
     ]
     election = [happened(moment, event) for moment, event in enumerate(changes, 60)]
     assert why_coordinator([ELECTED, *election])[1] == election
+
+
+def test_cut_that_the_coordinator_has_survived_is_not_the_cause_of_its_handover():
+    changes = [
+        FaultChanged(role="cluster", fault="cut", source="s3", target="s1"),
+        Suspected(role="server", name="s1", suspect="s3", reason="silence"),
+        HandoverChanged(role="server", name="s4", asker="s4", epoch=1, step="asked"),
+        HandoverChanged(role="server", name="s3", asker="s4", epoch=1, step="told"),
+        RoleChanged(role="server", name="s4", state="coordinator", epoch=2, reason="established"),
+    ]
+    events = [happened(moment, event) for moment, event in enumerate(changes, 60)]
+    assert why_coordinator([ELECTED, *events])[1] == events[2:]

@@ -142,6 +142,8 @@ def _time_of_latest_cause(events: Sequence[Event], old_coordinator: str) -> floa
     """
     recovered_at = max((event.time for event in events if _shows_recovery(event, old_coordinator)), default=-math.inf)
     signs = [event for event in events if event.time > recovered_at and _suggests_end_of(event, old_coordinator)]
+    if any(isinstance(event, ev.HandoverChanged) and event.step == "told" for event in signs):
+        signs = [event for event in signs if isinstance(event, ev.HandoverChanged)]  # it led, whoever suspected it
     sign = next((event for event in signs if not _waits_for_handover(event)), None)
     if isinstance(sign, ev.HandoverChanged):
         # A handover has no fault as its cause. It begins with the latest wait before it, if there was one.
