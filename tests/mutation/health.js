@@ -44,6 +44,11 @@ same(model.quorum(s3Alone).group, ["s1", "s2"]);
 same(model.groups(cluster(3, { cuts: ["s1 s2"] })), [["s1", "s3"], ["s2"]]);
 same(model.groups(cluster(3, { cuts: ["s1 s3"], coordinator: "" })), [["s1", "s2", "s3"]]);
 same(model.groups(cluster(4, { cuts: ["s1 s2", "s2 s3"], coordinator: "" })), [["s1", "s2", "s3", "s4"]]);
+// But no partition is drawn while the others reach both.
+same(
+  [cluster(3, { cuts: ["s1 s2"] }), s3Alone].map((state) => model.partitionOf(state).length),
+  [0, 2],
+);
 
 // Only a cut makes a running server "cut off".
 const cutOff = (state) => names(model.servers(state)).filter((name) => model.isCutOff(state, name));

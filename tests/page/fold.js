@@ -33,6 +33,7 @@ function headline(lang) {
 console.log(
   JSON.stringify({
     coordinator: page.state.coordinator,
+    promised: page.state.ballots.at(-1)?.promised,
     epoch: page.state.epoch,
     lives: eachServer(({ life }) => life),
     clocks: eachServer(({ clock }) => clock),

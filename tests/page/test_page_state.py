@@ -11,7 +11,7 @@ import pytest
 from coreto.core.health.assess import assess
 from coreto.core.health.observations import Processes
 from coreto.faults.active import FaultsInForce
-from coreto.journal.election_events import RoleChanged
+from coreto.journal.election_events import Promised, RoleChanged
 from coreto.journal.events import Explained, FaultChanged, RoleEnded, RoleStarted, ServerLost
 from coreto.journal.traffic_events import Applied, LogChanged, LoggedEntry
 from coreto.page.timeline.frames import frames_of_journal, with_own_times
@@ -187,6 +187,15 @@ def test_headline_between_an_event_and_its_check_follows_from_the_last_check(con
     state = assess(msgspec.structs.replace(observed(**condition), **seen))
     shown = folded(reign("s3", 1, 1.0), measurement_of(state, time=5.0), later)
     assert shown["headline"]["en"].startswith(headline)
+
+
+@pytest.mark.parametrize(("share", "promised"), [(1.0, ["s2", "s1"]), (0.3, ["s2", "s1", "s3"])])
+def test_promise_that_cannot_arrive_is_not_counted(share, promised):
+    loss = msgspec.structs.replace(fault("drop", "s2", 2.0, "s3"), amount=share)
+    promises = [
+        Promised(role="server", name=name, candidate="s2", epoch=2, epoch_id="b", time=3.0) for name in ("s1", "s3")
+    ]
+    assert folded([*reign("s3", 1, 1.0), loss, *promises])["promised"] == promised
 
 
 def test_pause_in_a_recording_ends_with_a_restart():

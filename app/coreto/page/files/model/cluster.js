@@ -1,6 +1,6 @@
 // Questions about a state that need no judgement: its servers, its voters, and its cuts.
 
-import { SERVER, keyOfFault } from "./state.js";
+import { SERVER, isBlocked, keyOfFault } from "./state.js";
 
 /** @typedef {import("./types.js").State} State */
 
@@ -21,9 +21,6 @@ export const majorityOf = (voters) => Math.floor(voters / 2) + 1;
 
 /** Two coordinators in a row may have the same number. @param {number} number @param {string} coordinator */
 export const epochName = (number, coordinator) => `${number}.${coordinator}`;
-
-/** Whether no message gets from one role to the other. @param {State} state @param {string} source @param {string} target */
-export const isBlocked = ({ faults }, source, target) => `cut ${source} ${target} ` in faults;
 
 /** The servers that cannot be reached. @param {State} state */
 export const unknownServers = (state) => servers(state).filter(({ life }) => life === "unknown");

@@ -1,6 +1,6 @@
 // Whether the chat works, and who reaches whom. A live page has the answers from its latest check (`core/health`).
 
-import { majorityOf, servers, votersOf } from "./cluster.js";
+import { isCut, majorityOf, servers, votersOf } from "./cluster.js";
 import { inferSummary } from "./inference.js";
 
 /** @typedef {import("./types.js").State} State */
@@ -46,11 +46,18 @@ export function quorum(state) {
 /** Whether a running server is kept from every majority. @param {State} state @param {string} name */
 export const isCutOff = (state, name) => summaryOf(state).cutOff.includes(name);
 
+/** Whether a server that is cut from the coordinator still reaches its side. @param {State} state @param {string[][]} sides */
+function isBridged(state, [first, ...others]) {
+  const followers = votersOf(state).filter((name) => first.includes(name));
+  const cutNames = others.flat().filter((name) => isCut(state, name, state.coordinator));
+  return cutNames.some((name) => followers.some((follower) => !isCut(state, name, follower)));
+}
+
 /** The sides of a partition, each with the number of its voters; empty without a partition. @param {State} state */
 export function partitionOf(state) {
   const { sides, writes } = summaryOf(state);
   const voters = votersOf(state);
-  return (sides.length > 1 ? sides : []).map((names, place) => {
+  return (sides.length > 1 && !isBridged(state, sides) ? sides : []).map((names, place) => {
     const voterCount = names.filter((name) => voters.includes(name)).length;
     return { names, voterCount, isMajority: !place && writes !== "refused" && voterCount >= majorityOf(voters.length) };
   });

@@ -92,7 +92,7 @@ const HANDLERS = {
   call_started: spoke,
   call_ended: spoke,
   announced: (state, event) => change(state, event.name, { said: event, rank: event.rank }),
-  promised: (state, event) => voted(change(state, event.name, { said: event, follows: "" }), event.candidate, event.epoch, "promised", [event.name]),
+  promised: (state, event) => voted(change(state, event.name, { said: event, follows: "" }), event.candidate, event.epoch, "promised", isBlocked(state, event.name, event.candidate) ? [] : [event.name]),
   promise_refused: (state, event) => voted(spoke(state, event), event.candidate, event.epoch, "refused", [event.name]),
   role_changed: partTaken,
   // A view is drawn only once something has happened to it.
@@ -154,6 +154,9 @@ function ended(state, name, time) {
 
 /** A new fault replaces the active one with the same key. @param {Record<string, any>} event */
 export const keyOfFault = ({ fault, source = "", target, kind = "" }) => [fault, source, target, kind].join(" ");
+
+/** Whether no message gets from one role to the other. @param {State} state @param {string} source @param {string} target */
+export const isBlocked = ({ faults }, source, target) => `cut ${source} ${target} ` in faults || faults[`drop ${source} ${target} `]?.amount === 1;
 
 /** @param {import("./types.js").Told} told @returns {import("./types.js").Fault} */
 export const faultOf = ({ event: { fault, source = "", target, kind = "", amount = 0, time }, words, cure }) => ({ fault, source, target, kind, amount, words, cure, time });

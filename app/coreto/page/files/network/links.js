@@ -3,7 +3,8 @@
 import { html } from "../base/view.js";
 import { page } from "../frame/app.js";
 import { breakIt, canBreak } from "../frame/breaking.js";
-import { isBlocked, rolesOf } from "../model/cluster.js";
+import { rolesOf } from "../model/cluster.js";
+import { isBlocked } from "../model/state.js";
 import { CLIENTS } from "../model/stage.js";
 import { total } from "../model/traffic.js";
 import { networkTexts } from "../texts/network.js";
