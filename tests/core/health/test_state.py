@@ -113,3 +113,8 @@ def test_cut_between_followers_lowers_the_margin():
         2,
         1,
     ]
+
+
+def test_server_with_a_slow_disk_has_one_state_whether_or_not_a_check_falls_between_its_writes():
+    checks = observed(cut_off=["s1"]), observed(["s2", "s3"])
+    assert {state_of(seen, disk_delays={"s1": 3.0}).state_of("s1") for seen in checks} == {"unresponsive"}

@@ -267,6 +267,8 @@ class _Assessment:
         if copy is not None and copy.behind is not None and copy.silent < HEARD_SECONDS:
             return "alive"
         is_lost = copy is not None and copy.silent >= LOST_SECONDS
+        if is_lost and self._has_slow_disk(name):  # it answers only between two writes, and no link is to blame
+            return "unresponsive"
         if status is not None:
             follows = status.hears_coordinator and status.coordinator == coordinator.name
             if follows and (not is_lost or name in coordinator.learners):
@@ -361,12 +363,15 @@ class _Assessment:
         counting_names = [name for name, voter in voters.items() if voter.counts]
         return self._links.spare_count(counting_names, len(voters) // 2 + 1)
 
+    def _has_slow_disk(self, name: str) -> bool:
+        return self._report.disk_delays.get(name, 0.0) >= SLOW_DISK_SECONDS
+
     def _slow_disks(self, voters: Mapping[str, Voter]) -> tuple[str, ...]:
         """Return the voters with a slow disk, unless the others are a majority."""
         usable_names = [
             name for name, voter in voters.items() if not self._is_stopped(name) and voter.state != "cut_off"
         ]
-        slow_names = [name for name in usable_names if self._report.disk_delays.get(name, 0.0) >= SLOW_DISK_SECONDS]
+        slow_names = [name for name in usable_names if self._has_slow_disk(name)]
         return () if 2 * (len(usable_names) - len(slow_names)) > len(voters) else tuple(slow_names)
 
 

@@ -25,7 +25,7 @@ from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _, plural
 
 COPY_TIMEOUT = 5.0
-"""A server that has not answered the coordinator for this many seconds is said to have copied nothing."""
+"""After this many seconds without an answer to the coordinator, a server's silence is given with its length."""
 
 
 class ServerHealth(msgspec.Struct, frozen=True):
@@ -209,6 +209,6 @@ def _detail_of(name: str, cluster: ClusterState) -> str:
     if voter.has_replied and voter.silent is not None and voter.silent >= COPY_TIMEOUT:
         state = _(STATE_LABELS[voter.state])
         return _(
-            "{name} has copied nothing for {time} ({state})", name=name, time=write_span(voter.silent), state=state
+            "{name} has confirmed no copy for {time} ({state})", name=name, time=write_span(voter.silent), state=state
         )
     return ""
