@@ -364,7 +364,7 @@ claim("NAME is running, but is cut off", "NAME is cut off: it has no contact wit
 )
 claim("NAME is (?:back|no longer cut off)")(lambda truth, _subject, name: has_state(truth, name, "running"))
 claim("NAME has resumed")(lambda truth, _subject, name: truth.programs.get(name, "paused") != "paused")
-claim(f"NAME has copied nothing for [^(]* \\({STATE}\\)")(
+claim(f"NAME has confirmed no copy for [^(]* \\({STATE}\\)")(
     lambda truth, _subject, name, state: has_state(truth, name, state)
 )
 claim("NAME has stopped by itself: (.*?)(?=\\. When that| What happened|\\.? ?$|\\. The )")(
@@ -703,6 +703,7 @@ no_claim(
     "The clock of [\\w, -]+ disagrees with the majority: .*",  # a past round
     "[\\w-]+ and [\\w-]+ do not send messages to each other.*",
     "[\\w-]+ is in both groups: put it in only one",
+    "This machine's clock jumped .*",  # a past event
     "(?:Back|You are) in .*",
     views="terminal",
 )
@@ -721,7 +722,7 @@ no_claim(
     "[\\w-]+ (?:suspects|asks|steps back|is no candidate:|reaches only|promises|refuses|has the "
     "promises|announces|withdraws|stops|follows|was|is down:) .*",
     "\\d+ of \\d+ answer.*",
-    "(?:Somebody|Messages from) .*",
+    "(?:Somebody|Messages from|Injected fault:) .*",
     "[\\w-]+ → [\\w-]+ ?: “.*",
     views="^election$",
 )

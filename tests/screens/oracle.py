@@ -72,7 +72,7 @@ def _disagreements(statements):
 
 def _gist(summary):
     """Return the verdict of a summary, and its first figure."""
-    return re.match(r"[^:.]*", summary)[0], "".join(re.findall(r"^The chat works: \D*(\d+)", summary))
+    return re.match(r"[^:.]*", summary)[0], "".join(re.findall(r"^The chat works: (?:all )?(\d+)", summary))
 
 
 def shared_epochs(statements):

@@ -16,7 +16,9 @@ class NodeViewer:
 
     def __init__(self, address, prefix=()):
         command = [*prefix, "node", *NODE_FLAGS, FOLDER / "page-viewer.js", address]
-        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8")
+        pipes = dict.fromkeys(("stdin", "stdout"), subprocess.PIPE)
+        # Linux shares the cores among sessions, and each cluster has one. A starved page would lose its contact.
+        self._process = subprocess.Popen(command, encoding="utf-8", start_new_session=True, **pipes)
 
     def read(self):
         print(file=self._process.stdin, flush=True)
