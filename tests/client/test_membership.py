@@ -77,6 +77,13 @@ def test_server_list_with_an_outdated_coordinator_is_requested_again(context, se
     assert Membership(context, lambda: next(looks)).members().coordinator == "s2"
 
 
+@pytest.mark.parametrize(("name", "answer"), [("s5", "s5 is listed, but"), ("s6", "No server in this cluster")])
+def test_server_that_only_the_reference_hears_is_not_said_not_to_exist(context, serve, name, answer):
+    servers = [listed("s2", 2, serve(MEMBERS)[0], coordinator=True), listed("s5", 5, NOWHERE)]
+    with pytest.raises(RefusedError, match=answer):
+        Membership(context, lambda: servers).promote(name)
+
+
 def test_missing_coordinator_gives_a_clear_error(context):
     looks = []
 

@@ -655,6 +655,9 @@ claim("No live server has the name or rank NAME\\. Live servers: .*")(
 claim("No server in this cluster has the name or rank NAME, unless [^.]*\\. Its servers are: NAMES")(
     lambda truth, _subject, name, names: name not in truth.statuses and names_in(names) >= truth.voters
 )
+claim("NAME is listed, but the coordinator does not hear it: .*")(
+    lambda truth, _subject, name: name not in truth.reachable or truth.has_fault(name) or not truth.can_know
+)
 claim("Not confirmed: .*", "[\\w-]+ has not confirmed the latest command yet")(is_unknown)
 claim("Still not running: NAMES")(lambda truth, _subject, names: all(map(truth.is_stopped, names_in(names))))
 claim("Other faults are still active on NAMES")(

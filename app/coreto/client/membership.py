@@ -188,6 +188,13 @@ class Membership:
         is_running = any(server.name == name_or_rank for server in members.listed)
         if is_running and not members.coordinator:
             return _refusal_with_code(self._why_no_coordinator(members.listed) or "no_coordinator")
+        if is_running:
+            message = _(
+                "{name} is listed, but the coordinator does not hear it: it has stopped, is cut off, or is not "
+                "Coreto's.",
+                name=name_or_rank,
+            )
+            return RefusedError(message, "refused")
         names = ", ".join(members.names)
         return RefusedError(
             _(
