@@ -62,7 +62,8 @@ same(cutOff({ ...s1Alone, voters: ["s1", "s2"] }), ["s1", "s2", "s3"]);
 
 // The health, with the fate of a message that is written now.
 same(level(cluster(3)), "healthy 3 3");
-same(level(cluster(3, { cuts: ["broker s1"] })), "degraded 3 3");
+same(level(cluster(3, { cuts: ["broker s1", "s1 broker"] })), "degraded 3 3");
+same(level(cluster(3, { cuts: ["broker s1"] })), "misrouted 3 3");
 same(level(cluster(3, { down: ["s3"] })), "degraded 2 3");
 same(level(cluster(3, { voters: ["s1", "s2", "s4"] })), "degraded 2 3");
 same(level(cluster(4, { down: ["s3", "s4"] })), "refused 2 4");

@@ -41,6 +41,8 @@ def status_of(state):
             "refused",
             "largest group in contact has 1",
         ),
+        (observed(), {"cuts": (("broker", "s3"),)}, "misrouted", "The chat fails here"),
+        (observed(), {"cuts": (("broker", "s3"), ("s3", "broker"))}, "healthy", "The chat works"),
         (observed(), {"disk_delays": {"s1": 3.0}}, "healthy", "The chat works"),
         (observed(), {"disk_delays": {"s1": 3.0, "s2": 3.0}}, "degraded", "needs a slow disk (s1, s2)"),
         (observed(["s1"], no_quorum=True), {}, "refused", "The chat has stopped here"),

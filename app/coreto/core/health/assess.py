@@ -123,7 +123,16 @@ class _Assessment:
     def _broker(self) -> BrokerPath | None:
         if self._is_stopped("broker"):
             return "silent"
-        return None if self._was_restarted("broker") else self._observations.broker
+        if self._was_restarted("broker"):
+            return None
+        if self._observations.broker in ("works", "unconfirmed") and self._loses_writes():
+            return "refuses"
+        return self._observations.broker
+
+    def _loses_writes(self) -> bool:
+        """A broker that hears the coordinator sends it every write, but may get a read answered through a follower."""
+        name = self._coordinator.name if self._coordinator else ""
+        return ("broker", name) in self._report.cuts and (name, "broker") not in self._report.cuts
 
     def _lacks_reference(self, name: str) -> bool:
         if self._is_blocked(name, "reference"):  # the reference lists it for some seconds more

@@ -2,7 +2,7 @@
 // page needs this only from an event until the check that the event starts.
 
 import { inOrder, isCut, majorityOf, servers, votersOf } from "./cluster.js";
-import { SERVICES } from "./state.js";
+import { SERVICES, isBlocked } from "./state.js";
 
 /** @typedef {import("./types.js").State} State */
 /** @typedef {import("./types.js").Summary} Summary */
@@ -76,6 +76,8 @@ function writesOf(state, group, isLed) {
   const { life = "up", contact = "" } = state.roles.broker ?? {};
   if (life !== "up" || contact || isCut(state, "clients", "broker")) return "unsent";
   if (group.every((name) => isCut(state, "broker", name))) return "unsent";
+  if (isBlocked(state, "broker", state.coordinator) && !isBlocked(state, state.coordinator, "broker"))
+    return "misrouted";
   return ["unsent", "misrouted"].includes(checked) && !silentRoles.includes("broker") ? checked : "stored";
 }
 

@@ -170,7 +170,7 @@ const withoutPause = (state, name) => withoutFault(state, keyOfFault({ fault: "p
 /** @param {State} state @param {JournalEvent} event @param {Item} item @returns {State} */
 function faultChanged(state, event, { words, cure }) {
   const { fault, source = "", target, kind = "", on = true, time } = event;
-  if (fault === "restart" && kind && state.measured) return change(state, target, { hasLostDisk: true });
+  if (fault === "restart" && state.measured) return change(ended(state, target, time), target, kind ? { hasLostDisk: true } : {});
   if (fault === "restart" || (fault === "kill" && kind)) return state; // the start or the end of the role is reported separately
   if (fault === "kill") return ended(state, target, time);
   let next = withoutFault(fault === "pause" ? change(state, target, { life: on ? "paused" : "up", since: time }) : state, keyOfFault(event));
