@@ -100,6 +100,13 @@ def lacks_majority_here(truth):
     return lacks_majority(truth) or len(truth.voters & truth.reachable) < truth.majority
 
 
+def needs_slow_disk(truth):
+    """Whether the running voters are a majority, but not without those whose disks are slow."""
+    running = {name for name in truth.voters if not truth.is_stopped(name)}
+    fast = {name for name in running if ("slow_disk", "", name, "") not in truth.faults}
+    return len(fast) < truth.majority <= len(running)
+
+
 def survives(truth, failures):
     running = truth.voters & truth.statuses.keys() - truth.blank_voters
     groups = itertools.combinations(running, max(0, len(running) - failures))
@@ -254,7 +261,7 @@ def _lost_data(truth, _subject, names):
 
 CONDITIONS = {
     "Healthy": is_whole,
-    "Degraded": lambda truth: bool(truth.coordinator) and not has_no_fault(truth),
+    "Degraded": lambda truth: not has_no_fault(truth) if truth.coordinator else needs_slow_disk(truth),
     "Electing": lambda truth: _elects(truth, ""),
     "Starting": lambda truth: _elects(truth, ""),
     "No majority": lacks_majority_here,
@@ -725,7 +732,7 @@ no_claim(
     "[\\w-]+ (?:suspects|asks|steps back|is no candidate:|reaches only|promises|refuses|has the "
     "promises|announces|withdraws|stops|follows|was|is down:) .*",
     "\\d+ of \\d+ answer.*",
-    "(?:Somebody|Messages from|Injected fault:) .*",
+    "(?:Somebody|(?:\\d+ % of the )?messages from|Every (?:message from|write to)|Injected fault:) .*",
     "[\\w-]+ → [\\w-]+ ?: “.*",
     views="^election$",
 )
