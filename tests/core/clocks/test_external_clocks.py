@@ -57,6 +57,10 @@ def test_address_of_an_external_server_is_read_from_the_field_address_or_addr(pl
     assert question.address == PLACE
 
 
+def test_learner_that_is_cut_off_is_not_reached_as_an_external_server():
+    assert keeper_with({**STRANGER, "name": "s5", "replica": "its-id"}).external_requests() == []
+
+
 def test_time_sent_to_a_wrong_external_clock_includes_the_expected_delay(keeper, question):
     keeper.time.now += 0.016
     answer(keeper, question, time=now_of(keeper) - 0.008 + 90.0, clock=4)

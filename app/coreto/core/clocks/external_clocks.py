@@ -32,10 +32,10 @@ class ExternalClocks:
         self._last_request_number = 0
 
     def update_addresses(self, rows: list[dict[str, Any]], member_names: Container[str]) -> None:
-        """Store the servers on the reference's list that are not members of our cluster."""
+        """Store the servers on the reference's list that are not Coreto's."""
         addresses: dict[str, str] = {}
         for row in rows:
-            if not isinstance(row, dict):
+            if not isinstance(row, dict) or row.get("replica"):  # such as a learner that is cut off
                 continue
             name = row.get("name")
             address = read_address(row)
