@@ -36,6 +36,7 @@ console.log(
     promised: page.state.ballots.at(-1)?.promised,
     epoch: page.state.epoch,
     lives: eachServer(({ life }) => life),
+    epochs: eachServer(({ epoch }) => epoch),
     clocks: eachServer(({ clock }) => clock),
     commits: eachServer(({ log }) => log?.commit),
     quorum: { voters, together, enough },

@@ -200,6 +200,13 @@ def test_promise_that_cannot_arrive_is_not_counted(share, promised):
     assert folded([*reign("s3", 1, 1.0), loss, *promises])["promised"] == promised
 
 
+def test_check_during_an_election_keeps_the_proposed_epoch():
+    proposal = msgspec.structs.replace(reign("s3", 5, 2.0)[0], state="establishing")
+    check = measurement_of(assess(observed(has_coordinator=False)), 5.0)
+    check.roles["s3"] = msgspec.structs.replace(check.roles["s3"], part="establishing")
+    assert folded([*reign("s3", 4, 1.0), proposal], check)["epochs"] == {"s1": 4, "s2": 4, "s3": 5}
+
+
 def test_pause_in_a_recording_ends_with_a_restart():
     started = RoleStarted(role="cluster", lane="cluster", name="s2", time=3.0)
     shown = folded([*reign("s3", 1, 1.0), fault("pause", "s2", 2.0), started])

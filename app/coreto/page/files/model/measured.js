@@ -23,10 +23,11 @@ function measuredRole(role, measured, time) {
   const life = LIVES[state] ?? "up";
   const isUnreachable = state === "unknown" ? role.isUnreachable : Boolean(measured.is_unreachable);
   const isSame = life === role.life && isUnreachable === role.isUnreachable;
+  const isProposing = part === "candidate" || part === "establishing"; // its status still has the former epoch
   return {
     ...role,
     ...(life === "down" && STOPPED),
-    ...(part && { part, epoch, follows: part === "follower" ? follows : role.follows }),
+    ...(part && { part, epoch: isProposing ? Math.max(epoch, role.epoch) : epoch, follows: part === "follower" ? follows : role.follows }),
     life,
     since: isSame ? role.since : time,
     contact: CONTACTS[state] ?? "",

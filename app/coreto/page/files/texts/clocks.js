@@ -22,7 +22,7 @@ const en = {
   movedWrong: (/** @type {number} */ number, /** @type {string[]} */ names, /** @type {number} */ seconds) => `Round ${number} moved ${listOf(names)}: now all are off by ${signed(seconds, 1)}.`,
   quiet: "The clocks agree: there was almost nothing to correct.",
   corrected: (/** @type {number} */ number, /** @type {string[]} */ liars) =>
-    liars.length ? `Round ${number} left ${listOf(liars)} out of the average, and corrected ${liars.length > 1 ? "them" : "it"}.` : `Round ${number} moved every clock to the average of all.`,
+    liars.length ? `Round ${number} left ${listOf(liars)} out of the average, and corrected ${liars.length > 1 ? "them" : "it"}.` : `Round ${number} moved each clock it measured to the average.`,
   ask: (/** @type {string} */ name) => `${name}, the coordinator, asks every server for its time.`,
   trip: "Each was read half a round trip later: subtract that.",
   strike: (/** @type {string[]} */ names) => `${listOf(names)} ${names.length > 1 ? "disagree" : "disagrees"} with the majority, so the average leaves ${names.length > 1 ? "them" : "it"} out.`,
@@ -78,7 +78,7 @@ const pt = {
   movedWrong: (number, names, seconds) => `A rodada ${number} moveu ${listOf(names)}: agora todos erram por ${signed(seconds, 1)}.`,
   quiet: "Os relógios concordam: quase nada a corrigir.",
   corrected: (number, liars) =>
-    liars.length ? `A rodada ${number} deixou ${listOf(liars)} fora da média, e ${liars.length > 1 ? "os" : "o"} corrigiu.` : `A rodada ${number} levou cada relógio à média de todos.`,
+    liars.length ? `A rodada ${number} deixou ${listOf(liars)} fora da média, e ${liars.length > 1 ? "os" : "o"} corrigiu.` : `A rodada ${number} levou à média cada relógio que mediu.`,
   ask: (name) => `${name}, o coordenador, pergunta a hora a cada servidor.`,
   trip: "A leitura veio meia ida e volta depois: desconte isso.",
   strike: (names) => `${listOf(names)} ${names.length > 1 ? "discordam da maioria, e ficam" : "discorda da maioria, e fica"} fora da média.`,

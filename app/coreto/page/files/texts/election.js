@@ -20,7 +20,7 @@ const en = {
   rings: (/** @type {number} */ seconds) => `Each server waits until its orange timer runs out. A full circle is\u00a0${seconds}\u00a0s.`,
   /** The reason for each phase; the first is for the cause. */
   rules: (/** @type {number} */ majority, /** @type {number} */ voters) => [
-    "The others do not know yet. They can only wait for heartbeats.",
+    "No server is told of a failure. It can only wait for heartbeats.",
     "A server suspects when the connection breaks, or its timer runs out.",
     "Of those that answer, the highest rank runs.",
     `${majority} of ${voters} suffice: the dead promise nothing, and any two majorities share a server.`,
@@ -84,7 +84,7 @@ const pt = {
   promisesFor: "promessas para",
   rings: (seconds) => `O timer laranja mostra a espera, de até\u00a0${seconds}\u00a0s.`,
   rules: (majority, voters) => [
-    "Os outros ainda não sabem. Só podem esperar pelos heartbeats.",
+    "Ninguém é avisado de uma falha. Só resta esperar heartbeats.",
     "Um servidor suspeita se a conexão cai, ou se o timer dele acaba.",
     "Entre os que respondem, concorre o de maior rank.",
     `Bastam ${majority} de ${voters}: morto não promete, e duas maiorias sempre têm um servidor em comum.`,

@@ -118,7 +118,7 @@ const en = {
       unheard: "The coordinator does not know that yet.",
       old: "It waits for the next coordinator's first entry.",
       stream: "It waits until NATS has stored it.",
-      replaced: "It was lost before it had its\u00a0✓.",
+      replaced: "This attempt was lost before it had its\u00a0✓.",
     },
     /** @type {Record<string, string>} */
     services: { broker: "carries requests", proxy: "delivers to readers", reference: "gives ranks" },
@@ -228,7 +228,7 @@ const pt = {
       unheard: "O coordenador ainda não sabe disso.",
       old: "Espera a primeira entrada do próximo coordenador.",
       stream: "Espera o NATS guardá-la.",
-      replaced: "Perdeu-se antes de ganhar o\u00a0✓.",
+      replaced: "Esta tentativa se perdeu antes do\u00a0✓.",
     },
     services: { broker: "leva as requisições", proxy: "entrega aos leitores", reference: "dá os ranks" },
     cutFrom: (names) => `✂ sem contato com ${listOf(names)}`,
