@@ -320,6 +320,9 @@ claim("(s\\d+|lab-\\d+)", views="spans")(lambda truth, _subject, name: name == t
 claim("Nobody coordinates", "There is no coordinator now", "The servers have no coordinator at the moment")(
     lambda truth, _subject: not truth.coordinator
 )
+claim("The servers have no coordinator at the moment, and nothing was stored: try again shortly")(
+    lambda truth, _subject: not truth.coordinator
+)
 claim("The servers do not agree on a coordinator: is a majority of them running\\?")(
     lambda truth, _subject: not truth.coordinator
 )
@@ -378,7 +381,7 @@ claim("NAME has stopped by itself: (.*?)(?=\\. When that| What happened|\\.? ?$|
     lambda truth, _subject, name, reason: has_state(truth, name, "down") and truth.reasons.get(name, "") in reason
 )
 claim("NAME has no vote, and has stopped")(lambda truth, _subject, name: name in truth.removed)
-claim("NAME has a blank disk, so it does not count until a coordinator has sent it the log")(_lost_data)
+claim("NAME came back with a blank disk, and votes again only once a coordinator admits it")(_lost_data)
 claim("NAME came back with another data folder, or an empty one, and does not vote yet")(
     lambda truth, _subject, name: (
         name in truth.voters
@@ -591,8 +594,8 @@ claim("On [^.]*\\. It was committed before a server lost its disk", "Entry \\d+ 
 
 
 @claim(
-    "On [^.]*\\. (?:The coordinator does not know that yet|It waits for the next coordinator's first entry|It was "
-    "lost before it had its ✓)",
+    "On [^.]*\\. (?:The coordinator does not know that yet|It waits for the next coordinator's first entry|This "
+    "attempt was lost before it had its ✓)",
     "On no disk in reach\\. .*",
     "Entry \\d+ (?:is on [^,]*, (?:so|but)|was never committed) [^.]*",
     "may be lost",

@@ -43,6 +43,7 @@ def status_of(state):
         ),
         (observed(), {"cuts": (("broker", "s3"),)}, "misrouted", "The chat fails here"),
         (observed(), {"cuts": (("broker", "s3"), ("s3", "broker"))}, "healthy", "The chat works"),
+        (observed([]), {"disk_delays": dict.fromkeys(VOTERS, 3.0)}, "degraded", "needs a slow disk (s1, s2, s3)"),
         (observed(), {"disk_delays": {"s1": 3.0}}, "healthy", "The chat works"),
         (observed(), {"disk_delays": {"s1": 3.0, "s2": 3.0}}, "degraded", "needs a slow disk (s1, s2)"),
         (observed(["s1"], no_quorum=True), {}, "refused", "The chat has stopped here"),
@@ -89,7 +90,7 @@ def test_majority_that_a_blank_disk_has_ended_is_not_blamed_on_the_network():
     blank = replace(seen.statuses["s1"], status=replace(seen.statuses["s1"].status, role="learner", last=0))
     health = status_of(state_of(replace(seen, statuses={**seen.statuses, "s1": blank}), {"s2": "killed"}))
     assert [server.state for server in health.servers] == ["alive", "killed", "alive"]
-    assert "the largest group in contact has 1. s1 has a blank disk" in health.verdict
+    assert "the largest group in contact has 1. s1 came back with a blank disk" in health.verdict
     assert "have their data" in health.problems[0]
 
 

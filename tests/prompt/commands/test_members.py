@@ -12,12 +12,13 @@ from coreto.client.membership import Members
 from coreto.client.reference_list import ListedServer
 from coreto.core.health.assess import assess
 from coreto.core.health.observations import Processes
+from coreto.core.health.state import ClusterState
 from coreto.faults.active import FaultsInForce, RoleState
 from coreto.journal.events import AddressChanged, DiskRoom
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.output.json_data import data_of
 from coreto.prompt.cluster.health import check_health, health_of
-from coreto.prompt.cluster.state import view_of
+from coreto.prompt.cluster.state import ClusterView, view_of
 from coreto.prompt.cluster.tables import member_rows, removal_result, risk_of, server_rows, status_facts
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.execute import execute
@@ -39,6 +40,11 @@ def test_members_are_listed_as_voters_or_learners(session):
         ("s4", "learner"),
     ]
     assert "cannot reach the reference" in rows[3]["error"]
+
+
+def test_learner_that_the_coordinator_has_forgotten_is_listed_as_in_the_status(session):
+    session.watcher.view = ClusterView(ClusterState(learners={"s4": "alive", "s5": "killed"}))
+    assert data_of(execute(session, "/members"))["title"].endswith("voters 3, learners 2")
 
 
 def test_external_servers_are_marked_in_the_list(session):

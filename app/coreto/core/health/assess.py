@@ -169,7 +169,9 @@ class _Assessment:
 
     def _service(self) -> Service:
         if self._source is None:
-            return "unknown" if any(map(self._was_restarted, self._voter_names)) else "silent"
+            running_names = [name for name in self._voter_names if not self._is_stopped(name)]
+            is_writing = 2 * sum(map(self._has_slow_disk, running_names)) > len(self._voter_names)
+            return "unknown" if is_writing or any(map(self._was_restarted, running_names)) else "silent"
         if not self._voter_names:
             return "external"
         if self._coordinator is not None:

@@ -197,7 +197,7 @@ def _detail_of(name: str, cluster: ClusterState) -> str:
     """Describe a voter's problem, if there is more to say than its state."""
     voter = cluster.voters[name]
     if voter.is_rejoining and not cluster.coordinator:
-        return _("{name} has a blank disk, so it does not count until a coordinator has sent it the log", name=name)
+        return _("{name} came back with a blank disk, and votes again only once a coordinator admits it", name=name)
     if voter.is_rejoining:
         template = N_(
             "{name} came back with another data folder, or an empty one, and does not vote yet. That usually ends by "
