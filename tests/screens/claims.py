@@ -237,6 +237,11 @@ def _no_server(truth, _subject):
     return all(map(truth.is_stopped, truth.voters))
 
 
+claim("No server is running here")(
+    lambda truth, _subject: all(map(truth.is_stopped, truth.voters & truth.programs.keys()))
+)
+
+
 @claim(
     "(?:It is not known whether the chat works|state unknown): no majority of the servers has answered in time",
     "No majority of the servers has confirmed a coordinator in time",

@@ -30,8 +30,8 @@ STATES = {
     "no broker": ("broker", "the broker does not answer"),
     "no proxy": ("proxy", "The proxy does not answer"),
     "no majority": ("s2,s3", "no quorum"),
-    "all down": ("s1,s2,s3,reference,broker,proxy", "No server is running"),
-    "a write waiting": ("s1,s2,s3", "No server is running"),
+    "all down": ("s1,s2,s3,reference,broker,proxy", "No server is running here"),
+    "a write waiting": ("s1,s2,s3", "No server is running here"),
 }
 """What is killed, and what /status must say then."""
 SECONDS = 60.0

@@ -36,7 +36,7 @@ ROLE_LABELS = {
 
 ABSENT = N_("down, or cannot reach the reference")
 """The state of a member that is not in the reference's list."""
-NO_SERVER_RUNS = N_("No server is running. To start them, type /restart all.")
+NO_SERVER_RUNS = N_("No server is running here. To start them, type /restart all.")
 
 RUNNING_STATES = ("alive", "cut_off")
 _SILENT_ROLES = {
@@ -166,7 +166,7 @@ def stop_text(state: ClusterState, name: str) -> str:
 def no_server_text(paused_names: Sequence[str]) -> str:
     """Return the advice for a cluster whose servers the supervisor has all stopped."""
     if paused_names:
-        return _("No server is running. To end the pause, type /resume {names}.", names=",".join(paused_names))
+        return _("No server is running here. To end the pause, type /resume {names}.", names=",".join(paused_names))
     return _(NO_SERVER_RUNS)
 
 
