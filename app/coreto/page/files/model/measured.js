@@ -27,7 +27,11 @@ function measuredRole(role, measured, time) {
   return {
     ...role,
     ...(life === "down" && STOPPED),
-    ...(part && { part, epoch: isProposing ? Math.max(epoch, role.epoch) : epoch, follows: part === "follower" ? follows : role.follows }),
+    ...(part && {
+      part,
+      epoch: isProposing ? Math.max(epoch, role.epoch) : epoch,
+      follows: part === "follower" ? follows : role.follows,
+    }),
     life,
     since: isSame ? role.since : time,
     contact: CONTACTS[state] ?? "",
