@@ -78,9 +78,7 @@ def counts_contact(truth, count, total):
 
 
 def is_whole(truth):
-    has_roles = truth.reachable >= ROLES and all(
-        ("cut", name, "proxy", "") not in truth.faults for name in truth.voters
-    )
+    has_roles = truth.reachable >= ROLES and not any(truth.is_cut(name, "proxy") for name in truth.voters)
     return truth.in_contact == truth.voters and has_roles and truth.is_stored is not False
 
 
@@ -98,13 +96,6 @@ def lacks_majority(truth):
 
 def lacks_majority_here(truth):
     return lacks_majority(truth) or len(truth.voters & truth.reachable) < truth.majority
-
-
-def needs_slow_disk(truth):
-    """Whether the running voters are a majority, but not without those whose disks are slow."""
-    running = {name for name in truth.voters if not truth.is_stopped(name)}
-    fast = {name for name in running if ("slow_disk", "", name, "") not in truth.faults}
-    return len(fast) < truth.majority <= len(running)
 
 
 def survives(truth, failures):
@@ -266,7 +257,7 @@ def _lost_data(truth, _subject, names):
 
 CONDITIONS = {
     "Healthy": is_whole,
-    "Degraded": lambda truth: not has_no_fault(truth) if truth.coordinator else needs_slow_disk(truth),
+    "Degraded": lambda truth: bool(truth.coordinator) and not has_no_fault(truth),
     "Electing": lambda truth: _elects(truth, ""),
     "Starting": lambda truth: _elects(truth, ""),
     "No majority": lacks_majority_here,
@@ -377,8 +368,9 @@ def _do_not_answer(truth, _subject, names):
 claim("NAME is running, but is cut off", "NAME is cut off: it has no contact with the coordinator")(
     lambda truth, _subject, name: has_state(truth, name, "cut off")
 )
-claim("NAME is (?:back|no longer cut off)")(lambda truth, _subject, name: has_state(truth, name, "running"))
-claim("NAME has resumed")(lambda truth, _subject, name: truth.programs.get(name, "paused") != "paused")
+claim("NAME is (?:back|no longer cut off)", "NAME has resumed")(
+    lambda truth, _subject, name: has_state(truth, name, "running")
+)
 claim(f"NAME has confirmed no copy for [^(]* \\({STATE}\\)")(
     lambda truth, _subject, name, state: has_state(truth, name, state)
 )
