@@ -1,6 +1,4 @@
-// Reads frames, one a line, and prints what the page computes from them.
-
-import { readFileSync } from "node:fs";
+// What the page computes from frames.
 
 import { page } from "../../app/coreto/page/files/frame/app.js";
 import { statusSentence } from "../../app/coreto/page/files/frame/status.js";
@@ -11,27 +9,26 @@ import { History } from "../../app/coreto/page/files/model/history.js";
 import { standingAt } from "../../app/coreto/page/files/model/log.js";
 import { LANGUAGES, setLanguage } from "../../app/coreto/page/files/texts/catalogue.js";
 
-const frames = readFileSync(0, "utf-8").trim().split("\n").map((line) => JSON.parse(line));
-const history = new History();
-frames.forEach((frame) => history.add(frame));
-page.state = history.newest;
+export default function shownAfter(frames) {
+  const history = new History();
+  frames.forEach((frame) => history.add(frame));
+  page.state = history.newest;
 
-const moments = frames.map(({ time }) => time - 0.05);
-const shown = (moment) => JSON.stringify(history.stateAt(moment));
-const forwards = moments.map(shown);
-const backwards = moments.toReversed().map(shown).toReversed();
-const eachServer = (valueOf) => Object.fromEntries(servers(page.state).map((one) => [one.name, valueOf(one)]));
-const story = storyAt(history, history.last);
-const { voters, together, enough } = quorum(page.state);
-const { verdict, count, isLeast } = standingAt(page.state, 1) ?? {};
+  const moments = frames.map(({ time }) => time - 0.05);
+  const shown = (moment) => JSON.stringify(history.stateAt(moment));
+  const forwards = moments.map(shown);
+  const backwards = moments.toReversed().map(shown).toReversed();
+  const eachServer = (valueOf) => Object.fromEntries(servers(page.state).map((one) => [one.name, valueOf(one)]));
+  const story = storyAt(history, history.last);
+  const { voters, together, enough } = quorum(page.state);
+  const { verdict, count, isLeast } = standingAt(page.state, 1) ?? {};
 
-function headline(lang) {
-  setLanguage(lang);
-  return [lang, statusSentence()];
-}
+  function headline(lang) {
+    setLanguage(lang);
+    return [lang, statusSentence()];
+  }
 
-console.log(
-  JSON.stringify({
+  return {
     coordinator: page.state.coordinator,
     promised: page.state.ballots.at(-1)?.promised,
     epoch: page.state.epoch,
@@ -48,5 +45,5 @@ console.log(
     elected: moments.map((moment) => storyAt(history, moment)?.winner).filter(Boolean),
     story: story && { winner: story.winner, events: story.told.map(({ event }) => [event.event, event.time]) },
     sameBackwards: forwards.every((one, place) => one === backwards[place]),
-  }),
-);
+  };
+}

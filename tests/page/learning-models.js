@@ -1,6 +1,5 @@
-// Calls one function of the page's models: reads its name and arguments as JSON, and prints its result.
+// Calls one function of the page's models by its name.
 
-import { readFileSync } from "node:fs";
 import { withEpochNames } from "../../app/coreto/page/files/model/epoch-names.js";
 import { isExternal, isLearner } from "../../app/coreto/page/files/model/machines.js";
 import { requestIdMistakes } from "../../app/coreto/page/files/model/request-ids.js";
@@ -11,5 +10,4 @@ function externalsAndLearners(events) {
   return [isExternal, isLearner].map((holds) => Object.keys(state.roles).filter((name) => holds(state, name)));
 }
 
-const [name, ...values] = JSON.parse(readFileSync(0, "utf8"));
-console.log(JSON.stringify({ withEpochNames, requestIdMistakes, externalsAndLearners }[name](...values)));
+export default (name, ...values) => ({ withEpochNames, requestIdMistakes, externalsAndLearners })[name](...values);

@@ -1,7 +1,6 @@
-// Seeded properties of the lenses' models. `node models.js NAME` checks one, or answers the cases on its input.
+// Seeded properties of the lenses' models. A call checks the named one, or answers its cases.
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 
 import { STRETCH_MAX } from "../../app/coreto/page/files/chat/stretch.js";
 import { HOME, Talk } from "../../app/coreto/page/files/chat/talk.js";
@@ -243,4 +242,4 @@ const PROPERTIES = {
     cases.map((moves) => playBoth(moves)).map(({ bully, majority }) => [bully, majority].map(coordinatorsOf)),
 };
 
-console.log(JSON.stringify(PROPERTIES[process.argv[2]](JSON.parse(readFileSync(0, "utf-8"))) ?? "holds"));
+export default (name, cases) => PROPERTIES[name](cases) ?? "holds";

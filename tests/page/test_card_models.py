@@ -1,7 +1,5 @@
 """The roles and the checks of a card (`card-models.js`), for five voters `a` to `e` and a learner `z`."""
 
-import json
-import subprocess
 from itertools import permutations
 from pathlib import Path
 
@@ -11,9 +9,10 @@ import pytest
 from coreto.core.health.state import ClusterState, Voter
 from coreto.page.timeline.measurement import measurement_of
 from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE
-from tests.support.tools import require
+from tests.support.javascript import JavaScriptFunction
 
-SCRIPT = Path(__file__).with_name("card-models.js")
+card_models = JavaScriptFunction(Path(__file__).with_name("card-models.js"), seconds=120)
+_close_script = card_models.closing_fixture()
 
 
 def log(name, durable, commit):
@@ -53,8 +52,7 @@ def after(*events, facts=(), ahead=None, ago=0, voters="abcde", learners="z", wa
         frames.append({"clocks": clocks, "number": time, "time": time, "ways": ways, "told": told, "reports": reports})
     frames[-1 - ago]["ahead"] = ahead
     frames[-1]["measured"] = measured
-    asked = json.dumps({"frames": frames, "facts": list(facts), "typed": typed})
-    return json.loads(subprocess.check_output([require("node"), SCRIPT], input=asked, encoding="utf-8", timeout=120))
+    return card_models(frames, list(facts), typed)
 
 
 def test_page_gives_the_usual_cluster_the_roles_that_a_file_is_checked_with():

@@ -1,25 +1,18 @@
 """What the page computes for puzzles, socket challenges and a student's own server."""
 
-import json
-import subprocess
 from pathlib import Path
 
-import msgspec
 import pytest
 
 from coreto.simulator.puzzles.game import PuzzleGame
 from coreto.simulator.puzzles.reading import puzzles
 from coreto.teaching.sockets.run import run_moves
-from tests.support.tools import require
+from tests.support.javascript import JavaScriptFunction
 
-SCRIPT = Path(__file__).with_name("learning-models.js")
+call = JavaScriptFunction(Path(__file__).with_name("learning-models.js"), seconds=120)
+_close_script = call.closing_fixture()
 FIRST, SECOND = "request ana s1 ha id=1", "request ana s1 ha id=2"
 LOST = (FIRST, "lose s1", "reopen ana")
-
-
-def call(*name_and_arguments):
-    request = msgspec.json.encode(name_and_arguments)
-    return json.loads(subprocess.check_output([require("node"), SCRIPT], input=request, timeout=120))
 
 
 def test_epochs_with_one_number_get_their_owners_and_different_colours():

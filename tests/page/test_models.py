@@ -1,30 +1,19 @@
 """Seeded properties of the lenses' models (`models.js`), and the models compared with the servers."""
 
-import json
 import random
-import subprocess
 from pathlib import Path
 
 import pytest
 
 from coreto.simulator.script_text import role_text
 from coreto.wire.log import Config, Voter, is_majority
+from tests.support.javascript import JavaScriptFunction
 from tests.support.lenses import scripted
-from tests.support.tools import require
 
-SCRIPT = Path(__file__).with_name("models.js")
-SECONDS = 120
+model = JavaScriptFunction(Path(__file__).with_name("models.js"), seconds=120)
+_close_script = model.closing_fixture()
 NAMES = ("s1", "s2", "s3")
 pytestmark = pytest.mark.timeout(300)
-
-
-def model(name, cases=None):
-    command = [require("node"), SCRIPT, name]
-    done = subprocess.run(
-        command, input=json.dumps(cases), encoding="utf-8", capture_output=True, timeout=SECONDS, check=False
-    )
-    assert done.returncode == 0, done.stderr
-    return json.loads(done.stdout)
 
 
 @pytest.mark.parametrize("source", ["people", "programs", "sandbox"])

@@ -1,8 +1,6 @@
 """The state of a cluster that the page computes (`files/model`), compared with the journal."""
 
 import itertools
-import json
-import subprocess
 from pathlib import Path
 
 import msgspec
@@ -17,25 +15,21 @@ from coreto.journal.traffic_events import Applied, LogChanged, LoggedEntry
 from coreto.page.timeline.frames import frames_of_journal, with_own_times
 from coreto.page.timeline.measurement import measurement_of
 from coreto.views.why import why_coordinator
+from tests.support.javascript import JavaScriptFunction
 from tests.support.journals import real
 from tests.support.observations import observed
-from tests.support.tools import require
 
-SCRIPT = Path(__file__).with_name("fold.js")
-SECONDS = 60
+fold = JavaScriptFunction(Path(__file__).with_name("fold.js"), seconds=60)
+_close_script = fold.closing_fixture()
 
 
 def folded(events, measured=None, later=()):
     """What the page shows when all of these events have come, then the result of a check, and then later events."""
-    node = require("node")
     *frames, last_frame = frames_of_journal(with_own_times(events))
     frames.append(msgspec.structs.replace(last_frame, measured=measured))
     for frame in frames_of_journal(with_own_times(later)) if later else ():
         frames.append(msgspec.structs.replace(frame, number=frames[-1].number + 1))
-    lines = b"\n".join(map(msgspec.json.encode, frames))
-    done = subprocess.run([node, SCRIPT], input=lines, capture_output=True, timeout=SECONDS, check=False)
-    assert done.returncode == 0, done.stderr.decode()
-    return json.loads(done.stdout)
+    return fold(frames)
 
 
 @pytest.fixture(scope="module", params=["kill-3.jsonl", "kill-5.jsonl"])
