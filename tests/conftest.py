@@ -125,8 +125,9 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Run the longest tests first and the quick ones last, so that all processes end at about the same time."""
     run, timing = config.getoption("run"), config.getoption("timing")
-    config.hook.pytest_deselected(items=[item for item in items if not selects(run, item, timing)])
-    items[:] = [item for item in items if selects(run, item, timing)]
+    selected = {item for item in items if selects(run, item, timing)}
+    config.hook.pytest_deselected(items=[item for item in items if item not in selected])
+    items[:] = [item for item in items if item in selected]
     for item in items:
         item.add_marker(group_of(item))
     items.sort(key=lambda item: (item.get_closest_marker("long") is None, QUICK.has(item.nodeid)))

@@ -9,10 +9,9 @@ import pytest
 from coreto import Node
 from coreto.exercises.catalogue import EXERCISES
 from coreto.exercises.imports import STANDARD_MODULES
-from coreto.teaching.lesson_file import lessons
-from coreto.teaching.manual import documents
 from coreto.texts import LANGUAGES
 from tests.support.exercises import ROOT, SOLUTIONS, solution_text, starter_path
+from tests.support.shipped_lessons import shipped_lessons
 
 PROMISED_NAMES = {
     *("on_start", "on_message", "on_timer", "on_request"),
@@ -72,6 +71,4 @@ def test_chapter_links_to_its_lesson_by_the_title(exercise, language):
 
 
 def test_every_exercise_belongs_to_a_lesson():
-    assert {exercise.lesson for exercise in EXERCISES.values()} <= {
-        lesson.name for lesson in lessons(documents(), "en")
-    }
+    assert {exercise.lesson for exercise in EXERCISES.values()} <= {lesson.name for lesson in shipped_lessons("en")}

@@ -1,6 +1,7 @@
 """The catalogues contain exactly the messages in the code, with translations."""
 
 import ast
+import functools
 from collections.abc import Iterator
 from pathlib import Path
 from string import Formatter
@@ -19,6 +20,7 @@ def spoken() -> set[str]:
     return {str(message) for _file, _line, message, *_ in extract_from_dir(ROOT / "app", keywords=keywords)}
 
 
+@functools.cache
 def translated() -> Catalog:
     """The Portuguese catalogue."""
     with CATALOGUE.open("rb") as file:

@@ -5,10 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from coreto.teaching.lesson_file import lessons
-from coreto.teaching.manual import documents
 from tests.support.ports import free_base_port
 from tests.support.program import run
+from tests.support.shipped_lessons import shipped_lessons
 
 ROOT = Path(__file__).parents[2]
 COURSE = (ROOT / "docs/en/course.md").read_text("utf-8")
@@ -30,7 +29,7 @@ TAUGHT = {
 
 @pytest.mark.parametrize("language", ["en", "pt"])
 def test_each_requirement_but_three_links_to_a_lesson_whose_cards_speak_of_it(language):
-    cards = {lesson.name: repr(lesson.cards) for lesson in lessons(documents(), language)}
+    cards = {lesson.name: repr(lesson.cards) for lesson in shipped_lessons(language)}
     rows = re.findall(r"(?m)^\| \*\*.*", (ROOT / f"docs/{language}/course.md").read_text("utf-8"))
     named = dict(zip(re.findall(r"(?m)^\| \*\*(.+?)\.\*\*", COURSE), rows, strict=True))
     assert set(named) - set(TAUGHT) == {"Bots", "Admin tool", "Compose"}

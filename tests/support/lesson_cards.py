@@ -11,14 +11,13 @@ from playwright.sync_api import expect
 
 from coreto import Client
 from coreto.teaching.lesson import LETTERS
-from coreto.teaching.lesson_file import lessons
 from coreto.teaching.lesson_roles import PLACEHOLDER
-from coreto.teaching.manual import documents
 from tests.support.browser import accessibility_problems, unreadable_texts
 from tests.support.classroom import PICTURES, windows
+from tests.support.shipped_lessons import shipped_lessons
 from tests.support.waiting import wait_until
 
-LESSONS = {lesson.name: lesson for lesson in lessons(documents(), "en")}
+LESSONS = {lesson.name: lesson for lesson in shipped_lessons("en")}
 REFUSED = "anybody there?"
 """The message of the cards without a majority."""
 FLOODED = {("first-chat", 3), ("partition", 0)}

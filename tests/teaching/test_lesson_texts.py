@@ -5,11 +5,10 @@ import re
 import pytest
 
 from coreto.teaching.lesson import LETTERS
-from coreto.teaching.lesson_file import lessons
 from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE, with_names
-from coreto.teaching.manual import documents
+from tests.support.shipped_lessons import shipped_lessons
 
-OURS = {language: lessons(documents(), language) for language in ("en", "pt")}
+OURS = {language: shipped_lessons(language) for language in ("en", "pt")}
 HABITS = {
     **{letter: lambda _lengths, answer, letter=letter: LETTERS[answer] == letter for letter in LETTERS},
     "last": lambda lengths, answer: answer == len(lengths) - 1,

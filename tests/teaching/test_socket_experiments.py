@@ -6,14 +6,14 @@ import random
 import msgpack
 import pytest
 
-from coreto.teaching.lesson_file import lessons, read_plan
-from coreto.teaching.manual import documents
+from coreto.teaching.lesson_file import read_plan
 from coreto.teaching.sockets.run import run_moves
 from coreto.texts.user_text import UnreadableError
+from tests.support.shipped_lessons import shipped_lessons
 
 CARDS = {
     f"{lesson.name}-{number}": card
-    for lesson in lessons(documents(), "en")
+    for lesson in shipped_lessons("en")
     for number, card in enumerate((*lesson.cards, lesson.challenge), 1)
     if card.lens.startswith("sockets")
 }

@@ -7,14 +7,13 @@ from contextlib import ExitStack
 
 import pytest
 
-from coreto.teaching.lesson_file import lessons
-from coreto.teaching.manual import documents
+from tests.support.shipped_lessons import shipped_lessons
 from tests.support.waiting import wait_until
 
 
 def programs(language):
     """Return the programs of both lessons, in the order of their cards."""
-    cards = [card for lesson in lessons(documents(), language) for card in lesson.cards]
+    cards = [card for lesson in shipped_lessons(language) for card in lesson.cards]
     codes = [card.shown for card in cards if card.lens == "sockets" and card.shown]
     return [program for code in codes for program in code.split("\n\n")]
 

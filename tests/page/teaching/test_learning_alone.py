@@ -3,11 +3,12 @@
 import pytest
 
 from coreto.page.teaching.progress import FILE_NAME, Progress, ProgressFile
-from coreto.teaching.lesson_file import lessons, read_plan
-from coreto.teaching.manual import documents, function_in, source_of
+from coreto.teaching.lesson_file import read_plan
+from coreto.teaching.manual import function_in, source_of
 from coreto.texts.user_text import UnreadableError
+from tests.support.shipped_lessons import shipped_lessons
 
-OURS = {language: lessons(documents(), language) for language in ("en", "pt")}
+OURS = {language: shipped_lessons(language) for language in ("en", "pt")}
 CARD = "# Title\n\n### Which?\n\n- A: This\n- B: That\n\n{}\n\n**Answer A · Log.** This.\n\n{}\n"
 
 
