@@ -17,7 +17,7 @@ from coreto.faults.links import Inject, Partition
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.cluster import Cluster
 from tests.support.program import END_SECONDS
-from tests.support.running import cluster_of, plan
+from tests.support.running import cluster_of, plan, start_within
 from tests.support.sockets import within
 from tests.support.waiting import wait_until
 
@@ -96,7 +96,7 @@ def breaking(kind: str, say: Callable[[str], None] | None = None, *, detailed: b
     cluster = cluster_of(msgspec.structs.replace(cluster_plan, detailed=detailed, processes=kind != "threads"))
     try:
         assert cluster.take_folder()
-        within(START_SECONDS, cluster.start, "the start of the cluster")
+        start_within(START_SECONDS, cluster)
         broken = Broken(cluster, notices)
         try:
             yield broken

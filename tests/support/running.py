@@ -13,9 +13,11 @@ from coreto.launcher.config.description import ClusterDescription
 from tests.support.ports import free_base_port
 from tests.support.program import END_SECONDS
 from tests.support.sockets import within
+from tests.support.waiting import wait_until
 
 START_SECONDS = 60.0
 FILES = Path("/proc/self/fd")
+THREADS = Path("/proc/self/task")
 
 
 class Plan(ClusterDescription, frozen=True, kw_only=True):
@@ -43,13 +45,27 @@ def plan(
     return Plan(addresses=addresses, servers=servers, data=data, language="en", say=say)
 
 
+def start_within(seconds: float, cluster: Cluster) -> None:
+    """Start a cluster in a thread, and wait until the system has ended that thread, which is later than `join`.
+
+    At that moment Linux sends SIGCONT to the thread's children (see `_resume_when_parent_exits`), which ends a pause.
+    """
+
+    def start() -> Path:
+        cluster.start()
+        return THREADS / str(threading.get_native_id())
+
+    thread_folder = within(seconds, start, "the start of the cluster")
+    wait_until(lambda: not thread_folder.exists(), "the end of the thread that started the cluster")
+
+
 @contextmanager
 def running(cluster_plan: Plan) -> Iterator[Cluster]:
     """A ready cluster; it must start and stop in time."""
     cluster = cluster_of(cluster_plan)
     try:
         assert cluster.take_folder()
-        within(START_SECONDS, cluster.start, "the start of the cluster")
+        start_within(START_SECONDS, cluster)
         yield cluster
     finally:
         within(END_SECONDS, cluster.stop, "the stop of the cluster")
