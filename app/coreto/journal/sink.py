@@ -32,7 +32,7 @@ class EventRing:
         self._state_events: deque[Event] = deque(maxlen=RING_EVENTS_MAX)
         self._traffic = MessageBuffer(traffic_max, traffic_bytes)
         self._lock = threading.Lock()
-        """Guards the pages."""
+        """Guards `_traffic`."""
 
     def record(self, event: Event) -> None:
         """Add an event. State events and all other events have separate limits. If a limit is exceeded, drop the oldest

@@ -103,4 +103,5 @@ def is_on_own_disk(folder: Path) -> bool:
             "",
         )
         return file_system != "" and not file_system.startswith(_NETWORK_FILE_SYSTEMS)
-    return False  # Windows, where no network changes the host name
+    # Windows has no list of mounts. Its codes are then saved by host name, which no network changes there.
+    return False

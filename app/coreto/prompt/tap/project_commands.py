@@ -255,7 +255,7 @@ def _command(
 
 
 def _rest_argument(label: str, *, optional: bool = False) -> Argument:
-    """The rest of the line, as it was typed."""
+    """The rest of the line, as it was typed. Its kind is `file`, since the parser leaves a path as it is."""
     return Argument("rest", "file", label, optional, rest=True)
 
 

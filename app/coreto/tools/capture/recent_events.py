@@ -52,7 +52,7 @@ class RecentEvents:
         self._open_block.append(event)
 
     def take(self) -> Sequence[Event]:
-        """Return the events, and forget them."""
+        """Return the events. Call this only once: if they are too many for memory, they move from here to the disk."""
         self._close_block()
         decoder: msgspec.json.Decoder[Event] = msgspec.json.Decoder(AnyEvent)
         decode = decoder.decode_lines

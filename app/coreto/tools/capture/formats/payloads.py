@@ -159,7 +159,11 @@ def _first_word(text_value: object) -> str:
 
 
 def split_topic(frame: bytes) -> tuple[bytes, bytes]:
-    """Return the topic and the body of a publication that has only one frame."""
+    """Return the topic and the body of a publication that has only one frame.
+
+    The topic ends at a space (`geral oi`) or where the body begins (`geral{"a": 1}`). A frame that begins like JSON has
+    no topic.
+    """
     topic, space, _rest = frame[: WORD_MAX + 1].partition(b" ")
     if space and topic[:1] not in b"{[\n" and b"{" not in topic and as_printable(topic):
         return topic, frame[len(topic) + 1 :]

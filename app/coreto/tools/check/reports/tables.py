@@ -1,4 +1,7 @@
-"""Writes the results of a class: as text, CSV, JSON and JUnit."""
+"""Writes the results of a class: as text, CSV, JSON and JUnit.
+
+A verdict has `checked`, the check's own result, only if the teacher has decided its rule.
+"""
 
 from __future__ import annotations
 
