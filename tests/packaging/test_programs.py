@@ -64,6 +64,7 @@ def call(program, settings, *arguments, commands=""):
         env=settings,
         timeout=SECONDS,
         check=False,
+        start_new_session=True,  # for its own share of the cores, like the build
     )
 
 
