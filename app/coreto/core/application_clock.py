@@ -1,7 +1,7 @@
 """The application clock of a server: monotonic clock + offset + drift (architecture.md §6).
 
-Users see this clock, messages are stored with its time, and Berkeley corrects it. No timer and no safety rule depends
-on it.
+Users see this clock, and messages are stored with its time. The Berkeley algorithm (`core.clocks`) corrects it, so that
+all servers show the same time. No timer and no safety rule depends on it.
 
 A large correction steps the clock: it jumps. A small one slews it: the clock runs a little faster or slower for a
 while, and never goes backwards (Gusella & Zatti 1989, §3).
@@ -18,7 +18,8 @@ from typing import Literal
 STEP_FROM = 0.128
 """Corrections above this many seconds step the clock, as in ntpd (protocol.md §5)."""
 SLEW_RATE = 0.05
-"""Seconds of correction per second. The largest slew ends before the next round of an idle cluster."""
+"""Seconds of correction per second. The largest slew takes 0.128 / 0.05 = 2.6 s, so it ends before the next Berkeley
+round of an idle cluster, 5 s later."""
 JUMP_FROM = STEP_FROM
 """Smaller jumps of the wall clock, in seconds, are ignored."""
 PPM = 1e-6

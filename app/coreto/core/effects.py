@@ -60,7 +60,7 @@ class TruncateFrom(int):
 
 
 LogChange = TruncateFrom | Batch
-"""A batch is appended."""
+"""One change of the log on disk: a truncation, or a `Batch` of entries to append."""
 
 
 class Persist(Effect, frozen=True):
@@ -78,8 +78,14 @@ class Persist(Effect, frozen=True):
 
 
 def persist_discarding_tables(checkpoint: int) -> Persist:
-    """Return the write that empties the derived tables, which have the state after the entry at `checkpoint`."""
-    is_unverified_snapshot = ("is_copy", (0,))  # false: the new tables come from our own log
+    """Return the write that empties the derived tables, because they are damaged or wrong (D9).
+
+    `checkpoint`: the last log index that the discarded tables included. The server must apply its own log again up to
+    there, and may not take a snapshot from another server instead.
+    """
+    # `is_copy` is the key on disk for "the tables come from a snapshot that no majority has confirmed". It becomes
+    # false, because the new tables will come from our own log.
+    is_unverified_snapshot = ("is_copy", (0,))
     takes_no_snapshot_until = ("rebuilds_to", (checkpoint,))
     install_empty_tables = SnapshotWrite(clear=True, install=(0, 0))  # no rows, at index 0 with the hash 0
     return Persist(number=0, meta=(is_unverified_snapshot, takes_no_snapshot_until), snapshot=install_empty_tables)
@@ -103,7 +109,7 @@ class SendBroker(Effect, frozen=True):
 
 
 class SendServer(Effect, frozen=True):
-    """Send a message from the broker to the server on this link."""
+    """Send a message from the broker to a server. `link` is ZeroMQ's routing id of that server's connection."""
 
     link: bytes
     message: BackendMessage
@@ -130,7 +136,7 @@ class AppendStream(Effect, frozen=True):
 
 
 class AskReference(Effect, frozen=True):
-    """Send a request to the reference."""
+    """Send a request to the reference. It carries our Lamport value (`clock`) and our time of day (`timestamp`)."""
 
     request: Request
     clock: int
@@ -175,7 +181,8 @@ class Halt(Effect, frozen=True):
 
 
 EffectMaker = Callable[[float], Effect | Iterator[Effect]]
-"""Creates effects when they are sent, so that Lamport values grow in the order of sending."""
+"""A function of `now` that creates effects at the moment when they are sent. A message gets its Lamport value only
+then, so the values rise in the order of sending, even if an earlier message had to wait for the disk."""
 
 
 def make_effects(queued: Iterable[EffectMaker | Effect], now: float) -> Iterator[Effect]:

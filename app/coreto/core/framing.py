@@ -1,4 +1,7 @@
-"""Groups many small items into frames of limited size."""
+"""Splits a list of small items, such as a server's replies to the broker, into groups of limited size.
+
+Each group is sent as one ZeroMQ message, a *frame*. That is cheaper than a message for each item.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,7 @@ T = TypeVar("T")
 
 ITEMS_PER_FRAME = 256
 BYTES_PER_FRAME = 1024 * 1024
-"""Maximum bytes in a frame with several items."""
+"""Maximum bytes in a frame. A single item that is larger gets a frame of its own."""
 
 
 def in_frames(items: Sequence[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:

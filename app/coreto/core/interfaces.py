@@ -13,7 +13,9 @@ import msgspec
 from coreto.wire.log import Batch, Command, Config, Epoch, Position
 
 Key = tuple[str | int, ...]
+"""The primary key of a row in a derived table."""
 Value = tuple[str | int | float | bytes, ...]
+"""The other columns of such a row."""
 
 
 class DamagedRange(msgspec.Struct, frozen=True):
@@ -22,9 +24,10 @@ class DamagedRange(msgspec.Struct, frozen=True):
     first: int
     last: int
     before: int
-    """The running CRC of the log at the intact entry before the range."""
+    """The chain hash (the running CRC-32 of the log) of the intact entry before the range. A repaired range must
+    continue it."""
     chain: int | None
-    """The running CRC of the log at `last`, or None if it is unknown."""
+    """The chain hash that the entry at `last` must have, or None if that is unknown."""
 
 
 class DamageError(Exception):
@@ -69,7 +72,8 @@ class Random(Protocol):
 
 
 class SharedLog(Protocol):
-    """The interface to the replicated log for the code that handles requests and publications."""
+    """What the code for requests and publications needs from the replicated log. `consensus.replica.Replica` implements
+    it."""
 
     commit_index: int
     """The entries up to this index are committed."""
@@ -90,7 +94,8 @@ class SharedLog(Protocol):
 
     @property
     def noop_position(self) -> Position:
-        """The first entry of this coordinator's epoch. It inherited all entries before this one."""
+        """The epoch and index of the *noop*: the empty entry with which we began our epoch. All entries before it come
+        from earlier coordinators."""
 
     @property
     def accepts_commands(self) -> bool:
@@ -104,7 +109,8 @@ class SharedLog(Protocol):
         """Whether we cannot reach a majority."""
 
     def start_read_index(self, now: float) -> int:
-        """Ask the other servers whether we are still the coordinator. Return a number for `is_read_confirmed`."""
+        """Ask the other servers whether we are still the coordinator, as a linearizable read requires (Raft's
+        ReadIndex). Return a number for `is_read_confirmed`."""
 
     def is_read_confirmed(self, question: int) -> bool:
         """Whether a majority has confirmed that we are still the coordinator. `question`: the number that

@@ -8,7 +8,8 @@ still safe for ordering messages, because only sends are stamped, and each send 
 carries at least 8, so a message always has a greater value than every message that may have caused it.
 
 Clients and external servers may send any number. The clock has a maximum and never goes back, so one wrong number could
-use it up. That is why they can only move it a limited distance: the *jump budget*, which each send refills a little.
+use it up. So all their values together may move the clock only by the *jump budget*: 1,000,000 at first, and 100 more
+with each send, up to that limit. A value that is further ahead than the remaining budget is ignored.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from __future__ import annotations
 from coreto.wire.limits import CLOCK_AHEAD_MAX, CLOCK_MAX
 
 JUMP_BUDGET_PER_SEND = 100
-"""With every message that a process sends, external values can move its clock this much further again."""
+"""Each message that this process sends adds this much to the jump budget."""
 
 
 class Lamport:
@@ -25,7 +26,8 @@ class Lamport:
     def __init__(self, value: int = 0) -> None:
         self.value = value
         self.value_at_last_receive = value
-        """For the journal, whose event for a receipt may be made after later sends."""
+        """The value right after the latest receipt. The journal records a receipt later, when sends may have raised
+        `value` already."""
         self._jump_budget = CLOCK_AHEAD_MAX
         """How far external values can still move the clock."""
         self._sends_since_refill = 0

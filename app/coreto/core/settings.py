@@ -1,6 +1,10 @@
 """The times and limits of the protocol (replication.md §16).
 
 Times are in seconds. The settings affect availability, not safety. Their names are also keys in the files of scenarios.
+
+Capitals name messages between servers (`wire.peer`). APPEND carries log entries from the coordinator to a follower, and
+is its heartbeat if it has none. A candidate sends PREPARE to ask for votes, and gets the entries that it lacks in
+ENTRIES.
 """
 
 from __future__ import annotations
@@ -20,9 +24,11 @@ class Settings(msgspec.Struct, frozen=True):
     spare_delay: float = 0.01
     """Minimum seconds between two APPENDs with entries to a follower whose disk is not needed for a majority."""
     busy_after: int = 16
-    """A server is busy after this many messages in quick succession that only pass entries on (`TimerPause`)."""
+    """A server counts as busy after this many writes, APPENDs or acknowledgements in quick succession. It then runs its
+    timers less often (`server.timer_pause`)."""
     idle_after: float = 3.0
-    """A server is idle when its role and its log have not changed for this long (`Heartbeats`)."""
+    """A server counts as idle when its role and its log have not changed for this long. It then sends the broker fewer
+    heartbeats (`server.heartbeats`)."""
     suspect_min: float = 0.8
     """A coordinator counts as alive for this long after its last message."""
     suspect_low: float = 1.0
@@ -32,7 +38,7 @@ class Settings(msgspec.Struct, frozen=True):
     suspect_place: float = 0.2
     """A voter waits this much longer for each voter of higher rank."""
     call_round: float = 0.15
-    """Maximum duration of a pre-vote round."""
+    """Maximum duration of a pre-vote, in which a voter asks the others whether they too have lost the coordinator."""
     yield_time: float = 1.0
     """How long the voter that started an election waits for a server of higher rank to become the coordinator."""
     quorum_timeout: float = 1.0
@@ -56,11 +62,13 @@ class Settings(msgspec.Struct, frozen=True):
     hold_max: float = 4.0
     """A server that does not know a coordinator holds a write for at most this long."""
     hold_reserve: float = 0.3
-    """A held write is answered at least this long before the sender's time limit."""
+    """A server gives up a held write at least this long before the sender's time limit, so that its refusal arrives in
+    time."""
     read_wait: float = 0.5
-    """If a follower has not applied `min_index` after this time, it forwards the read to the coordinator."""
+    """A follower waits this long until it has applied the entries that a read must see. Then it forwards the read to
+    the coordinator."""
     preempt: bool = True
-    """Whether a returning server of higher rank takes over."""
+    """Whether a returning server takes over from a coordinator of lower rank."""
     stable: float = 10.0
     """How long the log of a returning server must keep up with the coordinator before the server asks to take over."""
     min_tenure: float = 5.0
@@ -99,9 +107,11 @@ class Settings(msgspec.Struct, frozen=True):
     votes_by_hand: bool = False
     """Whether voters are chosen by hand. Otherwise learners replace missing voters."""
     older_forms: bool = False
-    """Whether a change of a channel is a stored message, and not a publication, as clients of release 048bf916 need."""
+    """Whether to serve clients of the old release 048bf916. They expect a change of a channel, such as a new name, as a
+    stored message, so the servers do not publish the change itself."""
     tail_poll: float = 5.0
-    """A subscriber that has received nothing for this long requests the latest messages."""
+    """A subscriber that has received nothing for this long requests the latest messages, because the last publication
+    may have been lost."""
 
 
 DEFAULTS = Settings()
@@ -111,7 +121,8 @@ BATCH_ENTRIES_MAX = 256
 IN_FLIGHT_MAX = 4
 """Maximum unanswered APPENDs with entries to one peer."""
 COUNTER_AHEAD_MAX = 10**6
-"""Reject an epoch counter that is further than this above ours. It may be forged."""
+"""Reject an epoch whose number is further than this above ours. Otherwise one forged message could use up all
+numbers."""
 REQUESTS_HELD_MAX = 4096
 """Maximum pending requests of one server."""
 REPUBLISH_MAX = 10_000

@@ -1,11 +1,14 @@
 """Decides which computer is the first machine of a lab, and lets every server follow it (take-over.md).
 
-If the first machine is lost, a person starts `coreto up --take-over` on another one. Two people may do that at once,
-calls get lost, and the lost machine may return and believe that it is still the first. Yet the lab must end with one
-first machine, and so with one teacher.
+In a lab, servers on several computers form one cluster. The *first machine* runs the broker, the proxy and the
+reference, and its user is the teacher. If it is lost, a person starts `coreto up --take-over` on another one. Two
+people may do that at once, calls get lost, and the lost machine may return and believe that it is still the first. Yet
+the lab must end with one first machine, and so with one teacher.
 
-There is no election. Each take-over has a *generation*: the newest number that the servers know plus one, and a random
-text that breaks a tie. The highest generation wins.
+There is no election. Each server stores the *description* of the machine that it follows (`FirstMachine`). In each
+*round*, a machine asks all servers for theirs, and *calls* those that must change. A first machine also sends its
+description, as a *greeting*, to each server that connects. Each take-over has a *generation*: the newest number that
+the servers know plus one, and a random text that breaks a tie. The highest generation wins.
 
 For example, the first machine A has generation 1:
 
@@ -14,8 +17,8 @@ For example, the first machine A has generation 1:
 
 `Claimant` runs in every `coreto up` of a lab, and `FirstMachineFollower` in every joined server; T1 to T8 are their
 rules in take-over.md. The join code is enough to *ask* a server whom it follows. But a *call* to follow another machine
-must prove the teacher's key, and that key *seals* descriptions. So a student with the join code can neither move a
-server nor invent a successor.
+must prove the teacher's key, and that key *seals* descriptions: it signs them with an HMAC. So a student with the join
+code can neither move a server nor invent a successor.
 
 For a while two machines may both be first. That loses no message, because two brokers may serve one cluster
 (replication.md §7).
@@ -67,7 +70,8 @@ def _generation_number(first: FirstMachine) -> int:
 
 
 def _version(first: FirstMachine) -> tuple[tuple[int, str], int, str]:
-    """The host breaks the tie between a machine and a copy of its data folder, which count the same revisions."""
+    """Return the value by which descriptions are ordered. Two machines that run copies of one data folder can have the
+    same generation and revision, so the host breaks that tie."""
     return first.generation, first.revision, first.host
 
 
@@ -167,7 +171,8 @@ def next_with_key(survey: Survey, key: TeacherKey, own: FirstMachine, tie_break:
 
 
 def next_without_key(survey: Survey, own: FirstMachine, tie_break: str) -> FirstMachine:
-    """The same for a take-over with the join code alone. It can check no seal, so it outbids every answer."""
+    """Like `next_with_key`, for a machine that has only the join code. It cannot check any seal, so it takes a
+    generation above that of every answer, credible or not."""
     highest = max(_generation_number(first) for first in (own, *survey.answers.values()))
     return replace(own, generation=(highest + 1, tie_break), replaced=())
 
@@ -217,8 +222,8 @@ class Claimant:
         """Handle the newest credible description, if it is newer than ours.
 
         - It has our own address: it is ours, and we have lost our file. We stay first (T7).
-        - It has our generation at another address: it is ours too, from before a move. We stay first, unless a machine
-          with a copy of our data folder has outbid us (T8).
+        - It has our generation at another address: it is ours too, from before a move. We stay first, unless it comes
+          from a machine that runs a copy of our data folder and has replaced us (T8).
         - Otherwise we step down, or follow our successor to its new address (T5).
         """
         if not credible or not is_newer(credible[0], self.first):
@@ -236,14 +241,18 @@ class Claimant:
         return [StoreFirstMachine(newest, is_replaced=True), StepDown(newest)]
 
     def _continue_after(self, newest: FirstMachine, replaced: tuple[str, ...]) -> list[StoreFirstMachine | StepDown]:
-        """Outbid a newer description of this machine itself, whose file was deleted or is an old copy (T7)."""
+        """Stay the first machine, with a revision above that of `newest`. That is a description of this machine itself,
+        which we have forgotten because our file was deleted or is an old copy (T7)."""
         own = replace(self.first, generation=newest.generation, revision=newest.revision + 1, replaced=replaced)
         self.first = self._key.sealed(own)
         return [StoreFirstMachine(self.first)]
 
     def _is_outbid_by_copy(self, newest: FirstMachine) -> bool:
-        """Whether a machine that runs a copy of our data folder has seen our description, and has outbid it (T8). If we
-        outbid it in turn, the two would take the servers from each other for ever."""
+        """Whether `newest` comes from a machine that runs a copy of our data folder, and has replaced us (T8).
+
+        That machine took our description for a forgotten one of its own. So it raised the revision, and added our host
+        to the end of `replaced`. If we did the same in turn, the two would take the servers from each other for ever.
+        """
         return newest.replaced[-1:] == (self.first.host,) and newest.replaced != self.first.replaced
 
     def _needs_call(self, followed: FirstMachine, *, is_connected: bool) -> bool:
@@ -258,7 +267,7 @@ class Claimant:
 
 
 class FirstMachineFollower:
-    """A server that joined the lab. Its driver answers every question with `first`."""
+    """Decides which first machine a joined server follows. When a machine asks, the driver replies with `first`."""
 
     def __init__(self, host: str, first: FirstMachine | None, now: float, *, has_broker: bool) -> None:
         """`host`: the address that the server's operator gave. `has_broker`: whether a broker listens there. `first`:
@@ -272,11 +281,16 @@ class FirstMachineFollower:
             self.host = first.host
         is_moved_by_hand = has_broker and first is not None and host != first.host
         self._ignores_calls_until = now + GREETING_SECONDS if is_moved_by_hand else now
-        """Otherwise the former machine could call the server back before the chosen one has greeted it."""
+        """If the operator has started this server at another machine than the stored one, calls are ignored until that
+        machine's greeting, or until this time. Otherwise the stored machine could call the server back first."""
 
     def on_call(self, caller: FirstMachine, now: float) -> list[StoreFirstMachine | Reconnect]:
-        """Handle a call, which has proved the key in `first.teacher` (T2). The caller may be the machine that we
-        follow already, and whose address the server's operator got wrong."""
+        """Follow the description in a call, unless ours is newer (T2). The driver has checked that the caller has the
+        key in `first.teacher`.
+
+        A call with the description that we have stored already is not ignored: the operator may have started this
+        server with a wrong address, and then the call corrects `host`.
+        """
         if self.first is None or caller.cluster != self.first.cluster or now < self._ignores_calls_until:
             return []
         if is_newer(self.first, caller):
