@@ -37,7 +37,6 @@ def test_every_released_json_key_is_still_printed():
     assert sorted(released - set(observed())) == []
 
 
-@pytest.mark.long
 def test_every_released_exit_status_column_and_key_of_commands_on_files_is_the_same():
     released = {line for line in RELEASED if line.startswith("files ")}
     assert len(released) > 100

@@ -5,8 +5,6 @@ import pytest
 from tests.faults.soak import soak, told
 from tests.support.repetitions import repetitions
 
-pytestmark = pytest.mark.long
-
 SECONDS = max(30, repetitions(10))
 SEED = 1
 SERVERS = 5

@@ -29,8 +29,6 @@ from tests.support.subscriber import PROBE_CHANNEL, Subscriber
 from tests.support.waiting import wait_until
 from tests.tools.check.specimens import WORDS
 
-pytestmark = pytest.mark.long
-
 FOLDER = Path(__file__).parents[2] / "docs/protocol/starters"
 NODE_MODULES = Path(__file__).parent / "node/node_modules"
 LINES_MAX = 150

@@ -8,7 +8,7 @@ from coreto.net.security import make_key
 from tests.networks.room import NAME_QUESTION, SECONDS
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ from tests.networks.room import SECONDS
 from tests.support.repetitions import repetitions
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 ARRANGEMENTS = ("voters", "learners", "roles", "laptop")
 MISHAPS = ("new_address", "machine_lost", "role_lost", "sleep")

@@ -12,7 +12,7 @@ from tests.networks.room import SECONDS
 from tests.support.program import COMMAND
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 MANUAL = Path(__file__).parents[2] / "docs/en/lab.md"
 ANSWERS = {"/promote": "is a voter now", "/remove": "no longer votes"}

@@ -11,7 +11,7 @@ from tests.support.lesson_room import lesson_room
 from tests.support.students import noisy_class
 from tests.support.tools import needs
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1800), needs("chromium")]
+pytestmark = [pytest.mark.timeout(1800), needs("chromium")]
 ROOMS = {"two-learners": (3, False), "three-voters": (3, True), "five-voters": (5, True)}
 """The number of machines, and whether the servers that join vote."""
 STUDENTS = 8

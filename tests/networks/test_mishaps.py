@@ -36,7 +36,6 @@ def _isolation(hosts):
         missing("namespaces for mounts and processes (they need Linux, root and unshare)")
 
 
-@pytest.mark.long
 @pytest.mark.timeout(1800)
 @pytest.mark.usefixtures("_isolation")
 def test_lab_keeps_its_promises_through_mishaps(tmp_path):

@@ -10,7 +10,7 @@ from tests.networks.http_proxy import proxy_on
 from tests.support.browser import serious_accessibility_problems
 from tests.support.classroom import PHONE, PROJECTOR, windows
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 GRADE = "minha nota foi 3"
 
 

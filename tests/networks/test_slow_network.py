@@ -10,7 +10,7 @@ from coreto.core.health.assess import assess
 from tests.networks.room import CHANNEL, SECONDS
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 NETWORKS = {
     "0.3 s": {"delay": 0.15},

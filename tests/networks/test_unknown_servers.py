@@ -15,7 +15,7 @@ from tests.support.repetitions import repetitions
 from tests.support.tools import needs
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1800), needs("chromium")]
+pytestmark = [pytest.mark.timeout(1800), needs("chromium")]
 CABLES = {"lab-02": "h2", "lab-03": "h3"}
 VOTERS = ("s1", *CABLES)
 TIME = r"since \d\d:\d\d:\d\d"

@@ -58,7 +58,6 @@ def dist(tmp_path_factory: pytest.TempPathFactory) -> Path:
         capture_output=True,
         text=True,
         timeout=BUILD_SECONDS,
-        start_new_session=True,  # Linux shares the cores among sessions, so the other tests cannot starve it
         check=False,
     )
     assert built.returncode == 0, built.stdout + built.stderr

@@ -30,7 +30,6 @@ from tests.support.puzzles import make_moves, open_puzzle
 from tests.support.waiting import wait_until
 
 pytestmark = [
-    pytest.mark.long,
     pytest.mark.timeout(1200),
     pytest.mark.skipif(sys.platform != "linux", reason="looks at processes the Linux way"),
 ]
@@ -64,7 +63,6 @@ def call(program, settings, *arguments, commands=""):
         env=settings,
         timeout=SECONDS,
         check=False,
-        start_new_session=True,  # for its own share of the cores, like the build
     )
 
 

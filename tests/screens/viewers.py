@@ -16,9 +16,7 @@ class NodeViewer:
 
     def __init__(self, address, prefix=()):
         command = [*prefix, "node", *NODE_FLAGS, FOLDER / "page-viewer.js", address]
-        pipes = dict.fromkeys(("stdin", "stdout"), subprocess.PIPE)
-        # Linux shares the cores among sessions, and each cluster has one. A starved page would lose its contact.
-        self._process = subprocess.Popen(command, encoding="utf-8", start_new_session=True, **pipes)
+        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8")
 
     def read(self):
         print(file=self._process.stdin, flush=True)

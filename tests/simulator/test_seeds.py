@@ -7,8 +7,6 @@ import pytest
 from coreto.simulator.run import run
 from tests.support.repetitions import repetitions
 
-pytestmark = pytest.mark.long
-
 SEEDS = {3: range(repetitions(8)), 5: range(1000, 1000 + max(8, repetitions(2)))}
 """Seeds by number of servers. With fewer than eight, a kind of fault may be missing."""
 OPERATIONS_MIN = 200

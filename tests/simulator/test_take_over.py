@@ -20,7 +20,6 @@ REMOVED = {
 }
 
 
-@pytest.mark.long
 def test_every_lab_ends_with_one_first_machine_and_one_teacher():
     assert {seed: broken for seed in range(repetitions(500)) if (broken := Lab(seed).run())} == {}
 

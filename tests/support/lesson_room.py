@@ -88,7 +88,7 @@ def lesson_room(folder, hosts=None, *, are_voters=False):
     address = hosts.address("h1") if hosts else "127.0.0.1"
     flags = ("--listen", "0.0.0.0", "--advertise", address, "--servers", str(own_server_count))
     flags += ("--journal", str(folder / "journal.jsonl"))
-    with shown_cluster(*flags, has_own_session=True) as cluster, ExitStack() as stack:
+    with shown_cluster(*flags) as cluster, ExitStack() as stack:
         room = Room(cluster, Journal(folder / "journal.jsonl"), own_server_count)
         cluster_flags = ("--host", address, "--base-port", cluster.broker.rpartition(":")[2], "--lang", "en")
         for number, host in enumerate(hosts.names[1:] if hosts else (), 2):

@@ -57,11 +57,8 @@ def headers_of(address: str, tab: str = "0123456789abcdef") -> dict[str, str]:
 
 
 @contextmanager
-def shown_cluster(*arguments: str, has_own_session: bool = False) -> Iterator[ShownCluster]:
-    """Run `coreto up` at a prompt where nobody types; its data is deleted at the end.
-
-    Linux shares the cores among sessions. A cluster that serves a class needs its own, or other tests can starve it.
-    """
+def shown_cluster(*arguments: str) -> Iterator[ShownCluster]:
+    """Run `coreto up` at a prompt where nobody types; its data is deleted at the end."""
     command = [*COMMAND, "up", "--ephemeral", "--lang", "en", "--base-port", str(free_base_port()), *arguments]
     with subprocess.Popen(
         command,
@@ -70,7 +67,6 @@ def shown_cluster(*arguments: str, has_own_session: bool = False) -> Iterator[Sh
         stdin=subprocess.PIPE,
         stdout=subprocess.DEVNULL,
         stderr=subprocess.PIPE,
-        start_new_session=has_own_session,
     ) as program:
         assert program.stdin is not None
         assert program.stderr is not None

@@ -45,7 +45,6 @@ def column(rows, key):
     return [row[key] for row in rows]
 
 
-@pytest.mark.long
 def test_coreto_itself_survives_a_kill_and_a_cut(engine, tmp_path):
     """This builds and starts `build/compose.yaml`."""
     folder = tmp_path / "coreto"

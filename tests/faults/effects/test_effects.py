@@ -14,8 +14,6 @@ from tests.faults.effects.table import LINKS, ROLES, TABLE, TARGETS
 from tests.support.tools import needs
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.long
-
 READING_COMMANDS = {
     *("servers", "top", "status", "members", "clocks", "election", "log", "why", "trace", "diagram", "faults"),
     *("learn", "page"),

@@ -9,7 +9,7 @@ from tests.support.lesson_cards import LESSONS
 from tests.support.lone_learner import LoneLearner
 from tests.support.pages import shown_cluster
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 
 def take_alone(browser, name, **how):

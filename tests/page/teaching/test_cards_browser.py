@@ -25,7 +25,6 @@ def test_every_card_with_a_lens_has_a_check_of_its_picture_and_every_claim_one_o
     assert [card.action for card in cards.values() if card.action and not card.facts] == [("/show lamport on",)]
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("name", LESSONS)
 def test_each_card_keeps_its_picture_while_twenty_students_chat_and_vote(name, browser, tmp_path):
     with lesson_room(tmp_path) as room, noisy_class(room.phones) as students, windows(browser) as window:

@@ -12,7 +12,7 @@ from tests.support.browser import accessibility_problems
 from tests.support.classroom import PROJECTOR, taught_cluster, windows
 from tests.support.lesson_cards import photograph, press
 
-pytestmark = [pytest.mark.timeout(600), pytest.mark.long]
+pytestmark = pytest.mark.timeout(600)
 QUESTION = "=2*2 <img src=x onerror=alert(1)> Só um de três: dá para escrever?"
 PLAN = f"""# Quórum <b>já</b>
 

@@ -10,7 +10,7 @@ from tests.support.lone_learner import LoneLearner
 from tests.support.pages import shown_cluster
 from tests.support.random_learner import learn_at_random
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 SEED = 5
 REFUSAL = """<!-- lesson format 3 -->
 # No majority

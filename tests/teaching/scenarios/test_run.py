@@ -23,8 +23,6 @@ from tests.support.running import holdings
 from tests.support.waiting import wait_until
 from tests.teaching.scenarios.conftest import altered, broken, built_in, run
 
-pytestmark = pytest.mark.long
-
 
 def assert_valid(report):
     assert report.verdict == "valid", [(row.rule, row.findings) for row in report.rules if not row.passed] or report

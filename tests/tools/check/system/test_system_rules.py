@@ -13,8 +13,6 @@ from coreto.tools.check.system.report import judge
 from coreto.tools.check.system.step_actions import SECONDS_MAX
 from tests.tools.check.system.simulation import not_ok, recorded, small_edition
 
-pytestmark = pytest.mark.long
-
 OLD = {"edition": "2025", "servers": 3}
 
 
