@@ -186,6 +186,7 @@ def _survive_faults(cluster, prof, ana, bia):
     bia.hide(is_hidden=False)
 
 
+@pytest.mark.nightly("writes and scrolls through several pages of messages")
 def test_scrolling_back_reaches_the_first_message_and_keeps_only_a_stretch(room, window):
     cluster, phones = room
     with Client(cluster.broker) as client:

@@ -24,11 +24,8 @@ def take_alone(browser, name, **how):
         assert learner.problems == []
 
 
-@pytest.mark.parametrize(
-    ("name", "by_keyboard"), [("failover", False), ("vector-clocks", True), ("request-reply", False)]
-)
-def test_sample_of_the_lessons_is_taken_to_its_end(name, by_keyboard, browser):
-    take_alone(browser, name, by_keyboard=by_keyboard)
+def test_one_lesson_is_taken_to_its_end(browser):
+    take_alone(browser, "request-reply", by_keyboard=False)
 
 
 @pytest.mark.parametrize("name", LESSONS)
@@ -43,6 +40,7 @@ def test_lesson_and_its_challenge_can_be_finished_by_keyboard(name, browser):
     take_alone(browser, name, by_keyboard=True)
 
 
+@pytest.mark.nightly("a further way into a lesson, on a cluster of its own")
 def test_first_screen_leads_to_lesson_1_and_later_to_the_card_where_the_learner_stopped(browser):
     first, second = LESSONS["first-chat"], LESSONS["failover"]
     with shown_cluster() as cluster, windows(browser) as window:

@@ -15,6 +15,7 @@ from tests.support.lesson_room import lesson_room
 from tests.support.students import noisy_class
 
 pytestmark = pytest.mark.timeout(600)
+FURTHER_LESSON = pytest.mark.nightly("a cluster and a class for each lesson; CI gives one")
 
 
 def test_every_card_with_a_lens_has_a_check_of_its_picture_and_every_claim_one_of_the_journal():
@@ -25,12 +26,15 @@ def test_every_card_with_a_lens_has_a_check_of_its_picture_and_every_claim_one_o
     assert [card.action for card in cards.values() if card.action and not card.facts] == [("/show lamport on",)]
 
 
-@pytest.mark.parametrize("name", LESSONS)
+@pytest.mark.parametrize(
+    "name", [name if name == "failover" else pytest.param(name, marks=FURTHER_LESSON) for name in LESSONS]
+)
 def test_each_card_keeps_its_picture_while_twenty_students_chat_and_vote(name, browser, tmp_path):
     with lesson_room(tmp_path) as room, noisy_class(room.phones) as students, windows(browser) as window:
         give_lesson(name, room, window(room.cluster.address, PROJECTOR), students)
 
 
+@pytest.mark.nightly("a variant of one card, on a cluster of its own")
 def test_chat_by_clock_shows_an_overtaken_message_after_a_page_of_others_with_the_wrong_time(browser):
     with taught_cluster() as (cluster, _address), Client(cluster.broker) as client, windows(browser) as window:
         client.login("ana")

@@ -96,6 +96,7 @@ def test_lesson_from_notepad_is_given_with_two_phones_and_its_votes_open_as_a_ta
     ]
 
 
+@pytest.mark.nightly("a further lesson of a teacher, on a cluster of its own")
 def test_planted_wrong_answer_is_not_announced_and_the_card_can_be_tried_again_or_skipped(browser):
     planted = documents()["en/lessons/failover.md"].replace(b"Answer B", b"Answer A").replace(b"{critical}  ", b"s4  ")
     planted = planted.replace(b"Why not A", b"Why not B")
@@ -143,6 +144,7 @@ def test_planted_wrong_answer_is_not_announced_and_the_card_can_be_tried_again_o
         expect(surprise).to_contain_text("s4")
 
 
+@pytest.mark.nightly("a further lesson of a teacher, on a cluster of its own")
 def test_another_try_turns_the_clocks_back(browser):
     plan = "<!-- lesson format 2 -->\n# T\n### Jump\n```\n> /skew {servers} -9s\n```\n"
     plan += "```check\nstored\n```\n**Clocks.** So."

@@ -21,6 +21,7 @@ def shown():
         yield cluster
 
 
+@pytest.mark.nightly("every puzzle twice; CI plays one")
 def test_each_puzzle_is_solved_by_mouse_and_by_keys_and_is_remembered(browser, shown):
     with tab(browser, shown.address, reduced_motion="reduce") as page:
         commands = []
@@ -76,6 +77,7 @@ def test_key_is_drawn_at_once_while_news_of_the_cluster_waits_for_a_frame(browse
         assert page.get_attribute(".puzzle-play", "data-moves") == "0"
 
 
+@pytest.mark.nightly("a further puzzle, on a further screen")
 def test_win_is_in_view_on_a_phone_and_the_message_survives_the_rest_of_the_game_with_the_rule(browser, shown):
     puzzle = puzzles()["pizza-twice"]
     with tab(browser, shown.address, reduced_motion="reduce") as page:

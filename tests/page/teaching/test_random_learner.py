@@ -10,7 +10,10 @@ from tests.support.lone_learner import LoneLearner
 from tests.support.pages import shown_cluster
 from tests.support.random_learner import learn_at_random
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [
+    pytest.mark.timeout(600),
+    pytest.mark.nightly("CI runs the random learner on the lesson player, without a browser"),
+]
 SEED = 5
 REFUSAL = """<!-- lesson format 3 -->
 # No majority

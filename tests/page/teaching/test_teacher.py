@@ -161,6 +161,7 @@ def test_figure_8_plays_in_the_lenses_with_and_without_its_rule_and_no_branch_is
     expect(page.locator(".mode")).to_have_text("Ao vivo")
 
 
+@pytest.mark.nightly("a second cluster; CI plays a scenario on the page without a browser")
 def test_scenario_plays_on_its_own_cluster_with_questions_and_a_verdict(page):
     press(page, "g")
     page.click("[data-lesson=failover] summary")
